@@ -43,32 +43,32 @@ function assertUndisturbed(seen: Seen): void {
 }
 
 for (const [name, network, sizes] of NETWORKS) {
-  describe(`a daemon that dies, over ${name}`, () => {
+  describe(`a daemon that crashes, on ${name},`, () => {
     const crash = (host: number): Fault => ({ kind: 'crash', host, forMs: LONG })
 
     for (const nodes of sizes) {
-      it(`is gone from a ring of ${nodes} within 0.3 s`, () => {
+      it(`is removed from a ring of ${nodes} within 0.3 s`, () => {
         for (const host of nodes > 8 ? [0] : hosts(nodes)) {
           assertGone(watch({ nodes, seed: host + 1, ...network }, [crash(host)], 1000), nodes, [host], 300)
         }
       })
     }
 
-    it('is gone as soon from a busy ring, whose messages use up the refusals of its host', () => {
+    it("is removed just as fast from a busy ring, whose traffic exhausts the host's ICMP rate limit", () => {
       assertGone(watch({ nodes: 3, gapMs: 10, ...network }, [crash(1)], 1000), 3, [1], 300)
     })
 
-    it('is noticed by the only node that sends probes, wherever it is in the ring', () => {
+    it('is detected even if only one node sends probes, wherever that node is in the ring', () => {
       for (const host of network.links === undefined ? [0, 3, 5] : [3]) {
         assertGone(watch({ nodes: 6, passive: allBut(6, 1), ...network }, [crash(host)], 1000), 6, [host], 300)
       }
     })
 
-    it('is gone with both its neighbours, although no living node has probed it', () => {
+    it('is removed when both its neighbours crash too, although no surviving node was probing it', () => {
       assertGone(watch({ nodes: 7, ...network }, [2, 3, 4].map(crash), 3000), 7, [2, 3, 4], 600)
     })
 
-    it('is gone from a ring of 8 within 0.3 s, without a wait for the next repetition of the joins', () => {
+    it('is removed from a ring of 8 within 0.3 s, without waiting for the join messages to be repeated', () => {
       for (const host of network.links === undefined ? hosts(8) : [3]) {
         const seen = watch({ nodes: 8, seed: host + 1, ...network }, [crash(host)], 1000)
         assertGone(seen, 8, [host], 300)
@@ -77,28 +77,28 @@ for (const [name, network, sizes] of NETWORKS) {
       }
     })
 
-    it('has its evidence told to every node', () => {
+    it('is reported to every node with the evidence of its failure', () => {
       const verdicts = eventsOf(watch({ nodes: 6, ...network }, [crash(2)], 1000), 'failedByEvidence')
       assert.deepEqual(verdicts.map(({ nodeId }) => nodeId).sort(), [1, 2, 4, 5, 6])
       for (const { nodeIds, evidence } of verdicts) assert.deepEqual([nodeIds, evidence], [[3], 'refused'])
     })
 
-    it('stays until the timeouts where that is switched off', () => {
+    it('stays a member until the timeouts expire if the detection of dead daemons is off', () => {
       assertUndisturbed(watch({ nodes: 3, totem: { removesDeadDaemons: false }, ...network }, [crash(1)], 2500))
     })
   })
 
-  describe(`refusals about a living daemon, over ${name}`, () => {
+  describe(`ICMP port-unreachable errors for a running daemon, on ${name},`, () => {
     const forge = (from: number, to: number): Fault => ({ kind: 'forge', from, to, everyMs: 2, forMs: 600 })
 
-    it('are no evidence when a firewall rejects for a while', () => {
+    it('do not get it removed if a firewall rejects its packets only briefly', () => {
       for (const host of network.links === undefined ? hosts(4) : [network.links]) {
         const reject: Fault = { kind: 'reject', host, senders: allBut(4, host), link: 0, forMs: 600 }
         assertUndisturbed(watch({ nodes: 4, seed: host + 1, ...network }, [reject], 6000))
       }
     })
 
-    it('are no evidence about a node that was not asked yet when a change of the ring begins', () => {
+    it('do not get it removed if it had not yet been probed when a membership change began', () => {
       const faults: ScheduledFault[] = [
         { atMs: 0, fault: forge(2, 0) },
         // The token stalls at node 5, and the first join of node 3 is late.
@@ -109,29 +109,29 @@ for (const [name, network, sizes] of NETWORKS) {
       assert.deepEqual(eventsOf(watch({ nodes: 5, ...network }, faults, 6000), 'failedByEvidence'), [])
     })
 
-    it('are no evidence when they are forged, about a neighbour or another node', () => {
+    it('do not get it removed if they are forged, whether or not it is a ring neighbour', () => {
       for (const from of [1, 2]) assertUndisturbed(watch({ nodes: 5, ...network }, [forge(from, 0)], 6000))
     })
 
-    it('are no evidence when they are forged about a C daemon', () => {
+    it('do not get a C daemon removed if they are forged', () => {
       for (const from of [1, 2]) {
         assertUndisturbed(watch({ nodes: 4, passive: [1, 2], ...network }, [forge(from, 3)], 6000))
       }
     })
 
-    it('are no evidence about a daemon that is paused, when the last ones were false', () => {
+    it('do not get it removed during a pause if the previous errors proved false', () => {
       const pause: ScheduledFault = { atMs: 300, fault: { kind: 'pause', host: 1, forMs: 400, inputFirst: true } }
       const seldom: Fault = { kind: 'forge', from: 1, to: 0, everyMs: 70, forMs: 700 }
       assertUndisturbed(watch({ nodes: 3, ...network }, [seldom, pause], 6000))
     })
 
-    it('are no evidence when the daemon has started again at once', () => {
+    it('do not get it removed if it has restarted immediately', () => {
       const seen = watch({ nodes: 3, ...network }, [{ kind: 'crash', host: 1, forMs: 90 }], 15_000)
       assert.deepEqual(eventsOf(seen, 'failedByEvidence'), [])
       assert.deepEqual(seen.rings.get(1), [1, 2, 3])
     })
 
-    it('are no evidence to a node that was paused while the answers came', () => {
+    it('do not get it removed by a node that was paused when the probe replies arrived', () => {
       const faults: ScheduledFault[] = [
         { atMs: 0, fault: { kind: 'forge', from: 2, to: 0, everyMs: 1, forMs: 2 } },
         // The answer of node 3 is late, and waits in the socket of node 1.
@@ -142,19 +142,19 @@ for (const [name, network, sizes] of NETWORKS) {
     })
   })
 
-  describe(`a host that falls silent, over ${name}`, () => {
+  describe(`the detection of silent hosts, on ${name},`, () => {
     const cutOff = (nodes: number, host: number): Fault => ({
       kind: 'partition',
       sides: [[host], allBut(nodes, host)],
       forMs: LONG,
     })
 
-    it('stays until the timeouts by default', () => {
+    it('is off by default, so a silent host stays a member until the timeouts expire', () => {
       assertUndisturbed(watch({ nodes: 3, ...network }, [cutOff(3, 1)], 2500))
     })
 
     for (const nodes of sizes) {
-      it(`is gone from a ring of ${nodes} within 1.5 s with the key`, () => {
+      it(`removes a silent host from a ring of ${nodes} within 1.5 s`, () => {
         const off: Fault = { kind: 'poweroff', host: 0, forMs: LONG }
         const seen = watch({ nodes, totem: WITH_KEY, ...network }, [nodes === 3 ? cutOff(3, 0) : off], 2000)
         assertGone(seen, nodes, [0], 1500)
@@ -162,7 +162,7 @@ for (const [name, network, sizes] of NETWORKS) {
       })
     }
 
-    it('is gone as soon if it runs a C daemon', () => {
+    it('removes a silent host just as fast if it runs a C daemon', () => {
       assertGone(
         watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2, 3], ...network }, [cutOff(5, 2)], 2000),
         5,
@@ -171,7 +171,7 @@ for (const [name, network, sizes] of NETWORKS) {
       )
     })
 
-    it('is no host whose daemon is paused or overloaded', () => {
+    it('does not remove a host whose daemon is merely paused or overloaded', () => {
       const pause: Fault = { kind: 'pause', host: 1, forMs: 2000, inputFirst: false }
       const overflow: Fault = { kind: 'overflow', host: 1, readMs: 30, bufferBytes: 2048, forMs: 2000 }
       for (const fault of [pause, overflow]) {
@@ -179,7 +179,7 @@ for (const [name, network, sizes] of NETWORKS) {
       }
     })
 
-    it('is no neighbour whose answers wait in the socket of a node that reads slowly', () => {
+    it('does not remove a neighbour whose replies wait in the socket of a slow reader', () => {
       for (const readMs of [35, 40, 45, 49]) {
         const backlog: Fault = { kind: 'overflow', host: 0, readMs, bufferBytes: 1 << 20, forMs: 4500 }
         const seen = watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2], ...network }, [backlog], 5000)
@@ -187,7 +187,7 @@ for (const [name, network, sizes] of NETWORKS) {
       }
     })
 
-    it('is no host whose daemon is paused while a ring is being formed', () => {
+    it('does not remove a host whose daemon is paused while a ring is forming', () => {
       const faults: ScheduledFault[] = [
         { atMs: 0, fault: { kind: 'interface', host: 0 } },
         { atMs: 0, fault: { kind: 'pause', host: 2, forMs: 2000, inputFirst: false } },
@@ -195,7 +195,7 @@ for (const [name, network, sizes] of NETWORKS) {
       assert.deepEqual(eventsOf(watch({ nodes: 5, totem: WITH_KEY, ...network }, faults, 2500), 'failedByEvidence'), [])
     })
 
-    it('is gone as soon if it falls silent while a ring is being formed', () => {
+    it('removes a host just as fast if it goes silent while a ring is forming', () => {
       const faults: Fault[] = [
         { kind: 'poweroff', host: 2, forMs: LONG },
         { kind: 'interface', host: 0 },
@@ -203,15 +203,15 @@ for (const [name, network, sizes] of NETWORKS) {
       assertGone(watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2, 3], ...network }, faults, 2000), 5, [2], 1500)
     })
 
-    it('is none of the neighbours of a node that has become deaf', () => {
+    it('does not let a node that receives nothing declare its neighbours failed', () => {
       const deaf = allBut(5, 2).map((from): Fault => ({ kind: 'cut', from, to: 2, forMs: 2000 }))
       assert.deepEqual(eventsOf(watch({ nodes: 5, totem: WITH_KEY, ...network }, deaf, 2500), 'failedByEvidence'), [])
     })
   })
 }
 
-describe('one link of two that is rejected for good', () => {
-  it('changes nothing, also at a C daemon', () => {
+describe('a firewall that permanently rejects one of two links', () => {
+  it('causes no membership change, even if the affected node runs a C daemon', () => {
     for (const link of [0, 1]) {
       const reject: Fault = { kind: 'reject', host: 1, senders: [0, 2], link, forMs: LONG }
       assertUndisturbed(watch({ nodes: 3, links: 2, passive: [1], totem: WITH_KEY }, [reject], 30_000))
@@ -219,8 +219,8 @@ describe('one link of two that is rejected for good', () => {
   })
 })
 
-describe('a spare link that is rejected for good', () => {
-  it('is no evidence while the other link is silent', () => {
+describe('a standby link that a firewall permanently rejects', () => {
+  it('is not taken as evidence of a dead daemon while the other link is silent', () => {
     const spare: ScheduledFault = {
       atMs: -5000,
       fault: { kind: 'reject', host: 1, senders: [0, 2], link: 1, forMs: LONG },
@@ -233,8 +233,8 @@ describe('a spare link that is rejected for good', () => {
   })
 })
 
-describe('refusals from a node that quorum depends on', () => {
-  it('leave it a member, so that firewalls on all hosts do not cost the quorum', () => {
+describe('ICMP port-unreachable errors from a node that is needed for quorum', () => {
+  it('do not get it removed, so a firewall change on all hosts does not cost quorum', () => {
     const all: Fault = {
       kind: 'firewall',
       hosts: hosts(3),
@@ -248,7 +248,7 @@ describe('refusals from a node that quorum depends on', () => {
   })
 })
 
-describe('a node that has missed joins', () => {
+describe('a node that may have missed join messages', () => {
   const { tokenTimeoutMs, consensusMs } = defaultTimers(4)
   // Node 4 is gone, so the others wait for consensus. Node 2 begins that, and its round ends first.
   const waiting: Fault[] = [
@@ -258,28 +258,28 @@ describe('a node that has missed joins', () => {
   ]
   const watchMs = 2 * (tokenTimeoutMs + consensusMs)
 
-  it('does not declare others failed when it wakes after the end of its round', () => {
+  it('does not declare others failed when it resumes from a pause after the consensus timeout', () => {
     const pause: Fault = { kind: 'pause', host: 1, forMs: consensusMs + 1, inputFirst: false }
     const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: pause }], watchMs)
     assert.equal(eventsOf(seen, 'doubtsItself')[0]?.cause, 'paused')
     for (const { nodeIds } of eventsOf(seen, 'silentProcessors')) assert.deepEqual(nodeIds, [4])
   })
 
-  it('waits longer while its socket overflows', () => {
+  it('extends the consensus timeout while its socket overflows', () => {
     const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: consensusMs + 100 }
     const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
     assert.equal(eventsOf(seen, 'doubtsItself')[0]?.cause, 'overflow')
     for (const { nodeIds } of eventsOf(seen, 'silentProcessors')) assert.deepEqual(nodeIds, [4])
   })
 
-  it('waits only a moment longer if it would lose quorum', () => {
+  it('extends the consensus timeout only briefly if it would otherwise lose quorum', () => {
     const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: LONG }
     const seen = watch({ nodes: 4, quorum: {} }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
     const verdict = eventsOf(seen, 'silentProcessors').find(({ nodeId }) => nodeId === 2)
     assert.ok(verdict !== undefined && verdict.ms < consensusMs + 400, JSON.stringify(verdict))
   })
 
-  it('ends its round after twice the time if that lasts', () => {
+  it('stops waiting after twice the consensus timeout if its socket keeps overflowing', () => {
     const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: LONG }
     const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
     const verdict = eventsOf(seen, 'silentProcessors').find(({ nodeId }) => nodeId === 2)
@@ -288,7 +288,7 @@ describe('a node that has missed joins', () => {
 })
 
 describe('many nodes that start at the same time', () => {
-  it('have one ring long before a token could time out, with some tens of packets from each to each', () => {
+  it('form one ring long before the token timeout, with a few dozen packets per pair of nodes', () => {
     const nodes = 32
     const scenario: Scenario = {
       ...generateScenario(1, { nodes, faults: [], engine: 'node' }),

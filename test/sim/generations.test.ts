@@ -10,8 +10,8 @@ const FIRST_SEED = 800_001
 const SEEDS = 5
 
 for (const wire of LEGACY_NAMES) {
-  describe(`clusters on the wire of ${wire}`, () => {
-    it(`keep every property in ${SEEDS} scenarios with all faults`, () => {
+  describe(`simulated clusters with the ${wire} wire format`, () => {
+    it(`satisfy every checked property in ${SEEDS} scenarios with all fault types`, () => {
       for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
         const result = runSeed(seed, { wire })
         assert.deepEqual(result.violations, [], formatFailure(result))
@@ -19,12 +19,12 @@ for (const wire of LEGACY_NAMES) {
       }
     })
 
-    it('bring absent nodes back that wait to hear from one another', () => {
+    it('readmit excluded nodes that are each waiting for the other to start a merge', () => {
       const result = runSeed(24, { wire })
       assert.deepEqual(result.violations, [], formatFailure(result))
     })
 
-    it('lose no message that is recovered in parts', () => {
+    it('lose no message that is retransmitted in fragments during recovery', () => {
       for (const seed of [6, 23]) {
         const faults = ['loss', 'crash', 'partition', 'pause', 'mtu'] as const
         const scenario = generateScenario(seed, { nodes: [3, 5], faults, engine: 'node', wire })

@@ -44,50 +44,50 @@ function cut(link: number): Fault {
   return { kind: 'link', link, senders: EVERYBODY, receivers: EVERYBODY, loss: 1, extraMs: 0, forMs: FAULT_MS }
 }
 
-describe('a link that fails everywhere', () => {
-  it('parts the ring when it is the only one', () => {
+describe('a knet link that fails between all nodes', () => {
+  it('splits the ring if it is the only link', () => {
     assert.ok(changesUnder(cut(0), ONE_LINK) >= NODES)
   })
 
   for (const mode of ['passive', 'active', 'rr'] as const) {
-    it(`changes nothing while there is another (${mode})`, () => {
+    it(`causes no membership change while a second link works (${mode})`, () => {
       assert.equal(changesUnder(cut(0), { ...TWO_LINKS, mode }), 0)
       assert.equal(changesUnder(cut(1), { ...TWO_LINKS, mode }), 0)
     })
   }
 
-  it('changes nothing when it fails one way, or sends every other datagram too late', () => {
+  it('causes no membership change if it only fails one way, or loses and delays packets, beside a second link', () => {
     const oneWay: Fault = { ...cut(0), senders: [1], receivers: [0, 2] } as Fault
     assert.equal(changesUnder(oneWay, TWO_LINKS), 0)
     assert.equal(changesUnder({ ...cut(0), loss: 0.5, extraMs: 30 } as Fault, { ...TWO_LINKS, mode: 'active' }), 0)
   })
 })
 
-describe('a path that carries less than before', () => {
+describe('a ring on a knet link whose path MTU shrinks', () => {
   for (const told of [true, false]) {
-    it(`keeps its ring, with packets of every length, when kernels ${told ? 'know' : 'do not know'}`, () => {
+    it(`stays intact with packets of every length, when the kernels ${told ? 'know' : 'do not know'} the new MTU`, () => {
       const shrunk: Fault = { kind: 'linkmtu', link: 0, hosts: [0, 1], bytes: 1000, told, forMs: FAULT_MS }
       assert.equal(changesUnder(shrunk, { ...ONE_LINK, key: 1 }, 65_536), 0)
     })
   }
 })
 
-describe('a link that is taken out of all configurations and put back', () => {
-  it('changes nothing while there is another', () => {
+describe('a knet link that is removed from all configurations and added again', () => {
+  it('causes no membership change while a second link works', () => {
     for (const link of [0, 1]) assert.equal(changesUnder({ kind: 'relink', link, forMs: 1000 }, TWO_LINKS), 0)
   })
 })
 
-describe('another key for all packets', () => {
+describe('a change of the knet encryption key', () => {
   const rekey = (key: number): Fault => ({ kind: 'rekey', key, everyMs: 20 })
 
-  it('changes nothing, from and to packets in the clear either', () => {
+  it('causes no membership change, even when it turns encryption on or off', () => {
     assert.equal(changesUnder(rekey(2), { ...ONE_LINK, key: 1 }), 0)
     assert.equal(changesUnder(rekey(2), ONE_LINK), 0)
     assert.equal(changesUnder(rekey(0), { ...ONE_LINK, key: 1 }), 0)
   })
 })
 
-describe('clusters that talk by knet, under all faults', () => {
-  it('keep every property, seeds 1 to 5', () => runSeeds(1, 5, { transport: 'knet', nodes: [2, 6] }))
+describe('simulated knet clusters under all fault types', () => {
+  it('satisfy every checked property for seeds 1 to 5', () => runSeeds(1, 5, { transport: 'knet', nodes: [2, 6] }))
 })

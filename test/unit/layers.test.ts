@@ -212,7 +212,7 @@ describe('the layers of src/', () => {
 
   const valueImports = new Map(files.map(({ file, source }) => [file, valueImportsOf(file, source)]))
 
-  it('import only what the table allows', () => {
+  it('import only what the table of allowed imports permits', () => {
     const objections = files.flatMap(({ file, source }) =>
       importsOf(source).flatMap(specifier => {
         const why = objection(file, specifier)
@@ -222,7 +222,7 @@ describe('the layers of src/', () => {
     assert.deepEqual(objections, [])
   })
 
-  it('use every permission of the table', () => {
+  it('use every entry in the table of allowed imports', () => {
     const used = new Set(
       files.flatMap(({ file, source }) =>
         importsOf(source).map(each => `${folderOf(file)} -> ${folderOf(resolve(file, each))}`),
@@ -235,27 +235,27 @@ describe('the layers of src/', () => {
     )
   })
 
-  it('are the folders of the table', () => {
+  it('are exactly the folders in the table of allowed imports', () => {
     const folders = new Set(files.map(({ file }) => folderOf(file)))
     folders.delete('')
     assert.deepEqual([...folders].sort(), Object.keys(ALLOWED).sort())
   })
 
-  it('have exactly the listed parts', () => {
+  it('contain exactly the parts that are listed for them', () => {
     for (const folder of Object.keys(PARTS)) {
       const found = new Set(files.filter(({ file }) => folderOf(file) === folder).map(({ file }) => partOf(file)))
       assert.deepEqual(found, new Set(partsOf(folder)))
     }
   })
 
-  it('are in order: a folder imports only folders above it in the table', () => {
+  it('are ordered, so that a folder imports only folders listed before it', () => {
     const rows = Object.keys(ALLOWED)
     assert.deepEqual([...new Set(rows.map(row => row.split('/')[0]))], LAYERS)
     const upward = rows.flatMap((row, i) => allowedTo(row).filter(other => !rows.slice(0, i).includes(other)))
     assert.deepEqual(upward, [])
   })
 
-  it('load no engine with the entry point, which clients of a daemon import too', () => {
+  it('keep the engine out of the package entry point, which clients of a daemon import too', () => {
     const loaded = new Set(['index'])
     for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
     const probes = [
@@ -270,7 +270,7 @@ describe('the layers of src/', () => {
     )
   })
 
-  it('load no engine, replication or state machine with the remote stores and the code above them', () => {
+  it('keep the engine, replication and state machines out of the imports of remote clients', () => {
     const parts =
       /^library\/coordination\/(\w+\/remote|(maps|locks|queues)\/(api|service)|server-connection\/connection|lifecycle\/backend-lifecycle)$/
     const loaded = new Set([...valueImports.keys()].filter(file => parts.test(file)))
@@ -284,7 +284,7 @@ describe('the layers of src/', () => {
     )
   })
 
-  it('hide from the API and the service of a feature which store it has', () => {
+  it("keep each feature's API and service independent of whether its store is local or remote", () => {
     const found = files
       .filter(({ file }) => /^library\/coordination\/\w+\/(api|service)$/.test(file))
       .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))
@@ -292,13 +292,13 @@ describe('the layers of src/', () => {
     assert.deepEqual(found, [])
   })
 
-  it('have at most 30 loose files in each folder of the library', () => {
+  it('have at most 30 files directly in each folder of the library', () => {
     const folders = files.filter(({ file }) => file.startsWith('library/')).map(({ file }) => dirname(file))
     const crowded = [...new Set(folders)].filter(folder => folders.filter(each => each === folder).length > 30)
     assert.deepEqual(crowded, [])
   })
 
-  it('let the availability agent use the operating system only through its host', () => {
+  it('let the availability agent use the operating system only through its host interface', () => {
     // The real host, and code that runs outside agents and guards.
     const exempt = /\/(system-host|host-clock|model-source|component-connection|address-duplicates)$/
     const direct = [

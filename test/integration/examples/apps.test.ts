@@ -7,7 +7,7 @@ import '../../../examples/apps/sessions.test.js'
 import '../../../examples/apps/cron.test.js'
 import '../../../examples/apps/mail-queue.test.js'
 
-it('each application has at most 30 lines', () => {
+it('each example application has at most 30 lines', () => {
   for (const name of ['sessions', 'cron', 'mail-queue']) {
     const text = readFileSync(new URL(`../../../../examples/apps/${name}.ts`, import.meta.url), 'utf8')
     assert.ok(text.trimEnd().split('\n').length <= 30, name)

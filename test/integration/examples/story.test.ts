@@ -39,7 +39,7 @@ function portOf(story: Child): string {
 }
 
 describe('the three-node demo', { skip: unless('linux', 'loopback network') }, () => {
-  it('fits one screen, in plain text, and leaves no process or file', async t => {
+  it('prints at most one screen of plain text, and leaves no process or file behind', async t => {
     const project = editedExample(t, FILES)
     const story = new Child(process.execPath, [join(project, 'story.js')], { env: { ...process.env, TMPDIR: project } })
     try {
@@ -75,7 +75,7 @@ describe('the three-node demo', { skip: unless('linux', 'loopback network') }, (
   })
 })
 
-describe('on a host with only 127.0.0.1', { skip: unless('namespaces', 'ip') }, () => {
+describe('on a host whose only loopback address is 127.0.0.1', { skip: unless('namespaces', 'ip') }, () => {
   const SETUP = 'ip link set lo up; ip route del local 127.0.0.0/8 table local'
   const run = (script: string, env = process.env) =>
     spawnSync('unshare', ['--net', 'sh', '-ec', `${SETUP}; ${script}`, process.execPath], {
@@ -85,7 +85,7 @@ describe('on a host with only 127.0.0.1', { skip: unless('namespaces', 'ip') }, 
     })
 
   for (const demo of ['story.js', 'failover.js']) {
-    it(`${demo} prints the commands that add the addresses on macOS`, t => {
+    it(`${demo} prints the commands that add more loopback addresses on macOS`, t => {
       const env = { ...process.env, NODE_OPTIONS: otherSystem(editedExample(t, {}), 'darwin') }
       const { status, stderr } = run(`"$0" ${demo}`, env)
       assert.deepEqual(stderr.match(/(?<=sudo ifconfig lo0 alias )\S+/g), ['127.0.0.2', '127.0.0.3'])
@@ -93,14 +93,14 @@ describe('on a host with only 127.0.0.1', { skip: unless('namespaces', 'ip') }, 
     })
   }
 
-  it('the demo runs after the commands that it prints', () => {
+  it('the demo runs once the setup commands that it prints have been executed', () => {
     const { status, stdout, stderr } = run(`"$0" story.js 2>&1 | sed -n 's/^ *sudo //p' | sh -e; "$0" story.js`)
     assert.equal(status, 0, stdout + stderr)
     assert.match(stdout, /No write was lost/)
   })
 })
 
-describe('the key-value store of the examples', () => {
+describe('the example key-value store', () => {
   it('is well under a hundred lines', () => {
     const source = readFileSync(new URL('../../examples/kv.ts', EXAMPLES), 'utf8')
     assert.ok(source.split('\n').length < 90)

@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { ChunkedTlsSocket, TLS_CHUNK_BYTES } from '../../../../src/library/access/chunked-tls-socket.js'
 import { ListeningCluster } from '../../../support/access/listening-cluster.js'
 
-it('a server encrypts large replies in chunks, and they arrive whole among small ones', async t => {
+it('a TLS server encrypts large replies in chunks, and they arrive intact when mixed with small replies', async t => {
   const site = await ListeningCluster.start(t)
   await site.listen()
   const client = await site.connect(site.secrets.app)

@@ -29,8 +29,8 @@ async function withLockSession(t: TestContext) {
   return { site, admin, client, session, locks, maps, stallMaps }
 }
 
-describe('while the maps are stalled', { timeout: 600_000 }, () => {
-  it('a client with waiting writes renews its lock session, and resumes it on a restarted server', async t => {
+describe('while the map service, which stores the credentials, is stalled', { timeout: 600_000 }, () => {
+  it('a client with pending writes can renew its lock session, and resume it on a restarted server', async t => {
     const { site, client, session, locks, stallMaps } = await withLockSession(t)
     await site.cluster.kill(3)
     await site.cluster.restart(3)
@@ -45,7 +45,7 @@ describe('while the maps are stalled', { timeout: 600_000 }, () => {
     await (await site.connect(site.secrets.app, 3)).call('session.resume', { service, session, epoch: 1 })
   })
 
-  it('a second connection keeps a session alive, but only with its credential and epoch', async t => {
+  it("a second connection can keep a session alive, but only with the session's credential and epoch", async t => {
     const { site, admin, client, session, stallMaps } = await withLockSession(t)
     const second = await site.connect(site.secrets.app, 3)
     for (const id of [1, 2, 3]) stallMaps(id)
@@ -57,7 +57,7 @@ describe('while the maps are stalled', { timeout: 600_000 }, () => {
     await assert.rejects(second.call('session.keepAlive', args), /expired/)
   })
 
-  it('a server follows additions and revocations, and ignores the late reply of its maps', async t => {
+  it('a server still applies added and revoked credentials, and ignores a late reply from the map service', async t => {
     const { site, admin, client, maps } = await withLockSession(t)
     const replies: ((table: unknown) => void)[] = []
     t.mock.method(maps(2), 'sync', () => new Promise(resolve => replies.push(resolve)))
@@ -71,8 +71,8 @@ describe('while the maps are stalled', { timeout: 600_000 }, () => {
   })
 })
 
-describe('the copy of the credentials in the locks', { timeout: 600_000 }, () => {
-  it('is not needed by clients of the maps', async t => {
+describe('the copy of the credential list in the lock service', { timeout: 600_000 }, () => {
+  it('is not needed by clients of the map service', async t => {
     const { site, client } = await withLockSession(t)
     t.mock.method(CredentialSources.prototype, 'readCopy', never)
     await site.cluster.advance(5000)
@@ -90,7 +90,7 @@ describe('the copy of the credentials in the locks', { timeout: 600_000 }, () =>
     await assert.rejects(site.connect(site.secrets.app, 2), DENIED)
   })
 
-  it('is not overwritten by a server that has read the maps before a revocation', async t => {
+  it('is not overwritten by a server that read the original list before a revocation', async t => {
     const { site, admin, locks } = await withLockSession(t)
     const slow = new CredentialSources(site.cluster.node(3))
     const { json } = locks(3).credentials
@@ -101,7 +101,7 @@ describe('the copy of the credentials in the locks', { timeout: 600_000 }, () =>
     assert.notEqual(locks(3).credentials.json, json)
   })
 
-  it('is dropped by a recovery, and rebuilt from the maps', async t => {
+  it('is dropped by a forced recovery, and rebuilt from the map service', async t => {
     const { site, admin, locks } = await withLockSession(t)
     await site.run(admin.call('credential.revoke', { name: 'app' }))
     const { json } = locks(1).credentials

@@ -52,13 +52,13 @@ async function names(client: NetworkClient, call: string, list: string, args = {
   return (await client.call<Record<string, { name: string }[]>>(call, args))[list]!.map(({ name }) => name)
 }
 
-describe('every call', () => {
-  it('is classified', () => {
+describe('every call of the client protocol', () => {
+  it('has an access rule, or is restricted to the local socket', () => {
     assert.deepEqual([...Object.values(PERMITTED).flat(), ...SOCKET_ONLY].sort(), ALL.toSorted())
     assert.deepEqual(Object.keys(ACCESS_RULES).sort(), Object.values(PERMITTED).flat().sort())
   })
 
-  it('reaches its handler only with its role, never with a missing, wrong or revoked credential', async t => {
+  it('reaches its handler only with the required role, never with a missing, wrong or revoked credential', async t => {
     const site = await ListeningCluster.start(t)
     const reached: string[] = []
     const table: CallTable = Object.fromEntries(
@@ -95,7 +95,7 @@ describe('every call', () => {
     assert(site.log.filter(line => line.includes('may not call')).length < 10)
   })
 
-  it('refuses a name outside the prefix and an internal name, in any argument that it accepts', async t => {
+  it("refuses internal names, and names outside the credential's prefix, in every argument", async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const admin = await site.connect(site.secrets.admin)
@@ -123,7 +123,7 @@ describe('every call', () => {
   })
 })
 
-describe('a credential with a prefix', () => {
+describe('a credential that is restricted to a name prefix', () => {
   it('sees only its own names and credentials, and cannot widen its rights', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
@@ -156,7 +156,7 @@ describe('a credential with a prefix', () => {
   })
 })
 
-describe('a revocation', () => {
+describe('the revocation of a credential', () => {
   const localRead = { map: 'm', key: 'k', local: true }
 
   it('applies on every server, including one that is partitioned and restarts', async t => {
@@ -194,7 +194,7 @@ describe('a revocation', () => {
     await assert.rejects(site.run(site.connect(secrets.app, 3)), { code: 'CS_ERR_ACCESS' })
   })
 
-  it('is checked with one read for clients that connect together, unless a credential is unknown', async t => {
+  it('is checked with one shared read for clients that connect together, unless a credential is unknown', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     await site.connect(site.secrets.app)
@@ -213,7 +213,7 @@ describe('a revocation', () => {
     await assert.rejects(client.call('map.get', localRead), /cannot check credentials: .*invalid entry/)
   })
 
-  it('delays calls, in their order, while it cannot be ruled out', async t => {
+  it('is checked before calls run, which wait in order until the check completes', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const client = await site.connect(site.secrets.app)

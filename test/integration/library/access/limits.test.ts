@@ -60,7 +60,7 @@ function sessionIn(context: ClusterContext, id?: string): CallSession {
   return new CallSession({ cluster: { context }, credential: id && { id } } as CallSessionOptions)
 }
 
-describe('sessions', { timeout: 600_000 }, () => {
+describe('client sessions', { timeout: 600_000 }, () => {
   const request = { number: 1, mayWait: true, pid: 1, ttlMs: 0 }
   const lock = { ...request, kind: LockKind.LOCK, name: 'l', isShared: false }
   const job = { ...request, queue: 'q' }
@@ -68,7 +68,7 @@ describe('sessions', { timeout: 600_000 }, () => {
     ['locks', 'lock', lock, locksOf, (number: number) => acquireCommand({ ...lock, number, clock: 0 })],
     ['queues', 'queue', job, queuesOf, (number: number) => takeCommand({ ...job, number, clock: 0 })],
   ] as const) {
-    it(`have a limited number of tickets of ${service}, and keep those and their results`, async t => {
+    it(`have a limit on open requests to the ${service} service, and keep existing requests at the limit`, async t => {
       const { site, node, client } = await connected(t)
       await site.run(node.lock('after the pause of grants'))
       await site.run(client.call('session.open', { service, leaseMs: 30_000 }))
@@ -87,7 +87,7 @@ describe('sessions', { timeout: 600_000 }, () => {
     })
   }
 
-  it('share a ticket limit that excludes owners without a session', () => {
+  it('share an overall limit on open requests, which does not count clients without a session', () => {
     const book = new TicketBook()
     const owner = { nodeId: 0, pid: 1 }
     const check = (): void => book.checkRoom({ nodeId: 0, pid: 2 }, 'jobs', () => 1)
@@ -108,8 +108,8 @@ describe('sessions', { timeout: 600_000 }, () => {
   })
 })
 
-describe('a client on the network', { timeout: 600_000 }, () => {
-  it('has a limit on name length, and cannot recover the availability manager', async t => {
+describe('a network client', { timeout: 600_000 }, () => {
+  it('has a limit on name length, and cannot force a recovery of the availability manager', async t => {
     const { site, client } = await connected(t)
     const name = 'é'.repeat(NAME_BYTES_MAX / 2)
     await client.call('election.leader', { name })
@@ -118,7 +118,7 @@ describe('a client on the network', { timeout: 600_000 }, () => {
     assert.deepEqual(await site.run(admin.call('cluster.forceRecovery')), { services: [], omitted: ['amf'] })
   })
 
-  it('connects and probes while writes wait for admission', async t => {
+  it('can connect and probe a service while writes wait for admission', async t => {
     const { site, node } = await connected(t)
     await node.map('m').set('k', 1)
     t.mock.method(spaceOf(node).services.get('maps')!.admission, 'submit', () => new Promise(() => {}))
@@ -126,7 +126,7 @@ describe('a client on the network', { timeout: 600_000 }, () => {
     await client.call('service.probe', { service: 'maps' })
   })
 
-  it("leaves the application's limit of commands in force", async t => {
+  it("does not lift the embedding application's limit on pending commands", async t => {
     const { node, client } = await connected(t)
     commandLimitOf(node).max = 10
     await Promise.all(Array.from({ length: 20 }, () => client.call('map.increment', { map: 'm', key: 'k' })))
@@ -135,7 +135,7 @@ describe('a client on the network', { timeout: 600_000 }, () => {
     })
   })
 
-  it('cannot reset its limit of executing calls by reconnecting', async () => {
+  it('cannot reset its limit on concurrently executing calls by reconnecting', async () => {
     const context = new ClusterContext()
     const started: string[] = []
     const ends: (() => void)[] = []
@@ -154,7 +154,7 @@ describe('a client on the network', { timeout: 600_000 }, () => {
   })
 
   for (const isPartitioned of [false, true]) {
-    it(`starts no waiting call after a revocation${isPartitioned ? ' that its server has missed' : ''}`, async t => {
+    it(`has none of its queued calls started after a revocation${isPartitioned ? ' that its server has missed' : ''}`, async t => {
       const site = await ListeningCluster.start(t, 3)
       const ends: (() => void)[] = []
       const optional = { map: () => {}, key: () => {}, value: () => {} }
@@ -176,14 +176,14 @@ describe('a client on the network', { timeout: 600_000 }, () => {
     })
   }
 
-  it('can be revoked at the size limit', async t => {
+  it('can have its credential revoked even when the state is at its size limit', async t => {
     const { site, node, client } = await connected(t)
     Object.assign(mapsOf(node).replica.machine.stored, { bytes: STATE_BYTES_MAX })
     await assert.rejects(client.call('map.increment', { map: 'm', key: 'k' }), FULL)
     await site.run((await site.connect(site.secrets.admin)).call('credential.revoke', { name: 'app' }))
   })
 
-  it('has a limited number of channels, alone and with others', async t => {
+  it('can open a limited number of channels, per connection and per server', async t => {
     const { node, client } = await connected(t)
     const { handle } = await client.call('channel.open', { name: '0' })
     let session = sessionIn(node.context, 'a')
@@ -199,7 +199,7 @@ describe('a client on the network', { timeout: 600_000 }, () => {
     await client.call('channel.open', { name: 'new' })
   })
 
-  it('loses subscriptions that collect too many events before their retained ones', async t => {
+  it('loses subscriptions that buffer too many live events while waiting for retained events', async t => {
     const { node } = await connected(t)
     const channel = await node.channel('c')
     const create = CallStream.creator(sessionIn(node.context))
@@ -209,7 +209,7 @@ describe('a client on the network', { timeout: 600_000 }, () => {
     await eventually(() => overflow.mock.callCount() > 0)
   })
 
-  it('gets errors without its token or unbounded text', async () => {
+  it('gets error messages that contain neither its token nor unbounded text', async () => {
     await assert.rejects(readCredentialFile(`cst_${'x'.repeat(43)}`), {
       message: 'the credential file must be a path, not a token',
     })

@@ -34,8 +34,8 @@ function badHandshakes(token: string): fc.Arbitrary<Buffer> {
   )
 }
 
-describe('the handshake', () => {
-  it('is parsed from any bytes, or refused with a RangeError', () => {
+describe('the client authentication handshake', () => {
+  it('either parses arbitrary bytes or refuses them with a RangeError', () => {
     const isRefused = (bytes: Buffer): boolean => {
       try {
         return parseTokenRequest(bytes)?.token !== 'the-right-token'
@@ -46,7 +46,7 @@ describe('the handshake', () => {
     fc.assert(fc.property(badHandshakes('the-right-token'), isRefused), { numRuns: 500 })
   })
 
-  it('admits no fuzzed connection, inside or instead of TLS, and keeps none', async t => {
+  it('admits no fuzzed connection, with or without TLS, and leaves none open', async t => {
     const site = await ListeningCluster.start(t)
     const listener = await site.listen()
     const { ca, app } = site.secrets
@@ -66,7 +66,7 @@ describe('the handshake', () => {
     await site.connect(app)
   })
 
-  it('has a time limit, which includes TLS', async t => {
+  it('has a time limit, which includes the TLS handshake', async t => {
     const site = await ListeningCluster.start(t)
     const listener = await site.listen({ limits: { handshakeMs: 100 } })
     const raw = [Buffer.of(), TLS_RECORD].map(bytes => new NetworkClient(listener.reading.address!, undefined, bytes))
@@ -83,8 +83,8 @@ function isComplete(bytes: Buffer): boolean {
   }
 }
 
-describe('a listener', () => {
-  it('drops idle sockets for new clients, and keeps room for an administrator', async t => {
+describe('the TCP listener for clients', () => {
+  it('drops idle unauthenticated sockets to admit new clients, and keeps room for an administrator', async t => {
     const site = await ListeningCluster.start(t)
     const listener = await site.listen({ limits: { unauthenticatedMax: 3, connectionsMax: 1, handshakeMs: 600_000 } })
     for (let i = 0; i < 10; i++)
@@ -95,7 +95,7 @@ describe('a listener', () => {
     await site.connect(site.secrets.admin)
   })
 
-  it('needs no TLS on loopback, and reports progress while a request arrives', async t => {
+  it('needs no TLS on loopback, and reports progress while a slow request is arriving', async t => {
     const site = await ListeningCluster.start(t)
     const credentialsFile = join(site.secrets.listen.secretsDir, 'credentials.json')
     const { reading } = await site.listen({}, 1, { address: 'localhost:0', credentialsFile })
@@ -105,7 +105,7 @@ describe('a listener', () => {
     await eventually(() => client.socket.write('x') && client.events.includes('busy'))
   })
 
-  it('keeps its certificate while the next is expired, only for clients, or not valid yet', async t => {
+  it('keeps its current certificate if the new one is expired, client-only, or not yet valid', async t => {
     const site = await ListeningCluster.start(t)
     const listener = await site.listen()
     const { certificateExpiresAt } = listener.reading
@@ -133,7 +133,7 @@ describe('a listener', () => {
     await site.logged(/Reloaded the certificate/)
   })
 
-  it('names the hosts that a new certificate no longer covers', async t => {
+  it('logs the hosts that a new certificate no longer covers', async t => {
     const site = await ListeningCluster.start(t)
     const read = (name: string): string => readFileSync(join(site.folder, 'secrets', name), 'utf8')
     const ca = { key: read('ca.key'), certificate: site.secrets.ca }
@@ -148,7 +148,7 @@ describe('a listener', () => {
     await site.logged(/no longer covers \*\.three\.test, old\.test, 127\.0\.0\.1\. /)
   })
 
-  it('reloads its files, ignores invalid ones, and warns before the certificate expires', async t => {
+  it('reloads its certificate and credential files, ignores invalid ones, and warns before expiry', async t => {
     const site = await ListeningCluster.start(t)
     const secretsDir = join(site.folder, 'current')
     symlinkSync(site.secrets.listen.secretsDir, secretsDir)

@@ -19,8 +19,8 @@ function awaitList(site: ListeningCluster, client: NetworkClient, servers: reado
   return site.run(eventually(() => seen() === JSON.stringify(servers), seen))
 }
 
-describe('the list of servers', () => {
-  it('has each advertised address, and keeps a node that has stopped', async t => {
+describe('the server list that clients receive', () => {
+  it('contains each advertised address, and keeps a node that has stopped', async t => {
     const site = await ListeningCluster.start(t, 4)
     const listen = (nodeId: number, advertise: string) => site.listen({}, nodeId, { ...site.secrets.listen, advertise })
     await listen(1, 'one:1')
@@ -51,7 +51,7 @@ describe('the list of servers', () => {
     await awaitList(site, client, list)
   })
 
-  it('lets a client follow nodes that join, get their certificate late, and replace its own', {
+  it("tracks nodes that join, get their certificate late, and replace the client's original server", {
     skip: unless('loopback network'),
   }, async t => {
     const { folder, log } = await ListeningCluster.start(t)

@@ -5,8 +5,8 @@ import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import { form, joinBytes, messages } from '../../../support/engine/formed-ring.js'
 import { FAST, type Member, type RingNetwork } from '../../../support/engine/ring-network.js'
 
-describe('a single node', () => {
-  it('forms a ring immediately, with its initial ring sequence plus four', () => {
+describe('a single Totem node', () => {
+  it('forms a ring immediately, with its initial ring sequence number plus four', () => {
     const { members } = form([1])
     assert.equal(members[0]?.ring.state, 'operational')
     assert.deepEqual(members[0]?.story, ['transitional 1.5 []', 'regular 1.5 [1]'])
@@ -24,8 +24,8 @@ describe('a single node', () => {
   })
 })
 
-describe('the transport layer', () => {
-  it('is notified only of join and leave messages', () => {
+describe('the transport below Totem', () => {
+  it('is notified of received join and leave messages, but not of other messages', () => {
     const { network, members } = form([1, 2])
     const [first, second] = members
     assert.ok(first!.joins.includes(2))
@@ -54,8 +54,8 @@ describe('the transport layer', () => {
   })
 })
 
-describe('three nodes', () => {
-  it('form one ring, led by the lowest id, and see the same changes', () => {
+describe('three Totem nodes', () => {
+  it('form one ring, with the lowest node id as its representative', () => {
     const { members } = form([3, 1, 2])
     for (const member of members) {
       assert.equal(member.ring.state, 'operational')
@@ -76,7 +76,7 @@ describe('three nodes', () => {
     for (const member of members) assert.deepEqual(messages(member), order)
   })
 
-  it('repair loss without a membership change', () => {
+  it('recover lost messages without a membership change', () => {
     const { network, members } = form([1, 2, 3])
     let count = 0
     network.pass = (_from, _to, bytes) => bytes[3] !== 1 || count++ % 3 !== 0
@@ -100,7 +100,7 @@ describe('three nodes', () => {
     assert.equal(members[0]?.ring.stats.gather_entered, gathered)
   })
 
-  it('hold the token when idle, and request it to send', () => {
+  it('hold the token while idle, and release it when a member has a message to send', () => {
     const { network, members } = form([1, 2, 3])
     network.run(2000)
     const before = members[1]!.ring.stats.orf_token_rx
@@ -124,7 +124,7 @@ describe('three nodes', () => {
     assert.deepEqual(messages(members[2]!), ['1:still here'])
   })
 
-  it('continue at once when a member leaves', () => {
+  it('form a new ring without a timeout when a member leaves cleanly', () => {
     const { network, members } = form([1, 2, 3])
     members[2]?.ring.leave(network.now)
     network.kill(3)
@@ -147,7 +147,7 @@ describe('three nodes', () => {
     assert.deepEqual(messages(again), ['1:welcome'])
   })
 
-  it('split in two and merge again', () => {
+  it('form two rings during a partition, and merge when it heals', () => {
     const { network, members } = form([1, 2, 3])
     const side = (id: number) => id === 3
     network.pass = (from, to) => side(from) === side(to)
@@ -165,7 +165,7 @@ describe('three nodes', () => {
   })
 })
 
-describe('a visit of the token', () => {
+describe('a node that has the token', () => {
   /** The calls to the upper layer during a token visit that sends `count` messages. */
   function toldWith(count: number, deliversEarly = true): string[] {
     const { network, members } = form([1, 2, 3])
@@ -179,19 +179,19 @@ describe('a visit of the token', () => {
     return calls.slice(0, calls.indexOf('tokenSent') + 1)
   }
 
-  it('delivers one or two messages of this node before it sends them', () => {
+  it('delivers one or two of its own messages locally before it transmits them', () => {
     assert.deepEqual(toldWith(1), ['tokenReceived', 'deliveredEarly', 'tokenSent'])
     assert.deepEqual(toldWith(2), ['tokenReceived', 'deliveredEarly', 'tokenSent'])
   })
 
-  it('delivers a larger batch after sending it and the token', () => {
+  it('delivers a larger batch locally only after it has transmitted the batch and the token', () => {
     assert.deepEqual(toldWith(3), ['tokenReceived', 'tokenSent'])
     assert.deepEqual(toldWith(1, false), ['tokenReceived', 'tokenSent'])
     assert.deepEqual(toldWith(0), ['tokenReceived', 'tokenSent'])
   })
 })
 
-describe('recovery', () => {
+describe('Totem recovery', () => {
   it('gives all survivors the messages that one of them missed', () => {
     const { network, members } = form([1, 2, 3])
     // Node 2 hears no data; node 3, which could be asked, dies.
@@ -211,7 +211,7 @@ describe('recovery', () => {
     assert.ok(story.indexOf('1:m9') < story.findIndex(line => line.startsWith('regular') && line.includes('[1,2]')))
   })
 
-  it('sends an old message once, although several hold it', () => {
+  it('retransmits an old-ring message only once, although several members have it', () => {
     const { network, members } = form([1, 2, 3, 4, 5])
     network.pass = (_from, to, bytes) => !(to === 2 && bytes[3] === 1)
     for (let i = 0; i < 30; i++) members[0]?.send(`m${i}`)
@@ -232,8 +232,8 @@ describe('recovery', () => {
   })
 })
 
-describe('recovery of nearly a whole window', () => {
-  it('completes even if each survivor must retransmit all of it', () => {
+describe('Totem recovery of nearly a full sort queue of messages', () => {
+  it('completes even if each survivor must retransmit all of them', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 100000, missCountConst: 60000 })
     network.pass = (_from, to, bytes) => !(to === 3 && bytes[3] === 1)
     const count = 12000
@@ -263,7 +263,7 @@ describe('recovery of nearly a whole window', () => {
   })
 })
 
-describe('sequence numbers', () => {
+describe('Totem sequence numbers', () => {
   it('wrap around without disruption', () => {
     const { network, members } = form([1, 2, 3], {}, 0xffffff00)
     for (let i = 0; i < 1000; i++) members[i % 3]?.send(`${i}`)
@@ -276,7 +276,7 @@ describe('sequence numbers', () => {
     }
   })
 
-  it('wrap under loss', () => {
+  it('wrap around correctly under packet loss', () => {
     const { network, members } = form([1, 2, 3], {}, 0xfffffe00)
     let count = 0
     network.pass = (_from, _to, bytes) => bytes[3] !== 1 || count++ % 4 !== 0
@@ -288,7 +288,7 @@ describe('sequence numbers', () => {
   })
 })
 
-describe('a network that loses all messages for a while, but no token', () => {
+describe('a ring that loses all multicasts for a while, but no token,', () => {
   function lose(windowOffer: number, messages: number) {
     const { network, members } = form([1, 2, 3], { windowOffer, failRecvConst: 100 })
     network.pass = (_from, _to, bytes) => bytes.length < 1000
@@ -298,7 +298,7 @@ describe('a network that loses all messages for a while, but no token', () => {
     return { network, members }
   }
 
-  it('stops new messages, so that no member reaches fail_recv_const', () => {
+  it('stops sending new messages, so that no member reaches fail_recv_const', () => {
     for (const windowOffer of [0, 300]) {
       const { members } = lose(windowOffer, 600)
       assert.ok(members.every(({ events }) => !events.some(({ kind }) => kind === 'failedToReceive')))
@@ -314,14 +314,14 @@ describe('a network that loses all messages for a while, but no token', () => {
     assert.deepEqual([messages(members[2]!).length, areSafe()], [3, true])
   })
 
-  it('is repaired without a hold of the token between the retransmissions', () => {
+  it('recovers the lost messages without holding the token between retransmissions', () => {
     const { network, members } = lose(0, 100)
     network.run(3 * FAST.holdMs)
     assert.equal(messages(members[2]!).length, 100)
   })
 })
 
-describe('a C daemon that installs a ring first, and at once asks for another', () => {
+describe('when a C daemon installs a ring first and immediately sends a new join, this node', () => {
   function interrupt(delaysMs: number[], losesToken: boolean) {
     const { network, members } = form([1, 2, 3])
     const first = members[0]!
@@ -336,17 +336,17 @@ describe('a C daemon that installs a ring first, and at once asks for another', 
     return { first, ringSeq }
   }
 
-  it('lets this node install the ring too', () => {
+  it('still installs that ring', () => {
     const { first, ringSeq } = interrupt([0], false)
     assert.equal(first.changes[0]?.ring.seq, ringSeq)
   })
 
-  it('is followed at its next join if the token does not come', () => {
+  it("enters GATHER at the daemon's next join if the token does not arrive", () => {
     assert.equal(interrupt([0, FAST.joinMs], true).first.ring.state, 'gather')
   })
 })
 
-describe('a leave message during COMMIT', () => {
+describe('a Totem leave message during COMMIT', () => {
   /** Node 2 leaves, and node 1 proposes the next ring. */
   function committing(ids: number[]) {
     const { network, members } = form(ids)
@@ -358,7 +358,7 @@ describe('a leave message during COMMIT', () => {
     return { network, members, first, ringSeq }
   }
 
-  it('is followed without a timeout, wherever the commit token is', () => {
+  it('takes effect without a timeout, wherever the commit token is', () => {
     for (const [size, leaver] of [
       [3, 3],
       [5, 3],
@@ -378,7 +378,7 @@ describe('a leave message during COMMIT', () => {
     }
   })
 
-  it('is ignored if it is from an earlier run of the member', () => {
+  it('is ignored if the member sent it before its last restart', () => {
     const { network, first, ringSeq } = committing([1, 2, 3])
     network.kill(3)
     const leave = { leave: true, systemFrom: 3, procList: [1, 2], failedList: [3] }
@@ -391,7 +391,7 @@ describe('a leave message during COMMIT', () => {
   })
 })
 
-describe('a lasting cut between two nodes', () => {
+describe('a persistent link failure between two nodes', () => {
   const ROUND_MS = 880
 
   function cut(network: RingNetwork, ...pairs: [number, number][]): void {
@@ -402,7 +402,7 @@ describe('a lasting cut between two nodes', () => {
     return member.changes.filter(change => change.kind === 'regular').length
   }
 
-  it('changes no membership if it is off the token path, because other members retransmit', () => {
+  it('causes no membership change if it is off the token path, because other members retransmit', () => {
     const { network, members } = form([1, 2, 3])
     const before = members.map(regular)
     cut(network, [3, 2])
@@ -448,7 +448,7 @@ describe('a lasting cut between two nodes', () => {
     })
   }
 
-  it('does not split the other members, even if one first receives the reply to the affected node', () => {
+  it('does not split the unaffected members, even if one of them receives the joins out of order', () => {
     const { network, members } = form([1, 2, 3, 4])
     const JOIN_TYPE = 3
     network.pass = (from, to, bytes) => {
@@ -465,7 +465,7 @@ describe('a lasting cut between two nodes', () => {
     )
   })
 
-  it('does not leave two nodes waiting for each other', () => {
+  it('does not leave the two nodes waiting for each other after it heals', () => {
     const { network, members } = form([1, 2])
     const [first, second] = members as [Member, Member]
     const wire = createGeneration3()
@@ -512,7 +512,7 @@ describe('a node outside the ring', () => {
     for (const { ring } of members) ring.receive(network.now, bytes, 0, length, 'node 4')
   }
 
-  it('that cannot receive from a member disrupts the ring once, not at every join', () => {
+  it('disrupts the ring once, not at every join, if it cannot receive from one member', () => {
     const { network, members } = form([1, 2, 3])
     const before = configurations(members[0]!)
     for (let i = 0; i < 20; i++) {
@@ -525,7 +525,7 @@ describe('a node outside the ring', () => {
     }
   })
 
-  it('that has cleared its failed list is readmitted', () => {
+  it('is readmitted once it no longer lists a member as failed', () => {
     const { network, members } = form([1, 2, 3])
     announce(members, network, [1, 2, 3, 4], [2])
     network.run(1000)
@@ -539,7 +539,7 @@ describe('a node outside the ring', () => {
     )
   })
 
-  it('is ignored until every member has installed the ring', () => {
+  it('is ignored until every member has installed the current ring', () => {
     const { network, members } = form([1, 2, 3])
     network.kill(3)
     const [first, second] = members as [Member, Member, Member]

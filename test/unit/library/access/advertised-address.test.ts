@@ -31,7 +31,7 @@ function placeOf(boundAddress: string, ring: string, certified: readonly string[
   return { host: boundAddress, boundAddress, ringHosts: ring.split(' '), certificate }
 }
 
-describe('the advertised host', () => {
+describe('the host that a server advertises to clients', () => {
   for (const [what, bound, ring, certified, expected] of [
     ['the bound address', '10.1.0.1', '10.0.0.1', '10.0.0.1 10.1.0.1', '10.1.0.1'],
     ['not a ring address without a listener', '10.1.0.1', 'n1 10.0.0.1', '10.0.0.1 n1', undefined],
@@ -47,19 +47,19 @@ describe('the advertised host', () => {
       assert.equal(await advertisedHost(placeOf(bound, ring, certified.split(' ')), facts), expected))
   }
 
-  it('costs a limited number of lookups', async () => {
+  it('is chosen with a limited number of DNS lookups', async () => {
     const names = Array.from({ length: NAME_LOOKUPS_MAX + 1 }, (_, i) => `n${i}.other`)
     lookups.length = 0
     await advertisedHost(placeOf('0.0.0.0', '10.0.0.1', names), facts)
     assert.equal(lookups.length, NAME_LOOKUPS_MAX)
   })
 
-  it('is not on loopback in a cluster of several hosts', () => {
+  it('is not a loopback address in a cluster of several hosts', () => {
     const place = placeOf('127.0.0.1', '10.0.0.1', [])
     assert.deepEqual([isLocalListener(place), isLocalListener({ ...place, ringHosts: ['127.0.0.2'] })], [true, false])
   })
 
-  it('can be set, with or without a port, and turned off', () => {
+  it('can be set explicitly, with or without a port, or turned off', () => {
     const of = (advertise: string) => networkSettingsOf({ address: '::', secretsDir: 'd', advertise })!.advertised
     assert.deepEqual(['a', 'a:5410', 'fd00::1', '[fd00::1]:7', 'none'].map(of), [
       { host: 'a' },

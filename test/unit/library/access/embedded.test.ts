@@ -28,8 +28,8 @@ async function start(listen: ListenOptions): Promise<Cluster> {
   return startNode({ config, encryption, engine: 'dgram', memoryOnly: true, strict: true, listen })
 }
 
-describe('an embedded node that listens', () => {
-  it('serves a private socket and TLS, and lets its clients leave before it closes', async t => {
+describe('an embedded node with the listen option', () => {
+  it('serves a private Unix socket and TLS, and lets its clients disconnect before it closes', async t => {
     const node = await start({ ...secrets.listen, certFile, keyFile, socket })
     t.after(() => node.close())
     await node.ready()

@@ -79,7 +79,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     const availability = await ask(cluster.availability({ model: 'safAmfCluster = c {\nsafAmfNode = n1 {\n}\n}' }))
     assert.equal(await ask(availability.lock('n1')), true)
   })
-  it('acts as the agent of a node in the model', async () => {
+  it('can act as the agent only of a node that the model lists', async () => {
     const { cluster, ask } = oneNode()
     const model = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n2'], work: ['w'] })
     await assert.rejects(ask(cluster.availability({ node: 'n3', model: MODEL })), /no node 'n3' .* has n1 or n2/)
@@ -89,7 +89,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     await ask(cluster.close())
   })
 
-  it('is not settled before its own agent has joined', async t => {
+  it('does not report a node as settled before its own agent has joined', async t => {
     const { cluster, ask } = oneNode()
     t.after(() => ask(cluster.close()))
     let finishProbe = () => {}
@@ -105,7 +105,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     assert.ok((await ask(availability.manager())).state!.nodes.get('safAmfNode=n1')!.owner)
   })
 
-  it('starts a new cluster with keys of level 5, and refuses them below it', async t => {
+  it('accepts settings of feature level 5 in a new cluster, and refuses them below that level', async t => {
     const { cluster, ask } = oneNode()
     const model = 'service = s {\nnodes = n1\ncomponent = c {\nrun = /bin/true\nuser = nobody\n}\n}'
     const availability = await ask(cluster.availability({ model }))
@@ -114,7 +114,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     await assert.rejects(ask(availability.replaceModel(model)), /a configuration with user is not available until/)
   })
 
-  it('refuses the monitor settings by name below level 6', async t => {
+  it('refuses the newer monitor settings below feature level 6, and names the setting', async t => {
     const { cluster, ask } = oneNode()
     const model = (line: string) =>
       `service = s {\nnodes = n1\ncomponent = c {\nrun = /a\nmonitor = /b\nuser = nobody\n${line}\n}\n}`
@@ -128,7 +128,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
       )
   })
 
-  it('replaces the model', async () => {
+  it('replaces the model, and reports whether it changed', async () => {
     const { cluster, ask } = oneNode()
     const availability = await ask(cluster.availability({ model: MODEL }))
     assert.equal(await ask(availability.replaceModel(MODEL)), false)

@@ -92,7 +92,7 @@ async function until(isDone: (units: readonly number[]) => boolean): Promise<rea
   return units
 }
 
-describe('applications on nodes that are lost', { timeout: 240_000 }, () => {
+describe('a failover application whose nodes are killed, frozen or partitioned', { timeout: 240_000 }, () => {
   const nodes = new Map<number, Child>()
 
   after(async () => {
@@ -101,7 +101,7 @@ describe('applications on nodes that are lost', { timeout: 240_000 }, () => {
     rmSync(FOLDER, { recursive: true })
   })
 
-  it('run on one node at a time', async () => {
+  it('runs on one node at a time', async () => {
     const port = await freePort()
     const members = UNITS.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     for (const nodeId of UNITS) {

@@ -12,8 +12,8 @@ import { eventually } from '../../../../support/processes/eventually.js'
 
 const FILE = 'service = web {\nnodes = n1\ncomponent = ip {\naddress = 192.0.2.100/24\n}\n}'
 
-describe('the fitness reporter', () => {
-  it('reports a free address before the standby check ends', async t => {
+describe("an agent's reporting of whether its node can run a service", () => {
+  it('reports that a floating address is free before the standby check has finished', async t => {
     guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000)
     const side = new ManagerSide(FILE.replace('n1', 'n1\nstandby_check = /bin/true'), {}, V0_2_LEVEL).start()
     const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
@@ -38,7 +38,7 @@ describe('the fitness reporter', () => {
     await eventually(() => !unit.fitness?.isChecking)
   })
 
-  it('is idle until a link changes, and repeats a failed report', async t => {
+  it('is idle until a network link changes, and retries a failed report', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const side = new ManagerSide(FILE, {}, V0_2_LEVEL).start()
     let problem: string | null | undefined

@@ -6,7 +6,7 @@ import { SYSTEM_HOST } from '../../../../../src/library/availability/agent/host/
 import { ManagerTimers } from '../../../../../src/library/availability/agent/manager-timers.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
 
-describe('the timers of the manager', () => {
+describe('the timers of the availability manager', () => {
   it('retry a failed expiry command until they are removed', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const told: AmfCommand[] = []

@@ -32,7 +32,7 @@ function assertAccounts(traffic: Traffic, ids: readonly number[]): void {
 }
 
 describe('the first token of a ring', () => {
-  it('comes from the representative, has an aru below every message, and goes to the next member first', () => {
+  it('is sent by the representative to the next member, with an aru below every sequence number', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network)
     for (const id of [1, 2, 3]) network.start(id)
@@ -47,7 +47,7 @@ describe('the first token of a ring', () => {
     assert.deepEqual([message.backlog, message.fcc], [0, 0])
   })
 
-  it('follows two rounds of the commit token and its return', () => {
+  it('is sent after the commit token has made two full rotations', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network)
     for (const id of [1, 2, 3]) network.start(id)
@@ -104,8 +104,8 @@ describe('the first token of a ring', () => {
   })
 })
 
-describe('a missing message', () => {
-  it('is requested at the fifth visit, not before', () => {
+describe('a multicast that one ring member has missed', () => {
+  it("is requested at that member's fifth token visit, not before", () => {
     const { network, members } = form([1, 2, 3])
     let lost = 0
     const traffic = new Traffic(network, (_from, to, bytes) => !(to === 2 && bytes[3] === MCAST && lost++ === 0))
@@ -155,7 +155,7 @@ describe('a missing message', () => {
     assert.equal(messages(members[1]!).length, 200)
   })
 
-  it('lowers aru, and sets its owner to the member that lacks the message', () => {
+  it("lowers the token's aru, and sets the aru address to that member", () => {
     const { network, members } = form([1, 2, 3])
     let deaf = true
     const traffic = new Traffic(network, (_from, to, bytes) => !(deaf && to === 2 && bytes[3] === MCAST))
@@ -170,8 +170,8 @@ describe('a missing message', () => {
   })
 })
 
-describe('a processor that receives nothing', () => {
-  it('reports the failure even as the representative, and resumes that role later', () => {
+describe('the fail_recv_const check', () => {
+  it('makes even the representative report that it receives nothing, and resume its role later', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 60 })
     let deaf = true
     network.pass = (from, to, bytes) => !(deaf && to === 1 && from !== 1 && bytes[3] === MCAST && bytes[4] === 2)
@@ -194,7 +194,7 @@ describe('a processor that receives nothing', () => {
     )
   })
 
-  it('is not considered failed because of earlier idle time', () => {
+  it('does not count token rotations from an earlier idle period', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 60 })
     members[0]!.send('first')
     network.run(6000)
@@ -208,7 +208,7 @@ describe('a processor that receives nothing', () => {
     assert.deepEqual(messages(members[1]!), ['1:first', '1:lost'])
   })
 
-  it('lists itself as failed, forms a ring alone, and rejoins when it receives again', () => {
+  it('makes a node that receives no multicasts form a ring alone, and rejoin when it receives again', () => {
     const failRecvConst = 60
     const { network, members } = form([1, 2, 3], { failRecvConst })
     let deaf = true
@@ -264,7 +264,7 @@ describe('the token of an idle ring', () => {
     }
   })
 
-  it('is released immediately when a member requests it to send', () => {
+  it('is released immediately when a member has a message to send', () => {
     for (const sender of [0, 1, 2]) {
       const { network, members } = form([1, 2, 3])
       network.run(1000)
@@ -285,7 +285,7 @@ describe('the token of an idle ring', () => {
     }
   })
 
-  it('makes full rotations again after a request', () => {
+  it('resumes full-speed rotations after a hold cancel', () => {
     const { network, members } = form([1, 2, 3])
     network.run(1000)
     const traffic = new Traffic(network)
@@ -300,7 +300,7 @@ describe('the token of an idle ring', () => {
     assert.equal(traffic.holdCancels.length > 0, true)
   })
 
-  it('is considered held one visit earlier by the other members', () => {
+  it('is considered held by the other members one visit before the representative holds it', () => {
     for (const [visits, calls] of [
       [31, 0],
       [32, 1],
@@ -336,7 +336,7 @@ describe('the token of an idle ring', () => {
     }
   })
 
-  it('needs no request while it is not held', () => {
+  it('needs no hold cancel while it is still rotating', () => {
     const { network, members } = form([1, 2, 3])
     members[1]!.send('a')
     network.run(2)
@@ -347,7 +347,7 @@ describe('the token of an idle ring', () => {
     assert.equal(messages(members[2]!).at(-1), '2:b')
   })
 
-  it('of another ring is not requested', () => {
+  it('is not released by a hold cancel from another ring', () => {
     const { network, members } = form([1, 2, 3])
     network.run(1000)
     const traffic = new Traffic(network)
@@ -364,7 +364,7 @@ describe('the token of an idle ring', () => {
   })
 })
 
-describe('a duplicate token', () => {
+describe('a duplicate Totem token', () => {
   it('is ignored', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
@@ -394,7 +394,7 @@ describe('a duplicate token', () => {
   })
 })
 
-describe('a lost token', () => {
+describe('a lost Totem token', () => {
   it('is retransmitted byte for byte at each retransmit timeout', () => {
     const { network } = form([1, 2, 3])
     network.run(300)
@@ -408,7 +408,7 @@ describe('a lost token', () => {
     }
   })
 
-  it('is noticed early by heartbeats', () => {
+  it('is detected before the token timeout if heartbeats are enabled', () => {
     const { network, members } = form([1, 2, 3], { heartbeatMs: 150 })
     const gathered = members[1]!.ring.stats.gather_entered
     // An idle ring, where the token is held, is no lost one.
@@ -421,7 +421,7 @@ describe('a lost token', () => {
     assert.ok(members.some(member => member.ring.stats.operational_token_lost > 0))
   })
 
-  it('is not reported by heartbeats while the token is only held', () => {
+  it('is not falsely reported by heartbeat detection while the token is merely held', () => {
     const { network, members } = form([1], { heartbeatMs: FAST.holdMs - 10 })
     const gathered = members[0]!.ring.stats.gather_entered
     network.run(2000)
@@ -453,8 +453,8 @@ describe('a lost token', () => {
   })
 })
 
-describe('merge detection', () => {
-  it('comes from the representative of an idle ring, once per rotation, and names its ring', () => {
+describe('a merge detect message', () => {
+  it('is sent by the representative of an idle ring, at most once per merge timeout, with its ring id', () => {
     const { network, members } = form([1, 2, 3])
     network.run(1000)
     const traffic = new Traffic(network)
@@ -470,7 +470,7 @@ describe('merge detection', () => {
     assert.ok(traffic.mergeDetects.length / 2 <= 2000 / FAST.mergeMs)
   })
 
-  it('is silent while messages flow', () => {
+  it('is not sent while the ring carries messages', () => {
     const { network, members } = form([1, 2, 3])
     members[0]!.send('first')
     network.run(20)
@@ -483,8 +483,8 @@ describe('merge detection', () => {
   })
 })
 
-describe('flow control on the ring', () => {
-  it('respects the window and max_messages, and subtracts its previous contribution', () => {
+describe('Totem flow control', () => {
+  it("respects the window and max_messages, and subtracts each node's previous contribution from fcc", () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     for (const member of members) for (let i = 0; i < 500; i++) member.send(`${i}`)
@@ -548,7 +548,7 @@ describe('flow control on the ring', () => {
   })
 })
 
-describe('a message that every member has', () => {
+describe('a multicast that every ring member has received', () => {
   /**
    * Requests message 1 from node 2 in the visit in which it sees for the `nth` time that all nodes have it. Returns
    * whether it is retransmitted.
@@ -572,13 +572,13 @@ describe('a message that every member has', () => {
     return traffic.mcasts.some(mcast => mcast.from === 2 && mcast.message.seq === 1)
   }
 
-  it('is kept until two tokens have confirmed it', () => {
+  it('is kept for retransmission until two successive tokens have confirmed it', () => {
     assert.equal(askAt(1), true)
     assert.equal(askAt(2), false)
   })
 })
 
-describe('memory', () => {
+describe('the memory use of a Totem node', () => {
   it('does not grow with the number of messages', () => {
     const { network, members } = form([1, 2, 3])
     const round = () => {
@@ -595,7 +595,7 @@ describe('memory', () => {
     assert.equal(messages(members[0]!).length, 33 * 900)
   })
 
-  it('does not grow with the number of rings, completed or not, with messages in flight', () => {
+  it('does not grow with the number of membership changes, even with messages in flight', () => {
     const { network, members } = form([1, 2, 3])
     const upheaval = (i: number) => {
       let count = 0

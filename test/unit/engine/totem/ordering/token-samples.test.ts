@@ -18,7 +18,7 @@ function samplesOf(rounds: readonly Round[]): TokenSamples {
   return samples
 }
 
-describe('the rotation time of the token', () => {
+describe('the measured token rotation time', () => {
   it('is unknown for an idle ring, which holds the token', () => {
     assert.equal(
       samplesOf([
@@ -30,21 +30,21 @@ describe('the rotation time of the token', () => {
     assert.equal(new TokenSamples().rotationMs, 0)
   })
 
-  it('is the median of the tokens that were not held', () => {
+  it('is the median of the rotations in which the token was not held', () => {
     // A message every now and then: the token goes round a few times, then waits for the next one.
     const rounds: Round[] = [501, 2, 2, 3, 240, 2, 3, 2, 501, 2, 3].map(ms => [ms, ms > 100])
     assert.equal(samplesOf(rounds).rotationMs, 2)
     assert.equal(samplesOf(Array(5).fill([700, false])).rotationMs, 700)
   })
 
-  it('follows a flood after two rotations, but not a lost or held token', () => {
+  it('reflects heavy load after two slow rotations, but ignores a single lost token and held tokens', () => {
     const after = (...rounds: Round[]) => samplesOf([...Array(50).fill([2, false]), ...rounds]).currentRotationMs
     assert.equal(after([900, false]), 2)
     assert.equal(after([900, false], [800, false]), 800)
     assert.equal(after([900, true], [800, true]), 0)
   })
 
-  it('counts the last hundred tokens', () => {
+  it('is based on the last hundred rotations', () => {
     assert.equal(samplesOf([...Array(300).fill([9, false]), ...Array(100).fill([4, false])]).rotationMs, 4)
   })
 })

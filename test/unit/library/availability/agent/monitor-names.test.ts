@@ -46,8 +46,8 @@ function reporterOf(
   })
 }
 
-describe('a name that resolves to the floating address', () => {
-  it('ends the probes and their copies, without a restart or another model', () => {
+describe("a monitor that uses a host name of the service's floating address", () => {
+  it('stops being used for probes, and its stray copy reports are dropped, without a restart', () => {
     const side = started()
     const standby = side.component('c', 2)
     side.submit(2, { do: 'copies', observed: { [standby]: { state: 'running', evidence: 'its monitor succeeds' } } })
@@ -60,7 +60,7 @@ describe('a name that resolves to the floating address', () => {
     assert.deepEqual(previewModel(side.context, side.context.state.model, true).updated, [])
   })
 
-  it('does not end a confirmed copy, which the monitor has found while no node was active', () => {
+  it('keeps a confirmed stray copy, which it found while no node was active', () => {
     const side = started()
     const report = (observed: ReportedObservation) =>
       side.submit(2, { do: 'copies', observed: { [side.component('c', 2)]: observed } })
@@ -74,7 +74,7 @@ describe('a name that resolves to the floating address', () => {
     assert.deepEqual([side.obey(), probedNodes(side)], [['n1 instantiate c'], []])
   })
 
-  it('does not overrule a monitor that has contradicted a stop, and is reported again later', async () => {
+  it('keeps being used for probes while it contradicts a stop, and the name is reported again later', async () => {
     const [side, clock] = [started(), manualClock()]
     Object.assign(side, { doubt: 'running', fails: () => true })
     side.crash('c', 1)
@@ -89,13 +89,13 @@ describe('a name that resolves to the floating address', () => {
     assert.deepEqual(probedNodes(side), [])
   })
 
-  it('is recognized in any spelling of an IPv6 address', () => {
+  it('is recognized with any spelling of an IPv6 address', () => {
     const side = started(file('', 'address = 2001:DB8:0::9/64'))
     side.submit(1, { do: 'resolved', lookups: [{ name: 'db.test', addresses: ['192.0.2.1', '2001:db8::9'] }] })
     assert.deepEqual(probedNodes(side), [])
   })
 
-  it('outlasts a load without lookups, even in maintenance mode', () => {
+  it('stays excluded from probes after a configuration load without DNS results, even in maintenance mode', () => {
     const side = started()
     side.submit(1, { do: 'replace', model: readModel(file()), lookups: FOUND })
     const model = readModel(file('monitor_interval = 7'))
@@ -105,14 +105,14 @@ describe('a name that resolves to the floating address', () => {
     assert.deepEqual(probedNodes(side), [])
   })
 
-  it('stays probed on a node where it has another address', () => {
+  it('is still used for probes on a node where the name resolves to another address', () => {
     const side = started()
     side.submit(2, { do: 'resolved', lookups: [{ name: 'db.test', addresses: ['127.0.0.1'], node: 'n2' }] })
     side.submit(1, { do: 'resolved', lookups: FOUND })
     assert.deepEqual(probedNodes(side), [2])
   })
 
-  it('stays probed with probe = yes or stopped codes', () => {
+  it('is still used for probes with probe = yes or monitor_stopped_codes', () => {
     for (const [keys, warning] of [
       ['probe = yes', /^$/],
       ['monitor_stopped_codes = 3', /remove the codes/],
@@ -124,7 +124,7 @@ describe('a name that resolves to the floating address', () => {
     }
   })
 
-  it('is not stored below level 7', () => {
+  it('is still used for probes below feature level 7, which stores no DNS results', () => {
     for (const level of [V0_2_LEVEL, V0_3_LEVEL]) {
       const side = started(file(), level)
       side.submit(1, { do: 'replace', model: readModel(file()), lookups: FOUND })
@@ -134,19 +134,19 @@ describe('a name that resolves to the floating address', () => {
   })
 })
 
-describe('the lookups of monitor names', () => {
-  it('are omitted where they would decide nothing', () => {
+describe('the DNS lookups of host names in monitor commands', () => {
+  it('are skipped if their result would not affect probing', () => {
     for (const text of [file('probe = no'), file('', 'run = /a')]) assert.deepEqual(monitorNamesOf(readModel(text)), [])
   })
 
-  it('delay a load for a limited time', async () => {
+  it('delay a configuration load only for a limited time', async () => {
     const clock = manualClock()
     const lookups = lookUpMonitorNames({ ...clock, lookUp: () => new Promise(() => {}) }, readModel(file()))
     await clock.advance(LOOKUP_WAIT_MS)
     assert.deepEqual(await lookups, [])
   })
 
-  it('are logged once by an agent if they end the probes', async () => {
+  it('are logged once by an agent if their result disables probing', async () => {
     const [side, clock] = [started(), manualClock()]
     const lines: string[] = []
     const warn = (line: string): void => void lines.push(line)
@@ -155,7 +155,7 @@ describe('the lookups of monitor names', () => {
     assert.match(lines.join('\n'), /^the monitor of component c uses db\.test, .* the default is probe = no.*$/)
   })
 
-  it('cover a stored model after an upgrade, outlast an outage, and are repeated after a load', async () => {
+  it('run for a stored model after an upgrade, survive a DNS outage, and are repeated after a load', async () => {
     const [side, clock] = [started(file(), V0_3_LEVEL), manualClock()]
     let addresses: readonly string[] = []
     const reporter = reporterOf(side, clock, () => addresses)

@@ -51,7 +51,7 @@ async function removedAgent(t: TestContext) {
   return active
 }
 
-describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
+describe('an agent whose node is removed from the ring for being slow', { timeout: 240_000 }, () => {
   it('keeps its component running', async t => {
     // An agent that only waits for a majority would then stop at once.
     t.mock.getter(NodeLease.prototype, 'remainingMs', () => 0)
@@ -68,7 +68,7 @@ describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
     assert.ok(agent.manager.hasJoined(service.self))
   })
 
-  it('is blocked because it is kept out, not because the other nodes are down', async t => {
+  it('reports that it is blocked because it is excluded, not because the other nodes are down', async t => {
     const { cpg, until, service, cluster } = await removedAgent(t)
     const keptOut = [{ nodeId: 1, cause: 'unknown', waitMs: 4000 }]
     t.mock.method(cluster.replicaStats, 'get', async (key: string) =>
@@ -82,7 +82,7 @@ describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
     cpg.reconfigure([[1, 2, 3]])
   })
 
-  it('says why its shutdown waits, and waits no longer than its lease', { timeout: AGENT_CLOSE_MS }, async t => {
+  it('logs why its shutdown is waiting, and waits no longer than its lease', { timeout: AGENT_CLOSE_MS }, async t => {
     const begin = t.mock.method(NodeLease.prototype, 'begin')
     const { until, agent } = await removedAgent(t)
     const warn = t.mock.method(agent, 'warn')
@@ -101,7 +101,7 @@ describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
 })
 
 describe('an agent that loses the majority', { timeout: 240_000 }, () => {
-  it('stops before its lease expires, unless another majority includes it', async t => {
+  it('stops its components before its lease expires, unless it joins another majority', async t => {
     const { cpg, until, service, agent } = await activeAgent(t, { ...SETTINGS, [SLOW_NODES_KEY]: 'no' })
     const { mock } = t.mock.method(NodeComponents.prototype, 'endAll')
     const formRing = async (...nodes: number[]): Promise<void> => {

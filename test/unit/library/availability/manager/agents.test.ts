@@ -24,8 +24,8 @@ function managerOf() {
 
 const JOIN = { do: 'join', node: 'n1', endsWithinMs: 700 } as const
 
-describe('the agent of a node', () => {
-  it('loses it when it has not said in time that it is alive', () => {
+describe('the availability agent of a node', () => {
+  it('loses its registration if it sends no heartbeat in time', () => {
     const { submit, lost, owner } = managerOf()
     submit(JOIN)
     const first = lost()!
@@ -39,7 +39,7 @@ describe('the agent of a node', () => {
     assert.equal(lost(), undefined)
   })
 
-  it('is waited for since its last sign of life, not since its end was noticed', () => {
+  it('times out relative to its last heartbeat, not to when its exit was noticed', () => {
     const { manager, submit, lost, owner } = managerOf()
     submit(JOIN)
     const before = lost()
@@ -48,7 +48,7 @@ describe('the agent of a node', () => {
     assert.deepEqual(lost(), before)
   })
 
-  it('is the only one', () => {
+  it('excludes any second agent for the same node', () => {
     const { submit, owner } = managerOf()
     submit(JOIN)
     assert.match(submit(JOIN, 1, 11).reason!, /process 10 on node 1 is the agent of safAmfNode=n1/)
@@ -58,7 +58,7 @@ describe('the agent of a node', () => {
     assert.deepEqual(owner(), { nodeId: 2, pid: 11 })
   })
 
-  it('waits for what the last one has started, unless it knows that this has ended', () => {
+  it('waits for the components of the previous agent, unless it knows that they have stopped', () => {
     const { manager, submit, lost } = managerOf()
     submit(JOIN)
     manager.left([{ nodeId: 1, pid: 10 }])
@@ -71,7 +71,7 @@ describe('the agent of a node', () => {
     assert.equal(submit({ ...JOIN, isUnsure: true }, 2, 12).isDone, true)
   })
 
-  it('lets others take over before it ends', () => {
+  it('lets other nodes take over its services before it exits', () => {
     const { manager, submit } = managerOf()
     const done: string[] = []
     const owners = [

@@ -71,14 +71,14 @@ function words(assignments: readonly InstanceAssignment[]): string {
     .join(', ')
 }
 
-describe('a 2N group', () => {
+describe('a service group with 2N redundancy', () => {
   const pair = site('saAmfSGRedundancyModel=2n', { units: 3, work: 2 })
 
   it('has one active and one standby unit, and a spare', () => {
     assert.equal(words(plan(pair, 'u1 u2 u3')), 'u1: w1 w2, u2: (w1 w2)')
   })
 
-  it('lets the standby take over, and does not go back', () => {
+  it('lets the standby take over, and does not fail back', () => {
     const after = plan(pair, 'u2 u3', plan(pair, 'u1 u2 u3'))
     assert.equal(words(after), 'u2: w1 w2, u3: (w1 w2)')
     assert.equal(words(plan(pair, 'u1 u2 u3', after)), 'u2: w1 w2, u3: (w1 w2)')
@@ -86,14 +86,14 @@ describe('a 2N group', () => {
   })
 })
 
-describe('an N+M group', () => {
+describe('a service group with N+M redundancy', () => {
   const levels = (units: string) => {
     const lines =
       'saAmfSGRedundancyModel=nplusm\nsaAmfSGNumPrefActiveSUs=3\nsaAmfSGNumPrefStandbySUs=2\nsaAmfSGMaxActiveSIsperSUs=3\nsaAmfSGMaxStandbySIsperSUs=6'
     return words(plan(site(lines, { units: 6, work: 6 }), units))
   }
 
-  it('has fewer spares, standbys and active units the fewer units there are', () => {
+  it('gives up spares first, then standbys, then active units as fewer units are available', () => {
     assert.equal(levels('u1 u2 u3 u4 u5 u6'), 'u1: w1 w2, u2: w3 w4, u3: w5 w6, u4: (w1 w2 w3), u5: (w4 w5 w6)')
     assert.equal(levels('u1 u2 u3 u4 u5'), levels('u1 u2 u3 u4 u5 u6'))
     assert.equal(levels('u1 u2 u3 u4'), 'u1: w1 w2, u2: w3 w4, u3: w5 w6, u4: (w1 w2 w3 w4 w5 w6)')
@@ -102,7 +102,7 @@ describe('an N+M group', () => {
     assert.equal(levels('u1'), 'u1: w1 w2 w3')
   })
 
-  it('lets a standby give up what it had for others, and take over', () => {
+  it('lets a standby drop its other standby assignments to take over from a failed unit', () => {
     const lines = 'saAmfSGRedundancyModel=nplusm\nsaAmfSGNumPrefActiveSUs=2\nsaAmfSGMaxActiveSIsperSUs=2'
     const group = site(lines, { units: 3, work: 4 })
     const before = plan(group, 'u1 u2 u3')
@@ -113,7 +113,7 @@ describe('an N+M group', () => {
   })
 })
 
-describe('an N-way group', () => {
+describe('a service group with N-way redundancy', () => {
   const group = site('saAmfSGRedundancyModel=nway', {
     units: 3,
     work: 3,
@@ -121,7 +121,7 @@ describe('an N-way group', () => {
     instance: 'saAmfSIPrefStandbyAssignments=2',
   })
 
-  it('has active and standby work on all units, and ranks of those that are ready', () => {
+  it('gives all units both active and standby assignments, and promotes the highest-ranked standby', () => {
     const before = plan(group, 'u1 u2 u3')
     assert.equal(words(before), 'u1: w1 (w2 w3), u2: w2 (w1 w3), u3: w3 (w1 w2)')
     const [first] = before.filter(({ instance, standbyRank }) => instance === 'w1' && standbyRank === 1)
@@ -133,8 +133,8 @@ describe('an N-way group', () => {
   })
 })
 
-describe('an N-way-active group', () => {
-  it('has each work on several units, and replaces one that fails', () => {
+describe('a service group with N-way-active redundancy', () => {
+  it('assigns each service instance to several units, and replaces a unit that fails', () => {
     const group = site('saAmfSGRedundancyModel=nwayactive', {
       units: 3,
       work: 1,
@@ -147,8 +147,8 @@ describe('an N-way-active group', () => {
   })
 })
 
-describe('a group without redundancy', () => {
-  it('has one work per unit, and moves it to a spare', () => {
+describe('a service group without redundancy', () => {
+  it('assigns one service instance per unit, and moves it to a spare if the unit fails', () => {
     const group = site('saAmfSGRedundancyModel=noredundancy', { units: 3, work: 2 })
     const before = plan(group, 'u1 u2 u3')
     assert.equal(words(before), 'u1: w1, u2: w2')
@@ -157,8 +157,8 @@ describe('a group without redundancy', () => {
   })
 })
 
-describe('a unit', () => {
-  it('takes no more than its components can', () => {
+describe('a service unit', () => {
+  it('gets no more assignments than its components have capacity for', () => {
     const group = site('saAmfSGRedundancyModel=2n', { units: 2, work: 2, capability: 'one_active_or_one_standby' })
     assert.equal(words(plan(group, 'u1 u2')), 'u1: w1, u2: (w1)')
     assert.deepEqual(plan(group, 'u1')[0]!.parts, [{ component: 'c', part: 'p' }])

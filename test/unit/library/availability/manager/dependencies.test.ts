@@ -22,7 +22,7 @@ function after(side: ManagerSide, operation: 'restart' | 'swap' | 'lock', name =
 }
 
 describe('the components of a service', () => {
-  it('stop in reverse for a restart and for a move', () => {
+  it('stop in reverse start order for a restart and for a move', () => {
     const side = new ManagerSide(CHAIN).start()
     assert.deepEqual(after(side, 'restart'), steps(`${STOP}, ${START}`))
     assert.deepEqual(after(side, 'swap', 'safSi=s,safApp=s'), [...steps(STOP), ...steps(START, 2)])
@@ -52,7 +52,7 @@ describe('the components of a service', () => {
     assert.deepEqual(side.obey(), [...steps('cleanup c, terminate b, terminate a'), ...steps(START, 2)])
   })
 
-  it('are not active while one is starting', () => {
+  it('do not count as active while one of them is still starting', () => {
     const side = new ManagerSide(CHAIN)
     const seen: string[] = []
     side.fails = words => words.endsWith(' c') && !seen.push(side.explain('safSi=s,safApp=s'))
@@ -63,7 +63,7 @@ describe('the components of a service', () => {
     )
   })
 
-  it('move if one does not start, and try again later', () => {
+  it('move to another node if one of them does not start, and are retried later', () => {
     const side = new ManagerSide(CHAIN)
     side.fails = words => words.endsWith('instantiate b')
     side.start()
@@ -74,8 +74,8 @@ describe('the components of a service', () => {
   })
 })
 
-describe('the long form', () => {
-  it('orders instances that depend on each other', () => {
+describe('an availability model in the long SA Forum format', () => {
+  it('starts and stops dependent service instances in dependency order', () => {
     const text = longForm(
       component('a', 'local') + component('b', 'local'),
       instance('a') + instance('b', 'safDepend = a {\n}'),
@@ -85,7 +85,7 @@ describe('the long form', () => {
     assert.deepEqual(after(side, 'lock'), steps('terminate b, terminate a'))
   })
 
-  it('orders instantiation levels', () => {
+  it('starts and stops components in the order of their instantiation levels', () => {
     const components = [1, 2].map(level => component(`l${level}`, 'sa_aware', `saAmfCompInstantiationLevel = ${level}`))
     const side = new ManagerSide(longForm(components.join(''), '')).start()
     assert.deepEqual(after(side, 'restart'), steps('terminate l2, terminate l1, instantiate l1, instantiate l2'))

@@ -50,14 +50,14 @@ function leftBehind(monitor: string, isAddress = false, works = false) {
   return { dn, units, cleanups, held, hold }
 }
 
-describe('a held component', { timeout: 240_000 }, () => {
+describe('a component that an earlier agent left in maintenance mode', { timeout: 240_000 }, () => {
   before(() => guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000))
   after(() => {
     guardOf(SYSTEM_HOST).guardUntil('lease', undefined)
     rmSync(FOLDER, { recursive: true })
   })
 
-  it('may still run after a failed adoption and a failed stop, unless it has a stopped code', async () => {
+  it('counts as possibly running after a failed adoption and stop, unless its monitor has a "stopped" code', async () => {
     const outcomes = []
     for (const monitor of [UNCLEAR, 'monitor = /bin/false', 'monitor = /bin/false\nmonitor_stopped_codes = 1', '']) {
       const { dn, units, cleanups, held } = leftBehind(monitor)
@@ -69,7 +69,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     assert.deepEqual(outcomes, [failure, failure, undefined, failure])
   })
 
-  it('has stopped only when its monitor says so, if it was restarted by hand', async () => {
+  it('counts as stopped only when its monitor confirms it, if it was restarted by hand', async () => {
     for (const isSwept of [false, true]) {
       const runs = join(FOLDER, `runs-${isSwept}`)
       const { dn, units, cleanups } = leftBehind(`monitor = /bin/sh -c 'echo >>${runs}; [ $(wc -l <${runs}) -le 2 ]'`)
@@ -104,7 +104,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     }
   })
 
-  it('has its deleted run record restored, but only while its process runs', async t => {
+  it('has its run record restored after a deletion, but only while its process runs', async t => {
     const { dn, cleanups, held } = leftBehind('')
     const child = spawn('/bin/sleep', ['1000'], { detached: true, stdio: 'ignore' })
     t.after(() => child.kill())
@@ -125,7 +125,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     assert.deepEqual(held.names, [])
   })
 
-  it('keeps the stop command in a restored record', () => {
+  it('keeps its stop command in a restored run record', () => {
     const { dn, cleanups, held } = leftBehind('', true)
     const { cleanup } = cleanups.heldRecords()[0]!
     const command = { path: '/bin/true', arguments: [], environment: {}, timeoutMs: 1 }
@@ -136,14 +136,14 @@ describe('a held component', { timeout: 240_000 }, () => {
     assert.deepEqual(cleanups.heldRecords()[0]?.cleanup.command, command)
   })
 
-  it('is checked by its monitor without being adopted', async () => {
+  it('can be checked by its monitor without being adopted', async () => {
     for (const works of [true, false]) {
       const { dn, held, units } = leftBehind(`monitor = /bin/${works}`)
       assert.deepEqual([await held.inspect(units), held.names], [works ? [dn] : [], [dn]])
     }
   })
 
-  it('has its deleted address restored, unless another node has it', async () => {
+  it('has its floating address restored after a deletion, unless another node has that address', async () => {
     const { dn, component } = leftBehind('monitor = /bin/false').units[0]!.components[0]!
     const adopt = async (isFree: boolean) => {
       const change = mock.fn()
@@ -156,7 +156,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     await Promise.all([true, false].map(adopt))
   })
 
-  it('is not confirmed until the node has reported an address that was moved to it', async () => {
+  it('is not confirmed until its node has reported a floating address that was moved there', async () => {
     const { held, units } = leftBehind('monitor = /bin/true')
     Object.assign(units[0]!.components[0]!.component, { address: { ip: '192.0.2.1' } })
     const confirm = (isKnown: boolean) =>
@@ -165,7 +165,7 @@ describe('a held component', { timeout: 240_000 }, () => {
     await confirm(true)
   })
 
-  it('is confirmed only when its address is permanent', async () => {
+  it('is confirmed only once its floating address no longer expires', async () => {
     const present = leftBehind('monitor = /bin/true', true)
     assert.deepEqual([await present.held.hold(present.units), present.hold.mock.callCount()], [[present.dn], 1])
     const gone = leftBehind('monitor = /bin/false', true)

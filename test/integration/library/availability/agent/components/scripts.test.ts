@@ -78,10 +78,10 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
   }
 }
 
-describe('a component with scripts', { timeout: 240_000 }, () => {
+describe('a component with start and stop scripts', { timeout: 240_000 }, () => {
   const ADDRESS = { instantiate: 'touch address', terminate: 'echo >> stops; test ! -e stuck && rm address' }
 
-  it('takes over a new monitor while it runs, and is stopped by its old command', async t => {
+  it('gets a new monitor without a restart, and is stopped with its old stop script when that changes', async t => {
     const { is, until, has, lines, edit } = fixture(t, { ...ADDRESS, monitor: 'test -e address' })
     await is('instantiated')
     await edit('test -e', 'touch monitored; test -e')
@@ -92,7 +92,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
     assert.deepEqual([has('address'), lines('stops')], [false, 1])
   })
 
-  it('gets a longer stop timeout only when the other nodes wait for it', async t => {
+  it("gets a longer stop timeout only after the other nodes' takeover delay has been extended to match", async t => {
     const { is, until, lines, edit, agent } = fixture(t, ADDRESS)
     await is('instantiated')
     const waits: number[] = []
@@ -113,7 +113,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
     cpg.reconfigure([[1, 2, 3]])
   })
 
-  it('has a failed stop logged once, and restarts after a later attempt', async t => {
+  it('logs a failed stop once, and restarts after a later attempt', async t => {
     const { cpg, is, until, has, lines, folder, log } = fixture(t, {
       ...ADDRESS,
       instantiate: 'touch address; echo >> starts',
@@ -146,7 +146,7 @@ describe('a component with scripts', { timeout: 240_000 }, () => {
     await is('uninstantiated')
   })
 
-  it('is cleaned up before the first start if an earlier agent has left it', async t => {
+  it('is cleaned up before the first start if an earlier agent left it running', async t => {
     const { folder, is, lines } = fixture(t, { instantiate: 'test ! -e address || echo >> twice', terminate: 'true' })
     const command = { path: '/bin/rm', arguments: [join(folder, 'address')], environment: {}, timeoutMs: 30_000 }
     const cleanup = { component: COMPONENT, unit: 'u', command, isStopCommand: true, state: STATES.running }

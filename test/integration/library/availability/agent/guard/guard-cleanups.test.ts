@@ -55,8 +55,8 @@ function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefine
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('a component that restarts in place after its engine', { timeout: 240_000 }, () => {
-  it('is still cleaned up before that engine', async () => {
+describe('a container component that restarts in place after its container engine', { timeout: 240_000 }, () => {
+  it('is still cleaned up before the engine', async () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'restarts')
     const stops = join(FOLDER, 'stop-order')
     const block = (name: string) =>
@@ -78,8 +78,8 @@ describe('a component that restarts in place after its engine', { timeout: 240_0
   })
 })
 
-describe('a foreground program', { timeout: 240_000 }, () => {
-  it('runs until the stop command of a later component has finished, which may need it', async () => {
+describe('a component that is a foreground process', { timeout: 240_000 }, () => {
+  it('keeps running until the stop command of a later component, which may need it, has finished', async () => {
     // The deadline stays a little ahead, so half of the time has passed almost at once.
     const cleanups = new GuardCleanups(SYSTEM_HOST, () => hostClock() + 50)
     cleanups.keep('engine', { component: 'e', unit: 'u', isStopCommand: false, state: STATES.running, graceMs: 1000 })
@@ -90,7 +90,7 @@ describe('a foreground program', { timeout: 240_000 }, () => {
   })
 })
 
-describe('the cleanups of a guard', { timeout: 240_000 }, () => {
+describe('the component cleanups that the guard process runs', { timeout: 240_000 }, () => {
   it('run once, in reverse start order', async () => {
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('address', stopWith('echo address >> order'))
@@ -180,7 +180,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
     assert.match((await run(stopWith('', { command })))!, /spawn E2BIG$/)
   })
 
-  it('keep the record of a failure, until an administrator deletes it', async () => {
+  it('keep the run record after a failure, until an administrator deletes it', async () => {
     const file = join(FOLDER, 'failed.json')
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('c', stopWith('exit 1', { file }))
@@ -190,7 +190,7 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   })
 })
 
-describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () => {
+describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 240_000 }, () => {
   const DN = 'safComp=c,safSu=s-n1,safSg=s,safApp=s'
   const fileWith = (lines: string) => `service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`
   const componentOf = (lines: string) => readModel(fileWith(lines)).applications[0]!.groups[0]!.units[0]!.components[0]!
@@ -234,7 +234,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
     assert.deepEqual(excused, [7])
   })
 
-  it('may refuse both the probe and the start', async () => {
+  it('excuses a failed stop with a setup error if both the probe and the start reported that error', async () => {
     const excused = await excusedCodes(async (cleanups, component) => {
       const starts = new ComponentStarts(SYSTEM_HOST, cleanups)
       await probe(cleanups, component, starts)
@@ -246,7 +246,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
     assert.deepEqual(excused, [5, 6, 7])
   })
 
-  it('may report a wrong set-up where no start was attempted', async () => {
+  it('excuses a failed stop with a setup error if no start was attempted', async () => {
     assert.deepEqual(await excusedCodes(probe), [5, 6, 7])
   })
 
@@ -258,7 +258,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
     ['systemd = db', [1, 7], 'stopped'],
     ['systemd = db\nmonitor_timeout = 1', [1], 'unclear'],
   ] as const) {
-    it(`is ${verdict} after the exit codes ${codes} with ${JSON.stringify(lines)}`, async () => {
+    it(`yields "${verdict}" after the exit codes ${codes} with the settings ${JSON.stringify(lines)}`, async () => {
       const left: number[] = [...codes]
       const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
       assert.equal(
@@ -268,13 +268,13 @@ describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () =
     })
   }
 
-  it('queries the unit although it has a health check', () => {
+  it("queries the unit's state even if the component also has a health check", () => {
     const monitor = statusMonitorOf(SYSTEM_HOST, DN, componentOf('systemd = db@main\nmonitor = /check'))!
     assert.match(monitor.arguments.join(' '), /ActiveState.* db@main\.service$/)
   })
 })
 
-describe('the records of running components', { timeout: 240_000 }, () => {
+describe('the on-disk records of running components', { timeout: 240_000 }, () => {
   /** Writes a record as a guard that has exited would leave it. */
   function leave(name: string, groups: object[], change: object = {}): string {
     const file = join(FOLDER, name)
@@ -284,7 +284,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     return file
   }
 
-  it('are taken over only from a dead guard of this boot, without processes that have reused an id', async () => {
+  it('are taken over only from a dead guard process of this boot, and exclude reused process ids', async () => {
     const family = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!
     const { pid } = family
     const startTime = readFileSync(`/proc/${pid}/stat`, 'latin1').split(' ')[21]
@@ -312,7 +312,7 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     assert.match(warnings.join('\n'), /^ignoring \S+n1\+4\.json, which cannot be read: .*$/)
   })
 
-  it('let the next agent ignore a failed stop only after a successful one', async () => {
+  it('let the next agent ignore a failed stop only if an earlier stop succeeded', async () => {
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     const cleanup = stopWith('rm address', { file: join(FOLDER, 'n3+1.json') })
     const repeat = () => run(readLeftovers(SYSTEM_HOST, FOLDER, 'n3+', assert.fail)[0]!.cleanup)
@@ -348,8 +348,8 @@ describe('the records of running components', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a run record that cannot be written to its folder', () => {
-  it('is found in a fallback folder, until the component has stopped', t => {
+describe("a component's run record that cannot be written to its usual folder", () => {
+  it('is kept in a fallback folder until the component has stopped', t => {
     const folder = join(FOLDER, 'no-folder')
     writeFileSync(folder, '')
     const [cleanups, file] = [new GuardCleanups(SYSTEM_HOST), join(folder, 'c.json')]
@@ -361,7 +361,7 @@ describe('a run record that cannot be written to its folder', () => {
     assert.deepEqual(readLeftovers(SYSTEM_HOST, folder, '', assert.fail), [])
   })
 
-  it('avoids a fallback folder that other users can write', t => {
+  it('is not kept in a fallback folder that other users can write to', t => {
     const file = join(FOLDER, 'blocked', 'c.json')
     writeFileSync(dirname(file), '')
     const [first, second] = [1, 2].map(() => {
@@ -375,7 +375,7 @@ describe('a run record that cannot be written to its folder', () => {
     assert.equal(findRecordFile(SYSTEM_HOST, file), undefined)
   })
 
-  it('prevents the start if no folder is writable', async t => {
+  it('prevents the component from starting if no folder is writable', async t => {
     // No folder belongs to this user.
     t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
     const cleanups = new GuardCleanups(SYSTEM_HOST)

@@ -20,8 +20,8 @@ import { recordScript } from '../../../../../support/availability/record-script.
 import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
-describe('the leftovers of an agent', { timeout: 240_000 }, () => {
-  it('are cleaned up after their frozen guard is killed', async t => {
+describe('components that a dead agent left running', { timeout: 240_000 }, () => {
+  it('are cleaned up after their frozen guard process is killed', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-leftovers-'))
     const [address, run] = [join(folder, 'address'), join(folder, 'run')]
     process.env.COROSYNC_AMF_RUN_DIR = run
@@ -44,7 +44,7 @@ describe('the leftovers of an agent', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a voter outside the model', { timeout: 240_000 }, () => {
+describe('a voter that the availability model does not list', { timeout: 240_000 }, () => {
   const cluster = { engine: 'daemon' } as never
   let folder: string
   beforeEach(() => {
@@ -99,13 +99,13 @@ describe('a voter outside the model', { timeout: 240_000 }, () => {
     return output.join()
   }
 
-  it('reports through its agent or its only replica, but not through a tool beside them', async () => {
+  it('reports that it runs no component through its agent or its only replica, but not through a tool', async () => {
     assert.equal(await reportOf(true, [1, 2, 2]), 'idle')
     assert.equal(await reportOf(false, [1, 2]), 'idle')
     assert.equal(await reportOf(false, [1, 2, 2]), '')
   })
 
-  it("reads the folder of its node's agent, even after a merge and a restart", async () => {
+  it("reads the run records in its agent's folder, even after a merge and a restart", async () => {
     const other = mkdtempSync(join(folder, 'other-'))
     writeFileSync(join(other, 'daemon+n2+1.json'), '')
     assert.match(await reportOf(true, [1, 2], join(other, 'daemon+n2+')), /a component may still run here/)
@@ -117,7 +117,7 @@ describe('a voter outside the model', { timeout: 240_000 }, () => {
     assert.equal(await reportOf(true, [1, 2]), 'idle')
   })
 
-  it('logs an invalid run record, and does not report that it is idle', async () => {
+  it('logs an invalid run record, and does not report that it runs no component', async () => {
     for (const text of ['{"vers', '{"version":2}']) {
       writeFileSync(join(folder, 'daemon+n2+1.json'), text)
       assert.match(await reportOf(true, [1, 2]), /^Another node cannot start services.*1\.json is not a valid.*it\.$/)

@@ -39,10 +39,10 @@ async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   return { owner, started, guard }
 }
 
-describe('the guard of a process', { timeout: 240_000 }, () => {
+describe('the guard process of an agent', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
-  it('kills the children of a frozen process', async () => {
+  it("kills the agent's child processes if the agent is frozen past its lease", async () => {
     const { owner, started, guard } = await startOwner('stopped', { LEASE_MS: '200' })
     owner.kill('SIGUSR2')
     await eventually(() => readProcess(SYSTEM_HOST, owner.process.pid!)?.isStopped && !isAlive(started))
@@ -55,7 +55,7 @@ describe('the guard of a process', { timeout: 240_000 }, () => {
     await eventually(async () => !(await isGuarded(SYSTEM_HOST, guard)))
   })
 
-  it('runs the cleanup commands after the process is killed, and exits only afterwards', async () => {
+  it('runs the cleanup commands after the agent is killed, and exits only afterwards', async () => {
     const env = { LAST_COMMAND: `until [ -e ${fileOf('go')} ]; do sleep 0.01; done; echo done > ${fileOf('last')}` }
     const { owner, started, guard } = await startOwner('commands', env)
     owner.kill('SIGKILL')
@@ -82,7 +82,7 @@ describe('the guard of a process', { timeout: 240_000 }, () => {
     assert.equal(await run(), 0)
   })
 
-  it('kills a process that hangs', async () => {
+  it('kills an agent that hangs', async () => {
     const { owner, started } = await startOwner('hangs', { AWAKE_MS: '200' })
     owner.kill('SIGUSR2')
     assert.equal((await owner.ended).signal, 'SIGKILL')

@@ -25,10 +25,10 @@ function lastExpiry(leaseMs: number, endsWithinMs: number, firstTick: number): n
   return expiresAt
 }
 
-describe('the lifetime of a floating address', () => {
+describe('the kernel lifetime of a floating IP address', () => {
   const cases = [300, 1288, 2179, 5001, 10_941, 31_000].flatMap(leaseMs => [0, 37, 99].map(tick => ({ leaseMs, tick })))
 
-  it('outlasts the lease', () => {
+  it("outlasts the node's lease", () => {
     for (const { leaseMs, tick } of cases) assert.ok(lastExpiry(leaseMs, addressGoneWithinMs(leaseMs), tick) > leaseMs)
   })
 

@@ -144,7 +144,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
     assert.deepEqual(ends, [])
   })
 
-  it('fails when all processes of its start script have exited', async () => {
+  it('fails when all processes launched by its start script have exited', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > lost', Terminate: 'exit 0' }))
     await program.instantiate([])
     process.kill(Number(await read('lost')), 'SIGKILL')
@@ -152,7 +152,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 0$/)
   })
 
-  it('has all processes of its start script terminated by a cleanup', async () => {
+  it('has all processes launched by its start script terminated by a cleanup', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > left', Terminate: 'exit 1' }))
     await program.instantiate([])
     const pid = await read('left')
@@ -162,7 +162,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
     assert.equal(isAlive(pid), false)
   })
 
-  it('does not mention SIGKILL if a stop fails with nothing to kill', async () => {
+  it('does not mention SIGKILL in the error of a failed stop if no process is left to kill', async () => {
     await assert.rejects(
       local(componentWith({ Instantiate: 'exit 0', Terminate: 'exit 1' })).terminate(),
       /exit code 1$/,
@@ -185,7 +185,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a monitor of a component', { timeout: 240_000 }, () => {
+describe('the long-running monitor process of a component', { timeout: 240_000 }, () => {
   it('runs as long as the component, and reports a failure by exiting', async () => {
     const failures: string[] = []
     const component = componentWith({
@@ -249,7 +249,7 @@ describe('a component with start and stop commands', () => {
   })
 })
 
-describe('a periodic monitor', { timeout: 240_000 }, () => {
+describe('the periodic monitor of a component', { timeout: 240_000 }, () => {
   /** The monitor exits with these codes in turn, and then with 0. */
   function polled(t: TestContext, codes: string, keys: string) {
     const monitor = script(`echo >> $0.runs; exit $(echo ${codes} | cut -c $(wc -l < $0.runs))`)
@@ -277,7 +277,7 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
     assert.match(failures.join(), /exit code 2$/)
   })
 
-  it('counts only consecutive failures after the start, and logs the others', async t => {
+  it('counts only consecutive failures towards monitor_failures, and logs the tolerated ones', async t => {
     const { program, failures, warnings } = polled(t, '10230456', 'monitor_failures = 3')
     await program.instantiate([])
     await eventually(() => failures.length > 0)
@@ -288,7 +288,7 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
     )
   })
 
-  it('tolerates as many failures at the end of maintenance mode', async t => {
+  it('also applies monitor_failures when maintenance mode ends', async t => {
     for (const [codes, isAdopted] of [
       ['10', true],
       ['11', false],
@@ -299,7 +299,7 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
     }
   })
 
-  it('names start_timeout if it does not succeed in time', async t => {
+  it('fails with an error that names start_timeout if it does not succeed in time', async t => {
     const { program } = polled(t, '11', 'saAmfCompInstantiateTimeout=1')
     await assert.rejects(
       program.instantiate([]),
@@ -309,7 +309,7 @@ describe('a periodic monitor', { timeout: 240_000 }, () => {
 })
 
 describe('an SA-aware component whose callbacks fail', { timeout: 240_000 }, () => {
-  it('has SIGKILL in the reason only if it was to stop or to release its work', async t => {
+  it('mentions SIGKILL in the error only if the callback was to terminate or to release an assignment', async t => {
     const registry = new ComponentRegistry(SYSTEM_HOST, () => {})
     t.mock.method(registry, 'expect', () => read('aware'))
     const program = new AwareProgram(

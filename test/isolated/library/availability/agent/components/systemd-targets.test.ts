@@ -29,14 +29,14 @@ function run(command: { readonly arguments: readonly string[] } | undefined, env
   return [status, stdout]
 }
 
-describe('a systemd target', () => {
-  it('is stopped together with its units and theirs, and fails to stop if they are unknown', () => {
+describe('a component that is a systemd target', () => {
+  it('is stopped together with its units, recursively, and fails to stop if they cannot be listed', () => {
     const stop = commandOf(SYSTEM_HOST, 'c', COMPONENT, 'terminate')
     assert.deepEqual(run(stop, {}), [0, String.raw`stop -- app.target a.service sub.target b\x2dc.mount`])
     assert.deepEqual(run(stop, { IS_DOWN: '1' }), [1, 'stop -- app.target'])
   })
 
-  it('has not stopped while one of its units may run', () => {
+  it('does not count as stopped while one of its units may be running', () => {
     const cases = [{ ACTIVE: 'app.target' }, { ACTIVE: 'a.service' }, { IS_DOWN: '1' }, {}]
     assert.deepEqual(
       cases.map(env => run(statusMonitorOf(SYSTEM_HOST, 'c', COMPONENT), env)[0]),
@@ -44,7 +44,7 @@ describe('a systemd target', () => {
     )
   })
 
-  it('gets a warning about the units that systemd leaves running', () => {
+  it('causes a warning about the units that systemd would leave running', () => {
     assert.match(adviceOnModel(MODEL)[0]!.message, /units without PartOf=app.target keep running/)
   })
 })

@@ -14,7 +14,7 @@ import { ManagerSide } from '../../../../../support/availability/manager-side.js
 import { manualClock } from '../../../../../support/availability/manual-clock.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
-describe('an agent that may fence', { timeout: 240_000 }, () => {
+describe('an availability agent with fencing configured', { timeout: 240_000 }, () => {
   it('spares a node that is still in the ring, and gives the parameters on standard input', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-fencer-'))
     t.after(() => rmSync(folder, { recursive: true }))
@@ -41,13 +41,13 @@ describe('an agent that may fence', { timeout: 240_000 }, () => {
   })
 })
 
-describe('an agent of one of two quorate sides', { timeout: 240_000 }, () => {
+describe('an agent in one of two quorate partitions', { timeout: 240_000 }, () => {
   const pairWith = (fence: string, keys = '') => {
     const text = `service = s {\nnodes = n1 n2\ncomponent = a {\nrun = /a\n}\n}\nnode = n1 {\nfence = ${fence}\n}\n${keys}`
     return new ManagerSide(text, { quorum: 'split' }, FEATURE_LEVEL).start()
   }
 
-  it('keeps to its turns after a restart, and runs nothing if the claim outlasts the turn', async () => {
+  it('keeps its fencing schedule after a restart, and does not fence if its turn ends before it can start', async () => {
     const [side, clock] = [pairWith('/nonexistent'), manualClock()]
     const host = { ...SYSTEM_HOST, ...clock, timeOfDayMs: () => 1e12 + clock.uptimeMs() }
     const claims: number[] = []
@@ -69,7 +69,7 @@ describe('an agent of one of two quorate sides', { timeout: 240_000 }, () => {
     assert.deepEqual(claims, [5000, 75_000, 130_000])
   })
 
-  it('cancels its attempt when a merge brings the other node back', async t => {
+  it('cancels its fencing attempt when a merge brings the other node back', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-fencer-'))
     t.after(() => rmSync(folder, { recursive: true }))
     const path = join(folder, 'fence')
@@ -88,7 +88,7 @@ describe('an agent of one of two quorate sides', { timeout: 240_000 }, () => {
     assert.match(submit.mock.calls[1]!.arguments[0].reason, /the node has returned/)
   })
 
-  it('kills the children of an attempt that fails or outlasts its turn', async t => {
+  it('kills the child processes of a fencing attempt that fails or outlasts its turn', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-fencer-'))
     const keepAlive = setInterval(() => {}, 1000)
     t.after(() => {

@@ -12,7 +12,7 @@ import { hostClock } from '../../../../../../src/library/availability/agent/proc
 import { STATES } from '../../../../../support/availability/component-states.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
-describe('a guard whose lease expires', { timeout: 240_000 }, () => {
+describe('a guard process whose lease expires', { timeout: 240_000 }, () => {
   it('stops the components for which it has not confirmed maintenance mode', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
     const keys = ['held', 'late', 'unrecorded']
@@ -46,8 +46,8 @@ describe('a guard whose lease expires', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a guard that is killed', { timeout: 240_000 }, () => {
-  it('leaves a held component able to write its output', async t => {
+describe('a guard process that is killed', { timeout: 240_000 }, () => {
+  it('leaves a component in maintenance mode able to write its output', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
     const key = 'writer'
     guardOf(SYSTEM_HOST).keepCleanup(key, {

@@ -30,7 +30,7 @@ async function pidIn(name: string): Promise<number> {
   return Number(readFileSync(file, 'latin1'))
 }
 
-describe('a process group', { timeout: 240_000 }, () => {
+describe('the process group of a component', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
   it('reports how its process exited', async () => {

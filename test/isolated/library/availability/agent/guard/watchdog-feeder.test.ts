@@ -43,7 +43,7 @@ function mockDevice(t: TestContext, isNowayout: boolean, options = MAGICCLOSE) {
   return { setting, state, guard, written: () => readFileSync(setting.device, 'latin1') }
 }
 
-describe('a watchdog', { skip: unless('linux') }, () => {
+describe('a watchdog device', { skip: unless('linux') }, () => {
   it('with nowayout is fed after a clean stop, until the next guard takes it back', async t => {
     const { setting, state, guard, written } = mockDevice(t, true, 0)
     const [first, next] = [guard(), guard()]
@@ -52,13 +52,13 @@ describe('a watchdog', { skip: unless('linux') }, () => {
     await eventually(() => next.use(setting, true) === 3000)
   })
 
-  it('without nowayout is stopped', t => {
+  it('without nowayout is disarmed at a clean stop', t => {
     const { setting, state, guard, written } = mockDevice(t, false)
     const only = guard()
     assert.deepEqual([only.use(setting, true), only.use(undefined, true), state.feeder, written()], [3000, 0, 0, 'V'])
   })
 
-  it('is refused if any close stops it', t => {
+  it('is refused if any close of the device disarms it', t => {
     const { setting, guard } = mockDevice(t, false, 0)
     assert.match(`${guard().use(setting, true)}`, /stops when its process is killed/)
   })

@@ -48,7 +48,7 @@ function stalledLease(t: TestContext) {
   return { clock, owner, run }
 }
 
-describe('a lease whose heartbeats wait for the disks', () => {
+describe('a node lease whose heartbeats are blocked by stalled disks', () => {
   it('lasts while it is renewed in memory, each time for the committed time', async t => {
     const { owner, run } = stalledLease(t)
     assert.equal(await run(40), 'stalled')
@@ -58,7 +58,7 @@ describe('a lease whose heartbeats wait for the disks', () => {
     assert.equal(await run(14), 'stalled,expired')
   })
 
-  it('expires if other nodes do not respect such renewals', async t => {
+  it('expires if other nodes do not honour in-memory renewals', async t => {
     const { owner, run } = stalledLease(t)
     owner.mayRenewInMemory = () => false
     assert.equal(await run(14), 'expired')
@@ -71,7 +71,7 @@ describe('a lease whose heartbeats wait for the disks', () => {
   })
 })
 
-describe('the timer of a lease in memory', () => {
+describe('the expiry timer of a node lease that can be renewed in memory', () => {
   function joined(level: number) {
     const owner = { nodeId: 7, pid: 1 }
     const manager = new AmfManager()
@@ -100,7 +100,7 @@ describe('the timer of a lease in memory', () => {
     }
   })
 
-  it('ends the lease by itself below feature level 5', () => {
+  it('ends the lease without a poll below feature level 5', () => {
     assert.equal(joined(V0_1_LEVEL).hasLease(), false)
   })
 })

@@ -53,8 +53,8 @@ async function pidIn(t: TestContext, name: string): Promise<number> {
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('a daemon', { timeout: 240_000 }, () => {
-  it('stops with its own command and no other, and is reaped', { skip: unless('linux') }, async t => {
+describe("a process that a component's command has daemonized", { timeout: 240_000 }, () => {
+  it("is stopped with that command's processes and no others, and is reaped", { skip: unless('linux') }, async t => {
     const groups = ['a', 'b'].map(name => new ProcessGroup(SYSTEM_HOST, shell(`${daemonize(name)}; exec sleep 1000`)))
     const [a, b] = [await pidIn(t, 'a'), await pidIn(t, 'b')]
     await eventually(() => [a, b].every(pid => readProcess(SYSTEM_HOST, pid)?.parent === guardOf(SYSTEM_HOST).pid()))
@@ -71,7 +71,9 @@ describe('a daemon', { timeout: 240_000 }, () => {
     assert.equal(isAlive(pid), false)
   })
 
-  it('is found without its supervisor, from the identity of its command', { skip: unless('linux') }, async t => {
+  it('is found without its supervisor, from the recorded identity of the command', {
+    skip: unless('linux'),
+  }, async t => {
     const { family, ended } = new GuardCleanups(SYSTEM_HOST).spawn(undefined, shell(daemonize('left')))
     const recorded = JSON.stringify(family!.identity)
     await ended
@@ -81,7 +83,7 @@ describe('a daemon', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a mock cgroup', () => {
+describe('cgroup-based process tracking', () => {
   const scope = join(FOLDER, 'own.scope')
   mkdirSync(scope)
   writeFileSync(join(scope, 'cgroup.procs'), '')
@@ -96,7 +98,7 @@ describe('a mock cgroup', () => {
     )
   })
 
-  it('adds its processes to a family, except the supervisor', t => {
+  it('attributes all processes in the cgroup to the command, except the supervisor', t => {
     const [child, cgroup] = inNewCgroup(SYSTEM_HOST, scope, () =>
       spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' }),
     )
@@ -110,8 +112,8 @@ describe('a mock cgroup', () => {
   })
 })
 
-describe('the time after SIGTERM', { timeout: 240_000 }, () => {
-  it('lets programs save their data in the reverse order of their starts, even if they are frozen', {
+describe('the grace period between SIGTERM and SIGKILL', { timeout: 240_000 }, () => {
+  it('lets components save their data in reverse start order, even if they are frozen', {
     skip: unless('linux'),
   }, async t => {
     const cleanups = new GuardCleanups(SYSTEM_HOST, () => hostClock() + 600_000)
@@ -163,12 +165,12 @@ describe('the time after SIGTERM', { timeout: 240_000 }, () => {
   })
 })
 
-describe('the user of a component', { timeout: 240_000 }, () => {
+describe('the user setting of a component', { timeout: 240_000 }, () => {
   const componentOf = (lines: string) =>
     readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
       .components[0]!
 
-  it('runs its commands', { skip: unless('root') }, async () => {
+  it("runs the component's commands as that user", { skip: unless('root') }, async () => {
     const script = 'test "$(id -G)" = "$(id -G nobody)" && echo $(id -un) $USER $HOME $LD_X >/dev/stdout'
     const component = componentOf(`run = /bin/sh -c '${script}'\nuser = nobody\nenv = HOME=/srv LD_X=late`)
     const group = new ProcessGroup(SYSTEM_HOST, {
@@ -178,7 +180,7 @@ describe('the user of a component', { timeout: 240_000 }, () => {
     assert.deepEqual([await group.ended, group.output()], [0, 'nobody nobody /srv late'])
   })
 
-  it('must exist, and no exit code then suggests that the component has stopped', async () => {
+  it('must name an existing user, and the failure otherwise does not look like a "stopped" exit code', async () => {
     const component = componentOf('run = /bin/true\nuser = no-such-user')
     await assert.rejects(
       checkUser(SYSTEM_HOST, component),
@@ -191,7 +193,7 @@ describe('the user of a component', { timeout: 240_000 }, () => {
     assert.equal(await group.ended, 'ended by SIGKILL')
   })
 
-  it('is refused where it cannot work', () => {
+  it('is refused for a systemd unit, and for an invalid user name', () => {
     assert.throws(() => componentOf('systemd = db\nuser = db'), /cannot have a user/)
     assert.throws(() => componentOf('run = /bin/true\nuser = a:b'), /is not a user name/)
     assert.throws(() => componentOf('run = /bin/true\nuser ='), /user/)

@@ -20,13 +20,13 @@ require('node:fs').writeSync(1, 'group ' + pid + '\\n')
 Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
 `
 
-describe('a signal', () => {
+describe('a signal from the availability agent', () => {
   it('is never sent to process group 0 or 1', () => {
     for (const group of [0, 1]) assert.equal(signalGroup(SYSTEM_HOST, group, 'SIGCONT'), false)
   })
 })
 
-describe('a process group', { skip: unless('linux'), timeout: 240_000 }, () => {
+describe('the process group of a component', { skip: unless('linux'), timeout: 240_000 }, () => {
   let child: Child | undefined
   const start = async (script: string) => {
     child = new Child(process.execPath, ['-e', PARENT, script])

@@ -15,7 +15,7 @@ import { unless } from '../../../../../support/requirements.js'
 const { ZERO_EXIT, NON_ZERO_EXIT, ABNORMAL_END } = ProcessEnd
 const ALL = ZERO_EXIT | NON_ZERO_EXIT | ABNORMAL_END
 
-describe('a process watch', { timeout: 240_000 }, () => {
+describe("passive monitoring of a component's process", { timeout: 240_000 }, () => {
   const children: Child[] = []
   /** The grandchild processes, which outlive the children. */
   const inners: number[] = []
@@ -62,7 +62,7 @@ describe('a process watch', { timeout: 240_000 }, () => {
     failed.length = 0
   })
 
-  it('reports the exits that count as errors', { skip: unless('linux') }, async () => {
+  it('reports only the kinds of exit that it was asked to treat as errors', { skip: unless('linux') }, async () => {
     for (const [outcome, end] of [
       [0, ZERO_EXIT],
       [1, NON_ZERO_EXIT],

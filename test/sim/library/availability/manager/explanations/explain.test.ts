@@ -34,7 +34,7 @@ function told(world: AmfWorld, dn: string): readonly string[] {
   return explainAmf(world.manager.state!, dn, ms => `${Math.floor((ms % 60_000) / SECOND_MS)}`)!
 }
 
-describe('an explanation', () => {
+describe("the availability manager's explanation", () => {
   it('names the active and standby units', () => {
     const world = started({ ...PAIR, units: ['n1', 'n2', 'n3'], work: ['w', 'v'] })
     assert.deepEqual(told(world, instance('w')), [
@@ -58,14 +58,14 @@ describe('an explanation', () => {
     assert.equal(explainAmf(world.manager.state!, 'safSi=x,safApp=a'), undefined)
   })
 
-  it('says which proxy is missing', () => {
+  it('names the missing proxy of a proxied component', () => {
     const world = started({ ...PAIR, category: 'proxied', component: 'saAmfCompProxyCsi = p' })
     assert.deepEqual(told(world, component('u1')), [
       'Component c of u1 does not work: it waits for its proxy: a component of the same node that is active for p.',
     ])
   })
 
-  it('names nodes that are missing at the start', () => {
+  it('names the nodes that are missing at cluster startup', () => {
     const world = worldOf(PAIR)
     world.join('n1')
     world.run(SECOND_MS)
@@ -98,7 +98,7 @@ describe('an explanation', () => {
     assert.equal(told(world, component('u1'))[0], `Component c of u1 does not work: node n1 ${lost}`)
   })
 
-  it('says how to unlock each level, from the innermost entity to the cluster', () => {
+  it('shows how to unlock an entity at each level, from a unit up to the cluster', () => {
     for (const [name, words] of [
       [unit('u1'), 'Unit u1 does not work: it is locked (since 1).'],
       ['safSg=g,safApp=a', 'Unit u1 does not work: group g is locked (since 1).'],
@@ -123,7 +123,7 @@ describe('an explanation', () => {
     assert.match(told(world, instance('w'))[2]!, /corosync-amf unlock-instantiation w, then corosync-amf unlock w$/)
   })
 
-  it('says why a unit is no longer restarted, and how to recover', () => {
+  it('states why a unit is no longer restarted, and how to recover', () => {
     const fails = ({ kind, component: name }: AmfOrder) =>
       kind === 'instantiate' && name.includes('u1') ? 'fails' : undefined
     const dead = started(PAIR, fails)
@@ -160,7 +160,7 @@ describe('an explanation', () => {
     ])
   })
 
-  it('says what a new model changes', () => {
+  it('states when a unit is being stopped because a new model changes it', () => {
     const world = started(PAIR)
     const model = amfModel({ ...PAIR, component: 'saAmfCompInstantiationLevel = 1' })
     world.submit({ do: 'replace', model })
@@ -172,7 +172,7 @@ describe('an explanation', () => {
     assert.match(told(world, unit('u1'))[0]!, /^Unit u1 runs on node n1 and is \w+ for instance w/)
   })
 
-  it('follows the dependencies of an instance', () => {
+  it('names the dependency that a service instance is waiting for', () => {
     const world = started({ ...PAIR, work: ['w', 'v'], instance: { w: 'safDepend = v {\n}' } })
     world.submit({ do: 'administer', operation: 'lock', name: instance('v') })
     world.run(SECOND_MS)

@@ -19,14 +19,14 @@ function moves(keys: string, lifetimes: number[], restartTime = 0): number[] {
   })
 }
 
-describe('consecutive failures', () => {
-  it('move a service, however slow their detection or the restart is', () => {
+describe('consecutive failures of a component', () => {
+  it('move its service to another node, however long their detection or the restart takes', () => {
     assert.deepEqual(moves('monitor = /b', Array(9).fill(25)), [4, 8])
     assert.deepEqual(moves('monitor = /b\nmonitor_interval = 600000', Array(4).fill(620)), [4])
     assert.deepEqual(moves('', [1, 1, 1, 1], 300), [4])
   })
 
-  it('are forgotten after a healthy minute', () => {
+  it('are forgotten after a minute without a failure', () => {
     assert.deepEqual(moves('', [1, 1, 1, 60, 1, 1, 59]), [7])
   })
 })

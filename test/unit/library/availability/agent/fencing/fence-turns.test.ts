@@ -28,8 +28,8 @@ function sentAt(turns: FenceTurns, returnMs: number, loginMs: number, waitMs = t
   assert.fail('no attempt succeeds')
 }
 
-describe('the turns of two quorate sides', () => {
-  it('leave a command fence_delay to take effect, unless it was sent in the very first turn', () => {
+describe('the alternating fencing turns of two quorate partitions', () => {
+  it('give each fence command fence_delay to take effect, unless it was sent in the very first turn', () => {
     // The ranks of the sides that are listed first and second.
     const pairs = [
       [0, 1],
@@ -56,12 +56,12 @@ describe('the turns of two quorate sides', () => {
     }
   })
 
-  it('delay a takeover only if the device is slower than fence_delay', () => {
+  it('delay a takeover only if the fence device is slower than fence_delay', () => {
     for (const ms of [5000, 24_999]) assert.equal(sentAt(side(1, false), 0, ms), 5 * DELAY_MS + ms)
     for (const ms of [0, 4999]) assert.equal(sentAt(side(1, false), 0, ms), DELAY_MS + ms)
   })
 
-  it('let every device succeed that keeps to fence_timeout', () => {
+  it('eventually allow enough time for any fence device that finishes within fence_timeout', () => {
     for (const delayMs of [1, 100, 700, 5000, 90_000])
       for (const timeoutMs of [1000, 10_000, 60_000])
         for (const keepsParity of [false, true])
@@ -71,7 +71,7 @@ describe('the turns of two quorate sides', () => {
             )
   })
 
-  it('avoid the attempts of version 0.3.0 during an upgrade', () => {
+  it('do not overlap with the fencing attempts of version 0.3.0 during an upgrade', () => {
     for (const rank of [0, 1, 2, 3])
       for (let ms = 0; ms < 600_000; ms += 1000)
         assert.equal(
@@ -80,7 +80,7 @@ describe('the turns of two quorate sides', () => {
         )
   })
 
-  it('are those of the manual', () => {
+  it('match the schedule in the manual', () => {
     const turnsOf = (turns: FenceTurns): string => {
       const all = [nextFenceAttempt(turns, 0, 'slow')]
       while (all.length < 5) all.push(nextFenceAttempt(turns, all.at(-1)!.endMs, 'slow'))

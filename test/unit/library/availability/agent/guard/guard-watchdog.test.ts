@@ -19,7 +19,7 @@ function fakeWatchdog() {
   return { calls, watchdog }
 }
 
-describe('the watchdog of a guard', () => {
+describe('the hardware watchdog of the guard process', () => {
   it('is neither fed, opened nor disarmed while a component may be running without a lease', () => {
     const { calls, watchdog } = fakeWatchdog()
     assert.equal(typeof watchdog.use(SETTING, false), 'string')
@@ -32,7 +32,7 @@ describe('the watchdog of a guard', () => {
     assert.deepEqual(calls, ['open', 'feed', 'log', 'log', 'feed', 'disarm'])
   })
 
-  it('stops the countdown that an earlier guard has left, when it exits after the cleanups', () => {
+  it('is disarmed when the guard exits after its cleanups, even if an earlier guard armed it', () => {
     const { calls, watchdog } = fakeWatchdog()
     watchdog.use(SETTING, false)
     assert.ok(watchdog.isArmed)
@@ -40,7 +40,7 @@ describe('the watchdog of a guard', () => {
     assert.deepEqual([calls, watchdog.isArmed], [['open', 'disarm'], false])
   })
 
-  it('refuses a file that is not a device', () => {
+  it('is refused if its path is not a device', () => {
     const device = fileURLToPath(import.meta.url)
     const watchdog = new GuardWatchdog(assert.fail, (...args) => openWatchdog(SYSTEM_HOST, ...args))
     assert.equal(watchdog.use({ ...SETTING, device }, true), `${device} is not a device`)

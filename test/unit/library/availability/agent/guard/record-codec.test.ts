@@ -7,8 +7,8 @@ import { STATES } from '../../../../../support/availability/component-states.js'
 
 const SETTINGS = { component: 'c', unit: 'u', isStopCommand: true }
 
-describe('a run record', () => {
-  it('of 0.3.0 keeps its meaning, and its flags when it is written again', () => {
+describe("a component's on-disk run record", () => {
+  it('from 0.3.0 keeps its meaning, and is rewritten with the same flags', () => {
     for (const [flags, expected] of [
       [{ state: 'starting', hasNotRun: true }, 'failed untracked start first start'],
       [{ state: 'running', isTracked: true }, 'failed tracked unverified service'],
@@ -25,7 +25,7 @@ describe('a run record', () => {
     }
   })
 
-  it('of 0.2.0 gets the kind of its monitor, and a later one keeps it', () => {
+  it('has its monitor kind inferred if it is from 0.2.0, and preserved if it is newer', () => {
     const command = { path: '/monitor', arguments: [], environment: {}, timeoutMs: 1 }
     for (const [fields, kind] of [
       [{}, 'plain'],
@@ -38,7 +38,7 @@ describe('a run record', () => {
     }
   })
 
-  it('of an escaped workload gives 0.3.0 no evidence of a stop', () => {
+  it('gives 0.3.0 no evidence of a stop if the workload has escaped process tracking', () => {
     const cleanup = {
       ...SETTINGS,
       state: { is: 'failed', run: { workload: 'escaped', last: 'stop', origin: 'service' } },
@@ -48,7 +48,7 @@ describe('a run record', () => {
     assert.deepEqual(decodeCleanup({ cleanup: stored.cleanup }).state, { ...STATES.running, is: 'failed' })
   })
 
-  it('counts a start command as spawned', () => {
+  it('is read back as "starting" if it was written just before the start command was spawned', () => {
     assert.deepEqual(decodeCleanup(encodeCleanup({ ...SETTINGS, state: STATES.prepared })).state, STATES.starting)
   })
 })

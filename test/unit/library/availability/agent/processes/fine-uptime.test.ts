@@ -29,7 +29,7 @@ function virtualHost(platform: NodeJS.Platform = 'linux') {
   return host
 }
 
-describe('an uptime of whole seconds', () => {
+describe('the lease clock on a host that reports its uptime in whole seconds', () => {
   it('is exact from the first reading in every process, whatever the wall clock does', async () => {
     const host = virtualHost()
     const processes: FineUptime[] = []
@@ -41,7 +41,7 @@ describe('an uptime of whole seconds', () => {
     }
   })
 
-  it('counts a suspension at once, and exactly after the next tick, in old and new processes', async () => {
+  it('counts a host suspend immediately, and is exact again after the next tick, in every process', async () => {
     for (const ms of [300, 1700, 600_456]) {
       const host = virtualHost()
       const old = new FineUptime(host)
@@ -55,7 +55,7 @@ describe('an uptime of whole seconds', () => {
     }
   })
 
-  it('is no longer polled once the tick is known', async () => {
+  it('stops polling the uptime once it has seen it tick', async () => {
     const host = virtualHost()
     new FineUptime(host).nowMs()
     await host.advance(3000)
@@ -64,7 +64,7 @@ describe('an uptime of whole seconds', () => {
     assert.equal(host.readings, 0)
   })
 
-  it('does not set back a clock that had fractions', async () => {
+  it('does not go backwards if the uptime previously had fractions of a second', async () => {
     const host = Object.assign(virtualHost(), { tickMs: 10, suspendedMs: 5500 })
     const uptime = new FineUptime(host)
     host.assertLag(uptime, 0)
@@ -73,7 +73,7 @@ describe('an uptime of whole seconds', () => {
     host.assertLag(uptime, 0)
   })
 
-  it('is not read on macOS and illumos', async () => {
+  it('does not read the uptime on macOS and illumos', async () => {
     for (const host of [virtualHost('darwin'), virtualHost('sunos')]) {
       await host.advance(1234)
       host.assertLag(new FineUptime(host), 0)

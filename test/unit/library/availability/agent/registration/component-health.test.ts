@@ -7,7 +7,7 @@ import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/ho
 import { HealthWatch } from '../../../../../../src/library/availability/agent/registration/component-health.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
-describe('a health check', { timeout: 240_000 }, () => {
+describe('the health check of a component', { timeout: 240_000 }, () => {
   const failures: string[] = []
   let watch: HealthWatch | undefined
   const start = (periodMs: number, ask?: () => Promise<void>) => {

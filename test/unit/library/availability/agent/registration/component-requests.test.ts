@@ -19,7 +19,7 @@ import { AmfStage } from '../../../../../support/availability/amf-stage.js'
 
 const NAME = 'safComp=c,safSu=u1,safSg=g,safApp=a'
 
-describe('the agent of a node', { timeout: 240_000 }, () => {
+describe("the availability agent's server for components", { timeout: 240_000 }, () => {
   let stage: AmfStage | undefined
   const started = async () => {
     stage = new AmfStage(1, { program: 'managed-program' })

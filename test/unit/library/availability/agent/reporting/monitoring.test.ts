@@ -36,11 +36,11 @@ function checked(side: ManagerSide): string {
   return [status, ...problems.flatMap(({ kind, explanation }) => [kind, ...explanation])].join(' ')
 }
 
-describe('the monitoring of services', { timeout: 240_000 }, () => {
+describe('the monitoring of failover services', { timeout: 240_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-monitoring-'))
   after(() => rmSync(folder, { recursive: true }))
 
-  it('reads its keys from a file and from an object, and needs level 5 for them', () => {
+  it('reads its settings from a file or an object, and needs feature level 5 for them', () => {
     const model = readModel(`notify = /n a\n${FENCED.replace('= f\n', '= f\nfence_test_interval = 0\n')}`)
     const services = [{ name: 's', nodes: ['n1', 'n2'], components: [{ name: 'a', run: ['/a'] }] }]
     const nodes = [{ name: 'n1', fence: 'f', fenceTestIntervalMs: 0 }]
@@ -50,7 +50,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     assert.throws(() => new ManagerSide(FENCED).submit(2, { do: 'fence-tested', node: 'n1', result: {} }), /unknown/)
   })
 
-  it('names each problem, and the command that helps', () => {
+  it('names each problem, and the command that resolves it', () => {
     const side = started(FENCED)
     assert.deepEqual([checked(side), checked(started(SERVICE.replace(' n2', '')))], ['ok', 'ok'])
     side.lose(1)
@@ -67,7 +67,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     )
   })
 
-  it('counts each failure once, and has no figures without quorum', () => {
+  it('counts each failure once, and reports no metrics without quorum', () => {
     const side = started(SERVICE)
     let changed = (): void => {}
     const service = {
@@ -86,7 +86,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     assert.equal(read(), 'unknown')
   })
 
-  it('counts the units that have a copy or a foreign address', () => {
+  it('counts the units that have a stray copy or an unexpected floating address', () => {
     const text = SERVICE.replace(
       'run = /a',
       'start = /a\nstop = /b\nmonitor = /c\n}\ncomponent = ip {\naddress = 10.0.0.9/24',
@@ -117,7 +117,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     assert.equal(copies(), '0,1')
   })
 
-  it('notifies from one node, and from the next when that is lost', () => {
+  it('sends notifications from one node, and from the next node when the first is lost', () => {
     const side = started(SERVICE)
     const notices = new Notices('n2')
     let now = 0
@@ -139,7 +139,7 @@ describe('the monitoring of services', { timeout: 240_000 }, () => {
     assert.deepEqual([poll(), poll()], ['service_active info,service_down resolved', 'standby_missing firing'])
   })
 
-  it('keeps the newest notifications while the command is slow', async () => {
+  it('keeps the newest notifications while the notify command is slow', async () => {
     const [names, warnings]: [unknown[], string[]] = [[], []]
     const notifier = new Notifier(
       async ({ environment }) => {

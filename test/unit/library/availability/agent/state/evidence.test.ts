@@ -55,9 +55,9 @@ const ROWS: readonly (readonly [string, Partial<StopFacts>, typeof FAILURES])[] 
   ['a resource agent that was never started', { monitor: AGENT, workload: 'absent' }, [...ORDINARY, ...MISSING]],
 ]
 
-describe('the evidence of a stop', () => {
+describe('the evidence that a component has stopped', () => {
   for (const [name, change, stopped] of ROWS) {
-    it(`follows the table for ${name}`, () => {
+    it(`follows the table in the manual for ${name}`, () => {
       const facts = { ...FAILED_STOP, ...change }
       assert.equal(judgeWithoutMonitor(facts), undefined)
       assert.equal(judge(facts, 0).state, 'running')
@@ -66,7 +66,7 @@ describe('the evidence of a stop', () => {
     })
   }
 
-  it('is the stop itself without a monitor, or with probe = no (row 5)', () => {
+  it('is the successful stop itself if there is no monitor, or with probe = no (row 5)', () => {
     for (const monitor of [undefined, UNPROBED]) {
       for (const change of [{ stop: 'succeeded' }, { stop: 'signalled' }, { workload: 'absent' }] as const)
         assert.ok(judgeWithoutMonitor({ ...FAILED_STOP, monitor, ...change }))
@@ -75,12 +75,12 @@ describe('the evidence of a stop', () => {
     assert.ok(judgeWithoutMonitor({ ...FAILED_STOP, monitor: UNPROBED, stop: 'signalled', workload: 'escaped' }))
   })
 
-  it('is never a degraded result', () => {
+  it('is never a "degraded" result of the monitor', () => {
     const monitor = { ...AGENT, degradedCodes: [190] }
     assert.equal(judge({ ...FAILED_STOP, monitor, stop: 'succeeded' }, 190).state, 'running')
   })
 
-  it('names the result of the monitor', () => {
+  it('is described with the result of the monitor', () => {
     assert.match(judge({ ...FAILED_STOP, stop: 'succeeded' }, 3).evidence, /stop has succeeded.*exits with 3/)
     assert.match(judge(FAILED_STOP, undefined).evidence, /timed out/)
   })

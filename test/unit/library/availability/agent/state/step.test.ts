@@ -77,7 +77,7 @@ function documentedTransitions(): string[] {
   )
 }
 
-it('the table of component states has the same transitions as step', () => {
+it("the manual's table of component states lists exactly the transitions of the state machine", () => {
   const actual = new Set(MONITORS.flatMap(monitor => transitionsOf({ monitor, command: 'stop' })))
   assert.deepEqual(documentedTransitions().sort(), [...actual].sort())
 })

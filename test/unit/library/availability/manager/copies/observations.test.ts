@@ -56,7 +56,7 @@ function failOver(side: ManagerSide): readonly string[] {
   return side.obey()
 }
 
-describe('a component in the state unknown, whose engine has crashed', () => {
+describe('a container component in an unknown state, whose container engine has crashed,', () => {
   function crashed(): ManagerSide {
     const side = started(SERVICE.replace('component = a', 'component = engine {\nrun = /e\n}\ncomponent = a'))
     side.crash('engine', 1)
@@ -67,11 +67,11 @@ describe('a component in the state unknown, whose engine has crashed', () => {
     return side
   }
 
-  it('restarts in place after the engine', () => {
+  it('restarts on the same node after the engine', () => {
     assert.deepEqual(crashed().obey(), ['n1 cleanup engine', 'n1 instantiate engine', 'n1 instantiate a'])
   })
 
-  it('needs a successful cleanup before it moves', () => {
+  it('needs a successful cleanup before it moves to another node', () => {
     const side = crashed()
     side.fails = order => order === 'n1 instantiate engine' || order === 'n1 cleanup a'
     assert.doesNotMatch(side.obey().join(), /n[23]/)
@@ -81,8 +81,8 @@ describe('a component in the state unknown, whose engine has crashed', () => {
   })
 })
 
-describe('a failed cleanup of a component that has never come up', () => {
-  it('blocks the service, and gets its node fenced only when that is lost', () => {
+describe('a failed cleanup of a component that never started successfully', () => {
+  it('blocks the service, but gets the node fenced only once the node is lost', () => {
     const side = started(FENCED)
     side.submit(1, { do: 'leave' })
     const orders = () => side.manager.ordersOf({ nodeId: 2, pid: 2 })
@@ -103,8 +103,8 @@ describe('a failed cleanup of a component that has never come up', () => {
   })
 })
 
-describe('a copy on a standby', () => {
-  it('delays a load that removes its node from the service, or renames it', () => {
+describe('a stray copy of a component on a standby node', () => {
+  it('delays a new configuration that removes that node from the service, or renames the component', () => {
     for (const text of [SERVICE.replace(' n3', ''), SERVICE.replace('= a', '= b')]) {
       const side = started()
       report(side, RUNNING)
@@ -133,7 +133,7 @@ describe('a copy on a standby', () => {
     assert.deepEqual([failOver(side), needsFence(side.context, N3)], [[], true])
   })
 
-  it('blocks a start on its own node only while it is known to run', () => {
+  it('blocks a start on that same node only while it is known to be running', () => {
     const side = started()
     report(side, RUNNING, 2)
     assert.deepEqual(failOver(side), [])
@@ -151,7 +151,7 @@ describe('a copy on a standby', () => {
     }
   })
 
-  it('is explained with its evidence, and the command that helps', () => {
+  it('is explained with its evidence, and with the command that resolves it', () => {
     const side = started()
     report(side, STOPPED, 2)
     report(side, UNKNOWN)
@@ -167,7 +167,7 @@ describe('a copy on a standby', () => {
   })
 })
 
-describe('an absent node with a copy', () => {
+describe('an absent node that had a stray copy of a component', () => {
   const ends: Record<string, (side: ManagerSide) => unknown> = {
     'confirm-down': side => side.submit(2, { do: 'confirm-down', node: 'n3' }),
     'its return': side => side.join(3, { observed: { [COPY]: STOPPED } }),
@@ -185,7 +185,7 @@ describe('an absent node with a copy', () => {
     })
   }
 
-  it('is fenced at once if it is lost, and only a successful fence counts', () => {
+  it('is fenced immediately if it is lost, and blocks a takeover until the fencing succeeds', () => {
     for (const isDone of [false, true]) {
       const side = started(FENCED)
       report(side, RUNNING)
@@ -195,7 +195,7 @@ describe('an absent node with a copy', () => {
     }
   })
 
-  it('has time to return after a clean leave', () => {
+  it('is given time to return before it is fenced if it left cleanly', () => {
     const side = started(FENCED)
     side.submit(3, { do: 'leave', observed: { [COPY]: RUNNING } })
     assert.deepEqual([failOver(side), needsFence(side.context, N3)], [[], false])
@@ -203,14 +203,14 @@ describe('an absent node with a copy', () => {
     assert.deepEqual([side.obey(), needsFence(side.context, N3)], [[], true])
   })
 
-  it('blocks nothing if it has stopped the copy before its leave', () => {
+  it('blocks nothing if it stopped the copy before it left', () => {
     const side = started(FENCED)
     report(side, RUNNING)
     side.submit(3, { do: 'leave', observed: { [COPY]: STOPPED } })
     assert.deepEqual([failOver(side), needsFence(side.context, N3), side.timer('strays')], [TAKEOVER, false, undefined])
   })
 
-  it('blocks a takeover if the copy is an address', () => {
+  it('also blocks a takeover if the copy is a floating address', () => {
     const side = started(ADDRESS)
     reportAddress(side, true)
     outlastLease(side)
@@ -235,21 +235,21 @@ describe('a crashed component whose stop and monitor both fail', () => {
     return side
   }
 
-  it('restarts in place, but not below level 6', () => {
+  it('restarts on the same node, but not below feature level 6', () => {
     const side = crashed(FENCED)
     assert.deepEqual([needsFence(side.context, N1), side.obey()], [false, ['n1 instantiate a']])
     assert.deepEqual(failOver(side), TAKEOVER)
     assert.deepEqual(crashed(FENCED, V0_2_LEVEL).obey(), [])
   })
 
-  it('gets its node fenced when the attempts are used up, and starts nowhere else', () => {
+  it('gets its node fenced when the restart attempts are exhausted, and starts nowhere else', () => {
     const side = crashed(FENCED)
     const kinds = Array.from({ length: 5 }, () => fail(side))
     assert.deepEqual(kinds, ['instantiate', 'cleanup', 'instantiate', 'cleanup', undefined])
     assert.deepEqual([side.obey(), needsFence(side.context, N1)], [[], true])
   })
 
-  it('is not taken over after the lease if its node is lost during the restart', () => {
+  it('is not taken over at lease expiry if its node is lost during the restart', () => {
     const side = crashed(SERVICE)
     outlastLease(side, 1)
     assert.deepEqual(side.obey(), [])
@@ -258,7 +258,7 @@ describe('a crashed component whose stop and monitor both fail', () => {
   })
 })
 
-describe('the change to level 6', () => {
+describe('the upgrade of the availability manager to feature level 6', () => {
   type Step = (side: ManagerSide) => unknown
   const fields: Record<string, readonly [set: Step, clear: Step]> = {
     strays: [
@@ -285,7 +285,7 @@ describe('the change to level 6', () => {
     isTaken: [side => reportAddress(side, true), side => reportAddress(side, false)],
   }
   for (const [field, [set, clear]] of Object.entries(fields)) {
-    it(`converts ${field}, which blocks a takeover until the copy is ruled out`, () => {
+    it(`converts the old field ${field} into a stray copy, which blocks a takeover until it is ruled out`, () => {
       const side = started(field === 'isTaken' ? ADDRESS : SERVICE, V0_2_LEVEL)
       const hasField = (): boolean =>
         new RegExp(`"${field}":(true|\\["saf)`).test(`${Buffer.from(side.manager.snapshot())}`)
@@ -300,9 +300,9 @@ describe('the change to level 6', () => {
   }
 })
 
-describe('an agent of version 0.2.0 at level 6', () => {
+describe('an agent of version 0.2.0 at feature level 6', () => {
   for (const field of ['copies', 'lingering']) {
-    it(`blocks a takeover while it reports ${field}`, () => {
+    it(`blocks a takeover while it reports a component in the field ${field}`, () => {
       const side = started()
       reportOlder(side, { [field]: [COPY] })
       assert.deepEqual(failOver(side), [])
@@ -311,20 +311,20 @@ describe('an agent of version 0.2.0 at level 6', () => {
     })
   }
 
-  it('ends a lingering copy only with the report of a probe', () => {
+  it('clears a stray copy that survived its stop only by reporting a new probe', () => {
     const side = started()
     reportOlder(side, { lingering: [COPY] })
     side.submit(3, { do: 'copies', copies: [] })
     assert.deepEqual(failOver(side), [])
   })
 
-  it('blocks nothing with a monitor that cannot fail', () => {
+  it('does not block a takeover by reporting a stray copy whose monitor can never fail', () => {
     const side = started(SERVICE.replace('/c', '/bin/true'))
     reportOlder(side, { lingering: [COPY] })
     assert.deepEqual(failOver(side), TAKEOVER)
   })
 
-  it('reads its copies and its due probes from the older fields', () => {
+  it('gets its stray copies and pending probes in the older snapshot fields', () => {
     const side = started()
     side.join(3, { probed: 'older', copies: [COPY] })
     const older = new AmfManager()
@@ -334,14 +334,14 @@ describe('an agent of version 0.2.0 at level 6', () => {
   })
 })
 
-describe('a planned move or restart', () => {
+describe('a planned move or restart of a service', () => {
   const COMMANDS = [
     { do: 'administer', operation: 'swap', name: INSTANCE },
     { do: 'swap', name: INSTANCE, to: 'n2' },
     { do: 'administer', operation: 'restart', name: unitOn(1) },
   ] as const
 
-  it('is refused while a lost node may have a copy, because the service could not start again', () => {
+  it('is refused while a lost node may have a stray copy, because the service could not start again', () => {
     const side = started()
     report(side, RUNNING)
     outlastLease(side)
@@ -360,7 +360,7 @@ describe('a planned move or restart', () => {
     }
   })
 
-  it('is refused while a lost node may be quorate, unless it is a restart in place or the level is below 6', () => {
+  it('is refused while a lost node may be quorate, except for a restart in place or below feature level 6', () => {
     for (const level of [FEATURE_LEVEL, V0_2_LEVEL]) {
       const side = started(SERVICE, level, { quorum: 'split' })
       outlastLease(side)
@@ -385,14 +385,14 @@ describe('a planned move or restart', () => {
     assert.equal(side.obey().at(-1), 'n1 instantiate a')
   })
 
-  it('is refused while the monitor of its target hangs', () => {
+  it('is refused while the monitor on the target node hangs', () => {
     const side = started()
     report(side, UNKNOWN, 2)
     assert.match(side.submit(1, COMMANDS[0]).reason ?? '', /node n2 may have a copy: its monitor has timed out/)
     assert.deepEqual(side.obey(), [])
   })
 
-  it('is refused if a service that depends on it could not start again', () => {
+  it('is refused if a dependent service could not start again', () => {
     const side = started(SERVICE + SERVICE.replace('= s', '= web').replace('= a', '= b'))
     const web = side.context.catalog.instances.get('safSi=web,safApp=web')!
     Object.assign(web, { needed: [{ dn: INSTANCE, toleranceMs: 0 }] })
@@ -402,7 +402,7 @@ describe('a planned move or restart', () => {
     assert.deepEqual(side.obey(), [])
   })
 
-  it('is refused beside a copy whose stop has failed, on its target or on a third node', () => {
+  it('is refused while the target or a third node has a stray copy whose stop has failed', () => {
     for (const command of COMMANDS) {
       for (const node of [2, 3]) {
         const side = started()
@@ -427,13 +427,13 @@ describe('a planned move or restart', () => {
     }
   })
 
-  it('stops nothing while an agent is stopping the copy of a systemd unit', () => {
+  it('stops nothing while an agent is stopping a stray copy of a systemd unit', () => {
     const side = started(SERVICE.replace(/start.*\/c/s, 'systemd = a.service'))
     report(side, RUNNING)
     assert.deepEqual([side.submit(1, COMMANDS[1]).isPending, side.obey()], [true, []])
   })
 
-  it('starts only after the end of a copy that an older agent reports', () => {
+  it('starts the service only after a stray copy that an older agent reports has stopped', () => {
     const side = started()
     side.join(3, { copies: [COPY] })
     assert.ok(side.submit(1, COMMANDS[1]).isDone)
@@ -442,7 +442,7 @@ describe('a planned move or restart', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('proceeds beside a copy whose agent has yet to stop it', () => {
+  it('is accepted despite a stray copy that its agent has not yet tried to stop', () => {
     for (const command of COMMANDS) {
       const side = started()
       report(side, RUNNING)
@@ -451,10 +451,10 @@ describe('a planned move or restart', () => {
   })
 })
 
-describe('explain', () => {
+describe('the output of corosync-amf explain', () => {
   const explained = (side: ManagerSide): string => explainAmf(side.manager.state!, INSTANCE)!.join(' ')
 
-  it('names the failed cleanup of another service that makes a takeover wait for confirm-down', () => {
+  it("names another service's failed cleanup if that makes a takeover wait for confirm-down", () => {
     const side = started(SERVICE + SERVICE.replace('= s', '= db').replace('= a', '= b'))
     side.fails = order => order === 'n1 cleanup b'
     side.crash('b', 1)
@@ -466,7 +466,7 @@ describe('explain', () => {
     )
   })
 
-  it('does not say that a stopped unit runs', () => {
+  it('does not describe a stopped unit as running', () => {
     assert.match(started().explain(unitOn(3)), /^Unit s-n3 is on node n3 and has no assignment/)
   })
 
@@ -476,7 +476,7 @@ describe('explain', () => {
     assert.match(side.explain(INSTANCE), /corosync-amf maintenance off s$/m)
   })
 
-  it('says how to bypass a standby whose commands hang, and announces its fencing once it has left', () => {
+  it('describes how to bypass a standby whose commands hang, and announces its fencing once it has left', () => {
     const side = started(FENCED)
     report(side, UNKNOWN)
     assert.match(explained(side), /If its commands hang, stop corosync .* corosync-amf confirm-down n3/)
@@ -488,7 +488,7 @@ describe('explain', () => {
   })
 })
 
-describe('evidence on which a decision depends', () => {
+describe("the availability manager's evidence about a stray copy", () => {
   const DOWN = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
   const REPORTED = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
   const textOf = (manager: AmfManager) => Buffer.from(manager.snapshot()).toString()
@@ -512,18 +512,18 @@ describe('evidence on which a decision depends', () => {
     return manager
   }
 
-  it('is stored as only a sentence at level 6', () => {
+  it('is stored only as text at feature level 6', () => {
     const stored = storedOf(withEvidence(6).manager)
     assert.equal(JSON.stringify([stored.get(COPY), stored.get(OTHER)]), JSON.stringify([DOWN, REPORTED]))
   })
 
-  it('is stored with its code and its sentence at level 7', () => {
+  it('is stored as a code and as text at feature level 7', () => {
     const stored = storedOf(withEvidence(7).manager)
     assert.deepEqual(stored.get(COPY), { ...DOWN, code: 'node_down' })
     assert.deepEqual(stored.get(OTHER), { ...REPORTED, code: 'reported_copy' })
   })
 
-  it('is the same after a replay and after a snapshot from either side of the change to level 7', () => {
+  it('is the same after a replay and after a snapshot taken before or after the upgrade to level 7', () => {
     const { manager } = withEvidence(6)
     const loaded = [restored(manager.snapshot(), 6), restored(manager.snapshot(), 7)]
     assert.equal(textOf(loaded[0]!), textOf(manager))
@@ -534,24 +534,24 @@ describe('evidence on which a decision depends', () => {
     }
   })
 
-  it('keeps its stored code, whatever the sentence', () => {
+  it('keeps its stored code, whatever its text says', () => {
     const text = textOf(withEvidence(7).manager).replace(DOWN.evidence, 'it is down')
     assert.equal(restored(Buffer.from(text), 7).state!.observations!.get(COPY)!.code, 'node_down')
   })
 
-  it('cannot be claimed by a code in a report, which version 0.3.0 would ignore', () => {
+  it("does not take its code from an agent's report, since version 0.3.0 would ignore that code", () => {
     const side = started(SERVICE, 6)
     report(side, { ...UNKNOWN, code: 'reported_copy' })
     assert.deepEqual(side.manager.state!.observations!.get(COPY), UNKNOWN)
   })
 })
 
-describe('a stop that fails while its processes still run', () => {
+describe('a component stop that fails while its processes still run', () => {
   for (const [level, isKillDue] of [
     [6, undefined],
     [7, true],
   ] as const) {
-    it(`has ${isKillDue ? 'a' : 'no'} flag in the history at level ${level}`, () => {
+    it(`gets ${isKillDue ? 'a' : 'no'} pending-SIGKILL flag in the event history at feature level ${level}`, () => {
       const side = started(SERVICE, level)
       side.submit(1, { do: 'administer', operation: 'lock', name: unitOn(1) })
       const [{ number }] = side.manager.ordersOf({ nodeId: 1, pid: 1 }) as [never]

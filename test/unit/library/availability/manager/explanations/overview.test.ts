@@ -19,7 +19,7 @@ function instanceOf(world: AmfWorld) {
   return [assignment, active.join('+'), standby.join('+')]
 }
 
-describe('the overview of availability', () => {
+describe('the status overview of the availability manager', () => {
   const started = () => {
     const world = new AmfWorld(amfModel(PAIR))
     world.join()
@@ -66,7 +66,7 @@ describe('the overview of availability', () => {
     assert.deepEqual(instanceOf(world), ['partially_assigned', 'u2', ''])
   })
 
-  it('tracks a unit that shuts down', () => {
+  it('shows each state of a unit that is shutting down', () => {
     const world = started()
     world.submit({ do: 'administer', operation: 'shutdown', name: u1 })
     const [unit] = unitsOf(world)

@@ -20,8 +20,8 @@ function explained(facts: AgentFacts, nodes = '', deviceMs = 0): string {
   return explainAmf(world.manager.state!, 'safSi=s,safApp=s')!.slice(2).join('\n')
 }
 
-describe('the explanation of a takeover', () => {
-  it('lists each part with its setting', () => {
+describe('the explanation of the takeover time', () => {
+  it('lists each part of the delay with the setting that controls it', () => {
     assert.deepEqual(explained({}).split('\n'), [
       'If node n1 is lost, a takeover starts within 31.5 s:',
       '  10.9 s for its lease, which outlasts 8 s of token and consensus timeouts (to shorten it, lower totem.token or totem.token_coefficient)',
@@ -30,7 +30,7 @@ describe('the explanation of a takeover', () => {
     ])
   })
 
-  it('depends on the quorum and on fencing', () => {
+  it('reflects the quorum mode and the fencing configuration', () => {
     assert.match(explained({ quorum: 'follow' }, '', 4000), /within 47.5 s.*4 s more .*quorum.device.timeout/s)
     assert.match(explained({ quorum: 'split' }), /only after 'corosync-amf confirm-down n1'/)
     assert.match(explained({}, FENCE), /when it is fenced:\n {2}8 s .*\n {2}the time that \/fence takes$/)
