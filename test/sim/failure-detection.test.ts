@@ -43,7 +43,7 @@ function assertUndisturbed(seen: Seen): void {
 }
 
 for (const [name, network, sizes] of NETWORKS) {
-  describe(`a daemon that crashes, on ${name},`, () => {
+  describe(`a daemon that crashes (transport: ${name})`, () => {
     const crash = (host: number): Fault => ({ kind: 'crash', host, forMs: LONG })
 
     for (const nodes of sizes) {
@@ -88,7 +88,7 @@ for (const [name, network, sizes] of NETWORKS) {
     })
   })
 
-  describe(`ICMP port-unreachable errors for a running daemon, on ${name},`, () => {
+  describe(`ICMP port-unreachable errors for a running daemon (transport: ${name})`, () => {
     const forge = (from: number, to: number): Fault => ({ kind: 'forge', from, to, everyMs: 2, forMs: 600 })
 
     it('do not get it removed if a firewall rejects its packets only briefly', () => {
@@ -142,7 +142,7 @@ for (const [name, network, sizes] of NETWORKS) {
     })
   })
 
-  describe(`the detection of silent hosts, on ${name},`, () => {
+  describe(`the detection of silent hosts (transport: ${name})`, () => {
     const cutOff = (nodes: number, host: number): Fault => ({
       kind: 'partition',
       sides: [[host], allBut(nodes, host)],

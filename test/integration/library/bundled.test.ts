@@ -10,8 +10,8 @@ import { COUNTER_SOURCE, checkCounter } from '../../support/packages/bundled-cou
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
-describe('a bundle of esbuild', () => {
-  it('keeps the names of errors when it is minified', async () => {
+describe('an application that is bundled with esbuild', () => {
+  it('keeps the names of the error classes when it is minified', async () => {
     const stdin = { contents: "export * from './dist/src/library/core/errors.js'", resolveDir: ROOT }
     const { outputFiles } = await build({
       stdin,
@@ -27,7 +27,7 @@ describe('a bundle of esbuild', () => {
   })
 
   for (const format of ['esm', 'cjs'] as const) {
-    it(`keeps its stateDir across a crash, in format ${format}`, async t => {
+    it(`keeps the state in its stateDir across a crash, in module format ${format}`, async t => {
       const folder = newStateFolder('bundled-')
       t.after(() => rmSync(folder, { recursive: true }))
       const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs')

@@ -16,7 +16,7 @@ import { createTestCluster } from '../../../src/testing/test-cluster.js'
 const NODE = { id: 1, name: 'node1' }
 
 for (const year of [1970, 2200]) {
-  describe(`with the clocks at the start of ${year}`, () => {
+  describe(`with the wall clock at the start of ${year}`, () => {
     const now = Date.UTC(year, 0)
 
     it('the cluster membership service reports a boot time, or 0 if that is before 1970', async t => {
@@ -33,7 +33,7 @@ for (const year of [1970, 2200]) {
       assert.ok(year === 1970 ? bootedAt.getTime() === 0 : bootedAt.getUTCFullYear() > 2190)
     })
 
-    it('a coordination server publishes the time of its counts', async t => {
+    it('a coordination server publishes the timestamp of its statistics', async t => {
       t.mock.method(Date, 'now', () => now)
       const cluster = await createTestCluster({ nodes: 1 })
       t.after(() => cluster.close())

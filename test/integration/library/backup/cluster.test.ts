@@ -90,7 +90,7 @@ async function stateIn<Machine extends OwnedMachine<unknown>>(path: string, serv
 
 describe('a backup under load', { timeout: 280_000 }, () => {
   for (const late of ['maps', 'queues']) {
-    it(`has a prefix of alternating writes to two services, even if the marker of ${late} is late`, async t => {
+    it(`is a consistent cut of alternating writes to two services, even if the ${late} service pauses late`, async t => {
       const nodes = (await nodesOf(late, [1, 2, 3])).map(options => ({ ...options, memoryOnly: late === 'maps' }))
       const [one, two, three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]
       // Delay the marker beyond the first pause.
@@ -122,10 +122,10 @@ describe('a backup under load', { timeout: 280_000 }, () => {
   }
 })
 
-describe('the survivor of two nodes that follow the quorum', { timeout: 280_000 }, () => {
+describe('the survivor of two nodes whose replicas follow votequorum', { timeout: 280_000 }, () => {
   after(closeAll)
 
-  it('takes a backup, although the unused availability manager has no majority', async () => {
+  it('can take a backup, although the unused availability manager has no majority', async () => {
     const pair = (await nodesOf('pair', [1, 2])).map(options => ({
       ...options,
       config: { ...(options.config as NodeDescription), quorum: { shared_state: 'follow' } },

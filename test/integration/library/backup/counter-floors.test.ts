@@ -44,7 +44,7 @@ class TokenFixture extends Fixture {
 }
 
 describe('fencing tokens', () => {
-  it('do not drift ahead of the clock over restarts', () => {
+  it('do not drift ahead of the clock across restarts', () => {
     const fixture = new TokenFixture([1])
     return fixture.play(async () => {
       await fixture.restart(20)
@@ -115,7 +115,7 @@ describe('fencing tokens', () => {
     })
   })
 
-  it('are restored above any value that 400 restarts can reach below feature level 5', () => {
+  it('resume after a restore above any value that 400 restarts can reach below feature level 5', () => {
     const { connected } = new ServedMachine(() => new LockTable(IGNORED))
     const floor = counterFloor('locks', connected, 2, { takenAt: 1, featureLevel: 4 })
     assert.ok(floor > (10 + 3 * 400) * MINUTE_MS * 1000)

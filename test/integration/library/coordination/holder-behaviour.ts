@@ -11,7 +11,7 @@ export function holderBehaviour(stores: StoreCluster): void {
   const placeLateMark = (name: string) =>
     mapsOf(stores.cluster.node(3)).replica.write('map.mark', { kind: 'lock', name })
 
-  it('read and write under a lock, a leadership and a job, but not afterwards', async () => {
+  it('reads and writes through a lock, a leadership or a job succeed while it is held, but not afterwards', async () => {
     const client = stores.on(1)
     const [lock, lead] = [await client.lock('held'), await client.elect('held')]
     await lock.queue('held').put('job')
@@ -26,7 +26,7 @@ export function holderBehaviour(stores: StoreCluster): void {
     assert.equal(await client.map('held').get('n'), 3)
   })
 
-  it('retry their writes in order after the mark of a former holder arrives late', () =>
+  it("writes through a lock are retried in order if a former holder's fencing mark is committed late", () =>
     stores.on(1).lock('late', async lock => {
       const map = lock.map('late')
       await map.increment('n')
@@ -35,7 +35,7 @@ export function holderBehaviour(stores: StoreCluster): void {
       assert.deepEqual(await Promise.all(calls), [2, 3, 4, 4])
     }))
 
-  it('do not report a whole callback as not applied when its last write is refused', async () => {
+  it('a lock callback is not reported as "not applied" when only its last write is refused', async () => {
     const work = stores.on(1).lock('half', async lock => {
       await lock.map('half').increment('n')
       await lock.release()
@@ -45,14 +45,14 @@ export function holderBehaviour(stores: StoreCluster): void {
     assert.deepEqual([name, applied, cause.applied], [LOST.name, undefined, 'no'])
   })
 
-  it('share a lock without refusing each other', async () => {
+  it("holders of a shared lock do not cause each other's writes to be refused", async () => {
     const locks = await Promise.all([1, 2].map(id => stores.on(id).lock('together', { shared: true })))
     for (const lock of [...locks, ...locks]) await lock.map('together').increment('n')
     assert.equal(await locks[0]!.map('together').get('n'), 4)
     for (const lock of locks) await lock.release()
   })
 
-  it('complete their pending writes before a release or an acknowledgement', async () => {
+  it('pending writes through a lock or a job complete before its release or acknowledgement', async () => {
     const client = stores.on(1)
     const lock = await client.lock('pending')
     await Promise.all([lock.queue('pending').put(1), lock.release()])
@@ -65,7 +65,7 @@ export function holderBehaviour(stores: StoreCluster): void {
     assert.equal(await client.map('pending').get('n'), 2)
   })
 
-  it('cannot overwrite the data of the next holder after a partition', async () => {
+  it('a partitioned lock holder cannot overwrite the data of the next holder', async () => {
     const map = (await stores.on(1).lock('cut')).map('cut')
     await map.set('by', 1)
     await stores.partition(1)
@@ -78,7 +78,7 @@ export function holderBehaviour(stores: StoreCluster): void {
 }
 
 export function signalBehaviour(stores: StoreCluster): void {
-  it('that has aborted start no call', async () => {
+  it('a call with an already aborted signal is not started', async () => {
     const client = stores.on(1)
     const options = { signal: AbortSignal.abort(new RangeError('too late')) }
     const [map, queue, channel] = [client.map('signal'), client.queue('signal'), await client.channel('signal')]
@@ -112,7 +112,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     await channel.close()
   })
 
-  it('fail an in-flight write with an unknown result, and a stream with the abort reason', async () => {
+  it('an abort signal fails an in-flight write with an unknown result, and a stream with the abort reason', async () => {
     const controller = new AbortController()
     const { signal } = controller
     const leaders = await stores.on(1).followLeader('signal', { signal })
@@ -122,7 +122,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     await assert.rejects(stores.drain(leaders), { name: 'AbortError' })
   })
 
-  it('never keep a lock from being released', async () => {
+  it('an aborted signal never keeps a lock from being released', async () => {
     const lock = await stores.on(1).lock('signal')
     await assert.rejects(lock.release({ signal: AbortSignal.abort() }), { applied: 'unknown' })
     await stores.on(2).lock('signal', () => {})

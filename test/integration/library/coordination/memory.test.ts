@@ -36,8 +36,8 @@ async function countStored(length: number, write: (i: number) => Promise<unknown
   return (await Promise.all(Array.from({ length }, (_, i) => isStored(write(i))))).filter(Boolean).length
 }
 
-describe('the memory of the smallest node', { timeout: 600_000 }, () => {
-  it('limits requests on all nodes, until that node restarts with more memory', t => {
+describe('the memory budget, which follows from the smallest node,', { timeout: 600_000 }, () => {
+  it('limits the request size on all nodes, until that node restarts with more memory', t => {
     const memories = [4096, 4096, 128]
     return onSmallVolumes({ sizes: THREE, memories }, async ({ cluster }) => {
       const node = cluster.node(1)
@@ -65,7 +65,7 @@ describe('the memory of the smallest node', { timeout: 600_000 }, () => {
     })
   })
 
-  it('refuses to resume a watch whose missed changes exceed the budget for unread events', t =>
+  it('prevents a watch from resuming if its missed changes exceed the share for unread events', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const client = (await listen(t, cluster.node(1)))()
       const set = (key: string) => client.call('map.set', { map: 'm', key, value: new Uint8Array(2.5 * MIB) })
@@ -79,7 +79,7 @@ describe('the memory of the smallest node', { timeout: 600_000 }, () => {
       await resume(versions[1])
     }))
 
-  it('counts elections in flight, so that a burst of them leaves room for another client', t =>
+  it('counts election requests in flight, so that a burst of them leaves room for another client', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const node = cluster.node(1)
       const client = (await listen(t, node))()
@@ -90,7 +90,7 @@ describe('the memory of the smallest node', { timeout: 600_000 }, () => {
       await client.call('lock.request', { ...request, number: 1 })
     }))
 
-  it('names the client whose waiting takes fill the budget, and leaves room for another', () =>
+  it('names the client whose pending take() calls exhaust it, and leaves room for another client', () =>
     onSmallVolumes({ sizes: THREE, memories: [128, 128, 128] }, async ({ cluster }) => {
       const take = () => cluster.node(1).queue('q'.padEnd(4096)).take()
       await assert.rejects(cluster.advanceUntil(Promise.all(Array.from({ length: 2000 }, take))), FULL)
@@ -101,7 +101,7 @@ describe('the memory of the smallest node', { timeout: 600_000 }, () => {
       assert.equal((await cluster.advanceUntil(other.take())).value, 1)
     }))
 
-  it('gives data, locks, workers and watches a budget each, and lets a new client delete', t =>
+  it('has separate shares for data, locks, workers and watches, and lets a new client delete data', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const node = cluster.node(1)
       const connect = await listen(t, node)
@@ -135,7 +135,7 @@ describe('the memory of the smallest node', { timeout: 600_000 }, () => {
       await eventually('the release', () => memoryOf(node).watchBytes === 0)
     }))
 
-  it('limits new sessions, and lets the others resume', () =>
+  it('limits new sessions, but lets existing sessions resume', () =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       await cluster.advanceUntil(cluster.node(1).lock('l'))
       const replica = locksOf(cluster.node(1)).replica.clients.replica!
@@ -153,8 +153,8 @@ describe('the memory of the smallest node', { timeout: 600_000 }, () => {
     }))
 })
 
-describe('the quota', { timeout: 600_000 }, () => {
-  it('counts each queue and map, exactly, for writers on all nodes', () =>
+describe('the storage quota', { timeout: 600_000 }, () => {
+  it('counts the overhead of each queue and map exactly, for writers on all nodes', () =>
     onSmallVolumes({ sizes: THREE, quotas: [20_000] }, async ({ cluster }) => {
       const on = (i: number) => cluster.nodes[i % 3]!
       const fill = (write: (i: number) => Promise<unknown>) => cluster.advanceUntil(countStored(90, i => write(10 + i)))
@@ -163,7 +163,7 @@ describe('the quota', { timeout: 600_000 }, () => {
       assert.equal(await fill(i => on(i).map(`${i}`).set('k', 1)), Math.floor(20_000 / (132 + 132)))
     }))
 
-  it('warns about the size at level 6 before the switch, and then loads a state that exceeds it', t => {
+  it('warns before the upgrade to feature level 6 if the state will exceed it, and still loads that state', t => {
     process.env[HOLD_VARIABLE] = '5'
     t.after(() => delete process.env[HOLD_VARIABLE])
     return onSmallVolumes({ sizes: ONE, quotas: [20_000] }, async ({ cluster, lines }) => {

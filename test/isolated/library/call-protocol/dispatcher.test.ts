@@ -62,7 +62,7 @@ async function serve(t: TestContext, options: Partial<CoordinationServerOptions>
   return { seen, connect }
 }
 
-describe('the call protocol', { timeout: 120_000 }, () => {
+describe('the server of the client call protocol', { timeout: 120_000 }, () => {
   it('carries bytes, 64-bit integers, errors and the credentials of the client', async t => {
     const client = await (await serve(t)).connect()
     const args = { a: [new Uint8Array([1, 2]), { b: new Uint8Array([3]) }], min: -(2n ** 63n), text: 'é\udc80' }
@@ -73,7 +73,7 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     await assert.rejects(client.call('close', { handel: 1 }), { code: 'CS_ERR_INVALID_PARAM', message: /'handle'/ })
   })
 
-  it('scopes handles to their connection, and releases them and its calls when it closes', async t => {
+  it('scopes handles to their connection, and releases its handles and pending calls when it closes', async t => {
     const { seen, connect } = await serve(t)
     const [owner, other] = [await connect(), await connect()]
     const opened = await owner.call('open', { count: SESSION_HANDLES_MAX })
@@ -89,7 +89,7 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     await eventually('the release', () => seen.open + seen.waiting === 0)
   })
 
-  it('replies to a long pipeline, and to one whose replies exceed the buffer', async t => {
+  it('replies to a long pipeline of calls, even if the replies exceed the socket buffer', async t => {
     const client = await (await serve(t)).connect()
     const sent = Array.from({ length: 2000 }, (_, number) => ({ number }))
     const large = Array.from({ length: 20 }, () => client.call<{ value: Uint8Array }>('large'))
@@ -97,7 +97,7 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     for (const { value } of await Promise.all(large)) assert.equal(value.length, MIB)
   })
 
-  it('keeps serving a client whose large calls wait, and notices its exit', async t => {
+  it('keeps reading from a client whose large calls are waiting, and notices its exit', async t => {
     const { seen, connect } = await serve(t)
     const client = await connect()
     for (const size of [16 * MIB, 16 * MIB]) {
@@ -132,7 +132,7 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     assert.match(seen.log.join(), /overloaded/)
   })
 
-  it('sends one reply that exceeds the budget of all clients', async t => {
+  it('sends a single reply even if it exceeds the memory budget for all clients', async t => {
     const memory = new NodeMemory()
     memory.own = { ...memory.own, heldBytes: MIB / 2 }
     const client = await (await serve(t, { memory })).connect()
@@ -155,11 +155,11 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     }
   })
 
-  it('reports a server without calls', async t => {
+  it('makes a client fail with NOT_SUPPORTED if calls are not enabled', async t => {
     await assert.rejects((await serve(t, {}, false)).connect(), { code: 'CS_ERR_NOT_SUPPORTED' })
   })
 
-  it('survives mutated frames', async () => {
+  it('survives fuzzed frames', async () => {
     const { results, errors, disconnects } = await fuzzCalls(2000, 1)
     assert.ok(Math.min(results, errors, disconnects) > 100)
   })

@@ -18,7 +18,7 @@ import { isAlive } from '../../../support/processes/is-alive.js'
 const PROGRAM = fileURLToPath(new URL('../../../support/availability/managed-program.js', import.meta.url))
 const AGENT = fileURLToPath(new URL('../../../support/availability/agent-process.js', import.meta.url))
 
-describe('a component that uses the library', { timeout: 240_000 }, () => {
+describe('a managedComponent() process', { timeout: 240_000 }, () => {
   let stage: AmfStage | undefined
   const start = (nodes: number, model: Partial<StagedModel> = {}) => {
     stage = new AmfStage(nodes, { program: 'managed-program', part: 'safCSIAttr = port {\n80\n}', ...model })
@@ -42,7 +42,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.deepEqual(told(before), ['u1 quiesce p', 'u2 active p 80', 'u1 standby p 80'])
   })
 
-  it('uses the coordination services of the embedded node that started it', async () => {
+  it('can use the coordination services of the embedded node that started it', async () => {
     const stage = start(2, { program: 'counting-component' })
     await stage.until(/node 1 counts 1/)
     await stage.until(/a component started by an embedded node can use only locks, elections, maps and queues/)
@@ -83,7 +83,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.equal(stage.agents[0]!.manager.state!.components.get(`safComp=c,${name}`)!.attempts, 0)
   })
 
-  it('is notified when it loses its agent, and exits without being killed', async () => {
+  it('is notified when it loses its agent, and then terminates itself', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
     const [log, path] = [join(folder, 'log'), join(folder, 'agent.sock')]
     const server = new ComponentServer(SYSTEM_HOST, { asked: async () => ({}), disconnected: () => {} })
@@ -108,7 +108,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.equal(stage.lines[before], 'u1 terminate')
   })
 
-  it('is restarted when it hangs, without a health check of its own', async t => {
+  it('is restarted when it hangs, even if it defines no health check', async t => {
     const limitMs = 654_321
     const timers = t.mock.method(globalThis, 'setTimeout')
     const component = `safHealthcheckKey = any {\nsaAmfHealthcheckPeriod = 50\nsaAmfHealthcheckMaxDuration = ${limitMs}\n}`
@@ -131,7 +131,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.equal(failure()?.reason, `healthcheck: no answer within ${limitMs} ms`)
   })
 
-  it('has to register in time', async () => {
+  it('fails if it does not register in time', async () => {
     const stage = start(1, { component: 'saAmfCompInstantiateTimeout = 1', group: 'saAmfSGRedundancyModel=2n' })
     const reasons = () => stage.agents[0]!.manager.state?.events.flatMap(({ reason }) => reason ?? []) ?? []
     await runUntil(stage.cpg, () => reasons().length > 0)
@@ -153,8 +153,8 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a program that the availability manager has not started', () => {
-  it('gets an error that explains how to start it', () => {
+describe('a process that the availability manager has not started', () => {
+  it('gets an error from managedComponent() that explains how to start it', () => {
     assert.throws(managedComponent, (error: unknown) => {
       assert.ok(error instanceof ClusterError)
       assert.equal(error.code, 'CS_ERR_NOT_EXIST')

@@ -5,7 +5,7 @@ import type { ClusterHandle } from '../../../../src/library/core/handle.js'
 
 const HUNG = new Promise<never>(() => {})
 
-describe('a folder whose disk hangs', () => {
+describe('a state directory whose disk hangs', () => {
   it('is logged, and fails the start of a node', async t => {
     t.mock.timers.enable({ apis: ['setInterval'] })
     const lines: string[] = []
@@ -15,7 +15,7 @@ describe('a folder whose disk hangs', () => {
     assert.deepEqual(lines, ['The disk of /state is slow: I/O has been pending for 4 s.'])
   })
 
-  it('is awaited by a running node until that closes, with one warning for all replicas', async t => {
+  it('makes a running node wait until the node closes, with one warning for all replicas', async t => {
     t.mock.timers.enable({ apis: ['setInterval'] })
     const context = { log: t.mock.fn(), timers: { now: () => 0 }, departure: { isClosed: false } }
     const work = Promise.all([1, 2].map(() => awaitFolder({ context } as unknown as ClusterHandle, '/state', HUNG)))

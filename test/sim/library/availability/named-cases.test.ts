@@ -22,12 +22,12 @@ async function linesBetween(name: string, first: string, last = '== the faults e
   return lines.slice(from, to + 1)
 }
 
-describe('on simulated hosts', () => {
+describe('in the failover simulation', () => {
   for (const { title, name, notes } of Object.values(NAMED_CASES)) {
     it(`${title} (${name})`, async () => assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
   }
 
-  it('starts in doubt are at most 30 s apart, even after a restart of the agent', async () => {
+  it('start retries after a failed cleanup are at most 30 s apart, even after a restart of the agent', async () => {
     for (const { name } of [NAMED_CASES.lateDisk, NAMED_CASES.inheritedDoubt]) {
       const lines = await linesBetween(name, '== wait')
       const times = lines.filter(line => /n2 start:|==/.test(line)).map(line => Number.parseFloat(line))
@@ -35,7 +35,7 @@ describe('on simulated hosts', () => {
     }
   })
 
-  it('nothing starts under a lock, after a restart by hand, or after the exit of a helper', async () => {
+  it('no component starts while its unit is locked, after a manual restart, or after a helper process exits', async () => {
     const lines = [
       ...(await linesBetween(NAMED_CASES.lockedDoubt.name, '== lock', 'operation:unlock')),
       ...(await linesBetween(NAMED_CASES.handRestart.name, '== hand-restart')),
@@ -44,7 +44,7 @@ describe('on simulated hosts', () => {
     assert.doesNotMatch(lines.join('\n'), /n\d start:/)
   })
 
-  it('a repair that a retry has overtaken is refused with the advice to lock the unit', async () => {
+  it('a repair is refused, with advice to lock the unit, if a start retry has overtaken it', async () => {
     const lines = await linesBetween(NAMED_CASES.staleRepair.name, '== slow-repair')
     assert.match(lines.join('\n'), /refused: .*corosync-amf lock web-n2/)
   })
@@ -66,7 +66,7 @@ describe('on simulated hosts', () => {
     })
   })
 
-  it('a standby warns if its monitor has no stopped code, unless an earlier component explains that', async () => {
+  it('a standby warns of a monitor exit code outside monitor_stopped_codes, unless a dependency explains it', async () => {
     const rejoin = (type: string) => linesBetween(`${type}/none/kill-agent-n2,after,rejoin/n2:ok,ok,fail`, '== rejoin')
     const warning = /n2 log: .*exits with 1, which is not in monitor_stopped_codes/
     assert.match((await rejoin('container-codes')).join('\n'), warning)
@@ -87,7 +87,7 @@ describe('on simulated hosts', () => {
     })
   })
 
-  it('a service whose node has left in maintenance mode is not down after a cancelled end of the mode', async () => {
+  it('a service whose node left in maintenance mode is not reported down after a cancelled "maintenance off"', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
     const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)
     const kinds: string[] = []
@@ -106,7 +106,7 @@ describe('on simulated hosts', () => {
     assert.deepEqual(kinds, ['service_in_maintenance'])
   })
 
-  it('two quorate nodes take turns while their fence agents fail, even after a restart of an agent', async () => {
+  it('two quorate nodes take turns to fence while their fence agents fail, even after an agent restart', async () => {
     const lines: string[] = []
     const name = 'daemon/two-fence/partition-n1,during,kill-agent-n1,during,restart-apart-n1/fence:fail'
     await runCase(name, line => lines.push(line))
@@ -118,14 +118,14 @@ describe('on simulated hosts', () => {
     for (const a of first) for (const b of second) assert.ok(Math.abs(a - b) > 0.95, `claims at ${a} and ${b}`)
   })
 
-  it('a history does not depend on earlier ones', async () => {
+  it('a run does not depend on earlier runs', async () => {
     const [first, second]: [string[], string[]] = [[], []]
     await runCase(NAMED_CASES.hungCopy.name, line => first.push(line))
     await runCase(NAMED_CASES.hungCopy.name, line => second.push(line))
     assert.deepEqual(second, first)
   })
 
-  it('a search finds the history of every combination of outcomes', async () => {
+  it('the search covers the history of every combination of command outcomes', async () => {
     const scenario = 'run-monitor/none/swap-n2'
     const storyOf = async (name: string, used?: Set<Command>) => {
       const lines: string[] = []
@@ -145,7 +145,7 @@ describe('on simulated hosts', () => {
     assert.ok(found.length < names.length)
   })
 
-  it('a case with an unknown event is refused', async () => {
+  it('a scenario with an unknown event is refused', async () => {
     await assert.rejects(runCase('daemon/none/flood'), /'flood' is not one of: crash-n1 /)
   })
 })

@@ -12,7 +12,7 @@ import { World } from '../../../support/availability/hosts/world.js'
 const MOVES = ['swap-n2', 'swap-n3', 'restart'] as const
 const SETTLE_MS = 20_000
 
-describe('a planned move', () => {
+describe('a planned move of a service away from node n1', () => {
   /** Returns the node that runs the service in the end. `outcomes` are those of start, stop and monitor on n2. */
   async function activeAfter(type: string, outcomes: string, prepare: (world: World) => unknown, move: EventName) {
     const plan = parseCase(`${type}/none/${move}/n2:${outcomes}`)
@@ -37,7 +37,7 @@ describe('a planned move', () => {
     }
   }
 
-  it('leaves the service on n1 beside a copy whose stop has failed', async () => {
+  it('leaves the service on n1 while a standby has a stray copy whose stop has failed', async () => {
     for (const type of ['daemon', 'daemon-codes', 'ocf']) {
       for (const stop of ['fail', 'hang', 'missing'])
         for (const move of MOVES)
@@ -49,12 +49,12 @@ describe('a planned move', () => {
     }
   })
 
-  it('leaves the service on n1 beside a node that has joined with a monitor that hangs', async () => {
+  it('leaves the service on n1 while the monitor hangs on a node that has just joined', async () => {
     for (const move of MOVES)
       assert.equal(await activeAfter('daemon', 'ok,ok,hang', after('leave-n2', 'rejoin'), move), 'n1', move)
   })
 
-  it('does not rely on a stop command that a monitor with stopped codes has contradicted', async () => {
+  it('does not trust a successful stop of a stray copy if the monitor still finds it running', async () => {
     const contradicted = async (world: World) => {
       EVENTS['boot-copy-n2'].act(world)
       const hasRejoined = () =>
@@ -64,7 +64,7 @@ describe('a planned move', () => {
     assert.equal(await activeAfter('daemon-codes', 'ok,early,ok', contradicted, 'swap-n3'), 'n1')
   })
 
-  it('is refused after the monitor of such a copy has begun to fail, until a repair', async () => {
+  it('is refused until a repair if both the stop and the monitor of a stray copy fail', async () => {
     const silenced = async (world: World) => {
       world.outcomes.inForce = 'all but monitors'
       await after('boot-copy-n2')(world)
@@ -80,17 +80,17 @@ describe('a planned move', () => {
     assert.equal(await activeAfter('daemon', 'ok,fail,fail', repaired, 'swap-n3'), 'n3')
   })
 
-  it('is refused, but a failover is not, if monitors reach the active node and the stop command needs a server', async () => {
+  it("is refused, unlike a failover, if standby monitors reach the active node and the standby's stop fails", async () => {
     const rejoined = after('leave-n2', 'rejoin')
     assert.equal(await activeAfter('remote-monitor', 'ok,ok,ok', rejoined, 'swap-n3'), 'n1')
     assert.match((await activeAfter('remote-monitor', 'ok,ok,ok', rejoined, 'power-n1')) ?? '', /n2|n3/)
   })
 
-  it('succeeds once the copy has been stopped', async () => {
+  it('succeeds once a stray copy has been stopped', async () => {
     assert.equal(await activeAfter('daemon', 'ok,ok,ok', after('boot-copy-n2'), 'swap-n3'), 'n3')
   })
 
-  it('waits while a copy is being stopped, and then depends on the result', async () => {
+  it('waits while a stray copy is being stopped, and proceeds only if the stop succeeds', async () => {
     const stopping = async (world: World) => {
       EVENTS['copy-n2'].act(world)
       const isReported = () => [...world.state.observations!.values()].some(({ state }) => state === 'running')

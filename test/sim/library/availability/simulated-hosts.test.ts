@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 
 const CAMPAIGN = fileURLToPath(new URL('../../../support/availability/hosts/campaign.js', import.meta.url))
 
-it('a service on simulated hosts has at most one active, and returns after pairs of faults', () => {
+it('a service on simulated hosts has at most one active unit, and recovers after pairs of faults', () => {
   const { status, stdout, stderr } = spawnSync(process.execPath, [CAMPAIGN, '--every=127', '--jobs=1'], {
     encoding: 'utf8',
   })

@@ -13,8 +13,8 @@ function keysOf(cursor: RecordCursor): string[] {
   return keys
 }
 
-describe('packed fields', () => {
-  it('are read back, and sort like their values', () => {
+describe('packed key fields', () => {
+  it('round-trip, and sort bytewise in the order of their values', () => {
     const numbers = [0, 247, 248, 255, 256, 2 ** 24, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 48, 2 ** 53 - 1]
     const texts = ['', '\0', 'a', 'a\0', 'aÿ'.repeat(200), '~', '\x7f', 'ÿ', '😀', '\uffff']
     const rows = texts.flatMap(text => numbers.map(number => [text, number] as const))
@@ -27,7 +27,7 @@ describe('packed fields', () => {
   })
 })
 
-describe('a tree of records', () => {
+describe('the sorted record tree', () => {
   it('behaves like a sorted map, and its views like copies', () => {
     let state = 1
     const random = (bound: number): number => {
@@ -70,7 +70,7 @@ describe('a tree of records', () => {
     assert.equal(tree.size, model.size)
   })
 
-  it('needs little more memory than its records, also with a view and after deletes', () => {
+  it('needs little more memory than its records, even with an open view and after deletes', () => {
     const tree = new RecordTree()
     const value = new Uint8Array(100)
     for (let id = 0; id < 10_000; id++) tree.set(keyOf((id * 7919) % 10_000), value)

@@ -25,7 +25,7 @@ async function burst(count: number, write: (i: number) => Promise<unknown>): Pro
   return (await Promise.all(Array.from({ length: count }, (_, i) => isStored(write(i))))).filter(Boolean).length
 }
 
-describe('a compaction', () => {
+describe('a log compaction', () => {
   it('limits the writes in flight to 192 KiB, unless the disk has failed', t =>
     onSmallVolumes({ sizes: [2 ** 20] }, async ({ cluster }) => {
       const node = cluster.node(1)
@@ -49,7 +49,7 @@ describe('a compaction', () => {
     }))
 })
 
-describe('a quota', () => {
+describe('the storage quota', () => {
   it('is the lowest setting, exactly, for writers on all nodes', () =>
     onSmallVolumes({ sizes: AMPLE, quotas: [undefined, 52_000, 90_000] }, async ({ cluster, lines }) => {
       assert.equal(await cluster.advanceUntil(burst(30, i => set(cluster.nodes[i % 3]!, i, 10_000))), 5)
@@ -66,7 +66,7 @@ describe('a quota', () => {
       await Promise.all([cluster.node(1).map('m').clear(), set(cluster.node(1), 'after the clear', 50_000)])
     }))
 
-  it('is exceeded by at most the bytes in flight if writers use different services, equally on all replicas', () =>
+  it('is exceeded by at most the bytes in flight if writers use different services, on all replicas alike', () =>
     onSmallVolumes({ sizes: AMPLE, quotas: [200_000] }, async ({ cluster }) => {
       const queue = cluster.node(2).queue('q', { bytes: true })
       const write = (i: number): Promise<unknown> =>
@@ -80,7 +80,7 @@ describe('a quota', () => {
       assert.deepEqual(sizes.slice(1), [sizes[0], sizes[0]])
     }))
 
-  it('that deduplication ids have filled can be freed', () =>
+  it('can be freed when deduplication ids have filled it', () =>
     onSmallVolumes({ sizes: [64], quotas: [21_000] }, async ({ cluster }) => {
       const queue = cluster.node(1).queue('q')
       const put = (i: number): Promise<number> => queue.put(i, { deduplicationId: `${i}`.padEnd(200) })
@@ -93,7 +93,7 @@ describe('a quota', () => {
       assert.equal(await put(0), id)
     }))
 
-  it('opens a larger state, lets it shrink, and is lifted with a warning', () => {
+  it('still lets a larger existing state load and shrink, and logs a warning when it is removed', () => {
     const quotas: (number | undefined)[] = []
     return onSmallVolumes({ sizes: AMPLE, quotas }, async ({ cluster, lines }) => {
       await cluster.advanceUntil(burst(5, i => set(cluster.node(1), i, 10_000)))
@@ -118,7 +118,7 @@ describe('a quota', () => {
   })
 })
 
-describe('a small volume', () => {
+describe('a node with a small disk volume', () => {
   it('keeps room to compact under bursts of writes and overwrites', () =>
     onSmallVolumes({ sizes: [6], imageWriteMs: () => 20 }, async ({ cluster, lines }) => {
       const node = cluster.node(1)
@@ -177,7 +177,7 @@ describe('a small volume', () => {
       await cluster.advanceUntil(set(node, 'new', 60_000))
     }))
 
-  it('does not give its reserve away at a restart beside a program that fills it', () =>
+  it('does not lose its reserved space at a restart to a process that keeps filling the volume', () =>
     onSmallVolumes({ sizes: [32] }, async ({ cluster, volumes: [volume], lines }) => {
       await cluster.advanceUntil(burst(40, i => set(cluster.node(1), i, 60_000)))
       await cluster.advance(2100)
@@ -200,7 +200,7 @@ describe('a small volume', () => {
       await cluster.advanceUntil(cluster.node(1).map('m').clear())
     }))
 
-  it('without inodes refuses data, and keeps its log for deletes', () =>
+  it('refuses new data when it runs out of inodes, but can still log deletes', () =>
     onSmallVolumes({ sizes: [6] }, async ({ cluster, volumes: [volume], lines }) => {
       const node = cluster.node(1)
       await cluster.advanceUntil(burst(20, i => set(node, i, 60_000)))
@@ -218,7 +218,7 @@ describe('a small volume', () => {
       await cluster.advanceUntil(set(node, 0, 60_000))
     }))
 
-  it('without inodes grants locks after restarts, and keeps its reserve', () =>
+  it('grants locks after restarts, and keeps its reserved space, when it is out of inodes', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
       await cluster.advanceUntil(cluster.node(1).lock('l'))
       await cluster.advance(2100)
@@ -228,7 +228,7 @@ describe('a small volume', () => {
       assert.ok(Number(bytes) >= 2 ** 20)
     }))
 
-  it('is named as the cause if its reserve is gone', () =>
+  it('names the full disk as the cause of errors once its reserved space is gone', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
       const node = cluster.node(1)
       await cluster.advanceUntil(set(node, 'kept', 1))
@@ -249,7 +249,7 @@ describe('a small volume', () => {
       await cluster.advanceUntil(node.ready({ waitMs: 20_000 }))
     }))
 
-  it('stores missed writes beside a program that takes any large free space', () =>
+  it('stores the writes that it missed even if another process takes any large free space', () =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async ({ cluster, volumes: [, , volume] }) => {
       await cluster.advance(1100)
       await cluster.kill(3)
@@ -265,7 +265,7 @@ describe('a small volume', () => {
   })
 })
 
-describe('a full volume without room for a second snapshot', () => {
+describe('a replica on a full volume, without room for a second snapshot,', () => {
   const REMOVED = /^3: .*outdated one is removed/m
 
   /** Node 3 has stored ten entries, and has less free space than they take. */
@@ -276,7 +276,7 @@ describe('a full volume without room for a second snapshot', () => {
     volumes[2]!.fill()
   }
 
-  it('replaces its outdated one when a commit needs it', () =>
+  it('replaces its outdated snapshot when it is needed for a commit', () =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
       const { cluster, lines } = site
       await fillNode3(site)

@@ -64,7 +64,7 @@ describe('a peer that runs openais services', () => {
     ['lck', `${OLD}:ckpt,lck`],
     ['evt', `${OLD}:ckpt,evt`],
   ] as const) {
-    it(`stays on the list of openais peers until it rejoins without those services: ${kind}`, () => {
+    it(`stays on the list of openais peers until it rejoins without those services (peer type: ${kind})`, () => {
       const [ring, node] = met(kind)
       assert.equal(node.layer.sync.running, false)
       assert.equal(listOf(node), list)

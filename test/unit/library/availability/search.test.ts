@@ -5,8 +5,9 @@ import { describe, it } from 'node:test'
 import { expectClean } from '../../../support/availability/search/expect-clean.js'
 import { PARTS, scenariosOf } from '../../../support/availability/search/plan.js'
 
-describe('the search of failover', () => {
-  for (const text of PARTS.quick) it(`finds ${text} safe and available`, () => expectClean(text))
+describe('the state-space search of failover', () => {
+  for (const text of PARTS.quick)
+    it(`finds no safety or availability violation in scenario ${text}`, () => expectClean(text))
 
   it('refuses an unknown fault', () =>
     assert.throws(() => scenariosOf('redis/none/crush'), /'crush' is none of: crash/))

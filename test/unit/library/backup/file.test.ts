@@ -39,7 +39,7 @@ async function withBackup(t: TestContext, snapshots: readonly ServiceSnapshot[] 
 }
 
 describe('a backup file', () => {
-  it('is read as it was written, and only by its owner', async t => {
+  it('reads back as it was written, and is readable only by its owner', async t => {
     const large = { ...MAPS, service: 'events', restoredAt: 7, state: new Uint8Array(2 ** 21 + 1).fill(3) }
     const { path } = await withBackup(t, [large, { ...MAPS, state: new Uint8Array() }])
     const expected: BackupContent = { takenAt: 1, snapshots: [large, { ...MAPS, state: new Uint8Array() }] }
@@ -89,13 +89,13 @@ describe('a backup file', () => {
     await (await withBackup(t, [{ ...MAPS, featureLevel: 99 }])).refused(/newer release: .* feature level 99/)
   })
 
-  it('is refused if a state machine cannot read its part', async t => {
+  it('is refused if a service cannot read its snapshot', async t => {
     const { refused } = await withBackup(t, [MAPS, { ...MAPS, service: 'queues', state: new Uint8Array(9) }])
     await refused(/a state of 'queues' that this release cannot read/)
   })
 })
 
-describe('a restore', () => {
+describe('the restore of a backup', () => {
   it('writes a private directory for every service, even those that the backup lacks', async t => {
     const { restore, stateDir } = await withBackup(t)
     const { directory } = await restore()
@@ -122,7 +122,7 @@ describe('a restore', () => {
     assert.deepEqual(fs.readdirSync(stateDir), ['services-shop-1'])
   })
 
-  it('refuses a node that would not read the directory', async t => {
+  it('is refused for a node that is not a voter or has no state directory', async t => {
     const { path, stateDir } = await withBackup(t)
     await assert.rejects(restoreBackup(path, { config: CONFIG }), /has no state directory/)
     await assert.rejects(restoreBackup(path, { config: CONFIG, stateDir, memoryOnly: true }), /has no state directory/)

@@ -15,7 +15,7 @@ function reusingReader(): FrameReader {
 }
 
 describe('a frame reader that reuses memory', () => {
-  it('frees the chunks of a large frame', () => {
+  it('frees the input chunks of a large frame once it has assembled the frame', () => {
     const stream = framed(Buffer.alloc(100_000))
     const chunks = [new Uint8Array(stream.subarray(0, 65_536)), new Uint8Array(stream.subarray(65_536))]
     const reader = reusingReader()
@@ -23,7 +23,7 @@ describe('a frame reader that reuses memory', () => {
     assert.equal(chunks[0]!.length + chunks[1]!.length, 'transfer' in ArrayBuffer.prototype ? 0 : stream.length)
   })
 
-  it('leaves the frames that are in use intact, wherever the chunks end', () => {
+  it('leaves frames that are still in use intact, wherever the chunk boundaries fall', () => {
     const lengths = fc.array(fc.constantFrom(0, 100, 16_380, 20_000, 50_000), { minLength: 4, maxLength: 12 })
     const cuts = fc.array(fc.constantFrom(2, 104, 16_384, 20_004, 30_000), { maxLength: 8 })
     const property = fc.property(lengths, cuts, (lengths, cuts) => {

@@ -21,14 +21,14 @@ function logOf(writes: readonly number[], stateId = 7) {
   return log
 }
 
-describe('a log position', () => {
+describe('the replication log position that a client has seen', () => {
   const seen = positionOf(logOf([2, 3, 0]))
 
-  it('is lost in a log that is shorter, or has continued without it', () => {
+  it('counts as lost in a log that is shorter, or has diverged before that position', () => {
     for (const writes of [[0], [2, 2], [2, 2, 9], [9]]) assert.ok(lacksPosition(logOf(writes), seen), `${writes}`)
   })
 
-  it('is not lost in a later log, in another state, or without a write', () => {
+  it('does not count as lost in a log that extends it, in an unrelated state, or if it includes no write', () => {
     for (const writes of [
       [2, 3],
       [2, 4, 1],
@@ -40,14 +40,14 @@ describe('a log position', () => {
     assert.match(positionOf(new ReplicaLog()), POSITION_PATTERN)
   })
 
-  it('is sent only when it has changed', () => {
+  it('is sent to the client only when it has changed', () => {
     const sent = new SentPositions()
     const positions = ['a', 'a', 'b']
     sent.follow('maps', () => positions.shift())
     assert.deepEqual([sent.take(), sent.take(), sent.take()], [{ maps: 'a' }, undefined, { maps: 'b' }])
   })
 
-  it('is checked until a server replies, and its loss is reported once', async () => {
+  it('is checked at each reconnect until a server replies, and its loss is reported once', async () => {
     const client = new SeenPositions()
     const losses: number[] = []
     for (const [index, positions] of [['a', 'lost'], ['b'], ['c'], ['d']].entries()) {

@@ -7,9 +7,9 @@ import { describe, it } from 'node:test'
 import { salvageInput } from '../../../../src/library/call-protocol/posts.js'
 import { unless } from '../../../support/requirements.js'
 
-describe('the unread input of a socket', { skip: unless('linux') }, () => {
+describe('requests that the server has not yet read from a socket', { skip: unless('linux') }, () => {
   for (const cause of ['a write to a client that has exited', 'a stop of the server']) {
-    it(`survives ${cause}`, async t => {
+    it(`are still received after ${cause}`, async t => {
       const path = `\0corosync-posts-${process.pid}-${cause.length}`
       const server = createServer().listen(path)
       const client = connect(path).on('error', () => {})

@@ -40,11 +40,11 @@ describe('declarative codecs', () => {
     assert.throws(() => variantOf({ start: [1, empty], stop: [1, empty] }), /same tag/)
   })
 
-  it('decode 2 as true in a flag, and as false in a strict flag', () => {
+  it('decode the value 2 as true in a lenient boolean field, and as false in a strict one', () => {
     assert.deepEqual([decodeWith(FLAG, words(2)), decodeWith(STRICT_FLAG, words(2))], [true, false])
   })
 
-  it('decode views or copies, as declared', () => {
+  it('decode byte fields as views or as copies, as declared', () => {
     const codec = recordOf({ view: VIEW, copy: BYTES, nested: sized(VIEW), rest: REST })
     // Large enough for the writer to grow inside the sized field.
     const value = { view: words(1), copy: words(2), nested: new Uint8Array(1000).fill(3), rest: words(4) }

@@ -14,9 +14,9 @@ const stored = (name: string) => Uint8Array.from(Buffer.from(STORED[name]!, 'hex
 const assertStored = (name: string, bytes: Uint8Array) =>
   assert.equal(Buffer.from(bytes).toString('hex'), STORED[name], name)
 
-describe('the bytes of an earlier version', () => {
+describe('the encodings recorded from an earlier version', () => {
   for (const [service, { create, commands }] of Object.entries(SERVICES)) {
-    it(`match the commands and the snapshot of ${service}`, () => {
+    it(`match today's commands and snapshot of the ${service} service`, () => {
       const machine = create()
       for (const [kind, bytes] of Object.entries(commands)) {
         assertStored(`${service}.${kind}`, bytes)
@@ -29,7 +29,7 @@ describe('the bytes of an earlier version', () => {
     })
   }
 
-  it('match frames and group messages', () => {
+  it("match today's frames and group messages", () => {
     for (const [name, { value, bytes, decode }] of Object.entries(MESSAGES)) {
       assertStored(name, bytes)
       assert.deepEqual(decode(stored(name)), value, name)

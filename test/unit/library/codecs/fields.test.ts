@@ -4,8 +4,8 @@ import { keptBytes, pooledBytes } from '../../../../src/base/pooled-bytes.js'
 import { FieldReader, FieldWriter } from '../../../../src/library/codecs/fields.js'
 import { fc } from '../../../support/properties.js'
 
-describe('fields of messages', () => {
-  it('come back as they were written, whatever room there was at first', () => {
+describe('the field encoding of library messages', () => {
+  it('round-trips every field, whatever the initial buffer size', () => {
     const u32 = fc.integer({ min: 0, max: 2 ** 32 - 1 })
     const text = fc.string({ unit: 'grapheme', maxLength: 40 })
     fc.assert(
@@ -23,7 +23,7 @@ describe('fields of messages', () => {
     )
   })
 
-  it('decode texts on both sides of the limits of the fast path', () => {
+  it('decodes strings on both sides of the limits of its fast path for short ASCII text', () => {
     const texts = ['ab', 'cd', '', '\0', '\x7f', '\x80', 'x'.repeat(32), 'x'.repeat(33)]
     const fields = new FieldWriter()
     fields.list(texts, text => fields.text(text))
@@ -34,7 +34,7 @@ describe('fields of messages', () => {
     )
   })
 
-  it('are little-endian, and doubles where they may be large', () => {
+  it('is little-endian, and uses doubles for integers of up to 53 bits', () => {
     const fields = new FieldWriter()
     fields.u32(0x81020304)
     fields.u53(1)
@@ -42,7 +42,7 @@ describe('fields of messages', () => {
     assert.equal(Buffer.from(fields.finish()).toString('hex'), '04030281000000000000f03f0300000061c3a9')
   })
 
-  it('of writers at work at the same time do not mix', () => {
+  it('keeps the output of two interleaved writers apart', () => {
     const [a, b] = [new FieldWriter(4), new FieldWriter(4)]
     for (let i = 0; i < 10; i++) {
       a.u32(1)
@@ -53,8 +53,8 @@ describe('fields of messages', () => {
   })
 })
 
-describe('what stays of passing bytes', () => {
-  it('is a copy when the rest would stay with it', () => {
+describe('bytes that are retained from a received message', () => {
+  it('are copied if a view would keep a much larger buffer alive', () => {
     const message = new Uint8Array(200).fill(1)
     const [most, little] = [message.subarray(120), message.subarray(160)]
     assert.equal(keptBytes(most), most)

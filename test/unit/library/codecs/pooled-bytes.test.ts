@@ -9,14 +9,14 @@ import { splitCommand } from '../../../../src/library/replication/consensus/comm
 
 const VALUE = new Uint8Array(5000).fill(7)
 
-describe('a small command', () => {
-  it('takes only its own size from the pool', () => {
+describe('a small encoded command', () => {
+  it('takes only its own size from the buffer pool', () => {
     const commands = Array.from({ length: 1000 }, (_, i) => encodeWith(REST, new Uint8Array(10).fill(i)))
     assert.ok(new Set(commands.map(({ buffer }) => buffer)).size <= 2)
     for (const [i, command] of commands.entries()) assert.deepEqual(command, new Uint8Array(10).fill(i))
   })
 
-  it('returns nothing to the pool after a later allocation', () => {
+  it('does not return its unused space to the buffer pool after a later allocation', () => {
     const fields = FieldWriter.singleUse()
     pooledBytes(100).fill(1)
     fields.finish()
@@ -29,8 +29,8 @@ describe('a small command', () => {
   })
 })
 
-describe('a released array', () => {
-  it('is reused once, without its content', () => {
+describe('a byte array that is released to the buffer pool', () => {
+  it('is reused once, and is zeroed first', () => {
     for (const allocate of [() => pooledBytes(5000), () => separateCopy(new Uint8Array(5002).fill(1, 0, 1), 1, 5000)]) {
       const released = VALUE.slice()
       releaseBytes(released)
@@ -40,7 +40,7 @@ describe('a released array', () => {
     }
   })
 
-  it('is dropped if it shares its buffer, or exceeds the limit', () => {
+  it('is not reused if it shares its buffer, or exceeds the size limit', () => {
     for (const bytes of [VALUE.subarray(1), new Uint8Array(2 ** 20 + 1)]) {
       releaseBytes(bytes)
       assert.notEqual(pooledBytes(bytes.buffer.byteLength).buffer, bytes.buffer)
@@ -48,8 +48,8 @@ describe('a released array', () => {
   })
 })
 
-describe('a header in front of a large command', () => {
-  it('costs no copy on the way to the log', () => {
+describe('prepending a header to a large command', () => {
+  it('does not copy the command on its way to the replication log', () => {
     const command = encodeWith(REST, VALUE)
     const [entry] = splitCommand(stampedCommand({ reading: 1, timeOfDay: 2 }, directCommand(command)))
     assert.equal(entry!.buffer, command.buffer)
@@ -66,7 +66,7 @@ describe('a header in front of a large command', () => {
     )
   })
 
-  it('copies bytes that their owner may reuse', () => {
+  it("makes a copy if the caller may reuse the command's buffer", () => {
     const fields = new FieldWriter()
     fields.raw(VALUE)
     for (const body of [VALUE.subarray(128), fields.finish()]) assert.notEqual(withHeader(4, body).buffer, body.buffer)

@@ -21,8 +21,8 @@ function* decode(input: SnapshotInput, installed: unknown[]): RestoreSteps {
   return () => installed.push(...items)
 }
 
-describe('a snapshot that is decoded in steps', () => {
-  it('has the same records for every chunk size', () => {
+describe('a snapshot that is decoded incrementally', () => {
+  it('yields the same records for every chunk size', () => {
     for (let size = 1; size <= SNAPSHOT.length; size++) {
       const installed: unknown[] = []
       const input = new SnapshotInput(SNAPSHOT.length)
@@ -46,8 +46,8 @@ describe('a snapshot that is decoded in steps', () => {
   })
 })
 
-describe('a view of a snapshot', () => {
-  it('cuts long parts into steps, and releases its parts once', () => {
+describe('a snapshot that is read incrementally', () => {
+  it('is split into chunks of bounded size, and releases its parts only once', () => {
     let releases = 0
     const view = viewOf(
       new Uint8Array(STEP_BYTES + 1),
@@ -63,7 +63,7 @@ describe('a view of a snapshot', () => {
     assert.throws(() => view.read(), /closed/)
   })
 
-  it('fails if its length differs from the announced one', () => {
+  it('fails if its actual length differs from the announced length', () => {
     for (const length of [4, 6]) assert.throws(() => bytesOf(viewOfChunks(length, chunksOf(TAIL))), /5 bytes instead/)
   })
 })

@@ -13,7 +13,7 @@ export function channelBehaviour(stores: StoreCluster): void {
       ({ nodeId, value, isRetained }) => `${nodeId}: ${value}${isRetained ? ' retained' : ''}`,
     )
 
-  it('deliver events to all subscribers in one order', async () => {
+  it('a channel delivers events to all subscribers in the same order', async () => {
     const [one, two, three] = [await open(1, 'news'), await open(2, 'news'), await open(3, 'news')]
     const [first, second] = [await one.subscribe(), await two.subscribe()]
     const even = await three.subscribe({ filter: n => n % 2 === 0 })
@@ -24,7 +24,7 @@ export function channelBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await read(even), ['2: 2'])
   })
 
-  it('deliver retained events once to later subscribers, until they expire or are cleared', async () => {
+  it('a channel delivers retained events once to later subscribers, until they expire or are cleared', async () => {
     const [one, two] = [await open(1, 'retained'), await open(2, 'retained')]
     const early = await two.subscribe()
     await one.publish(1, { retainMs: 100 })
@@ -41,7 +41,7 @@ export function channelBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await read(await two.subscribe({ retained: true })), [])
   })
 
-  it('end their subscriptions when the last handle of the process closes', async () => {
+  it("a channel ends a process's subscriptions when its last handle to the channel closes", async () => {
     const [first, second] = [await open(1, 'closing'), await open(1, 'closing')]
     const events = await second.subscribe()
     await first.close()

@@ -30,7 +30,7 @@ async function contended(nodes: ClockedNodes, holder: Cluster = nodes.cluster(1)
 }
 
 describe('the holder of a lock', { timeout: 240_000 }, () => {
-  it('is notified before the next grant when its daemon is frozen, and its calls fail', async t => {
+  it('is notified of the loss before the next grant when its daemon is frozen, and its calls fail', async t => {
     const nodes = await ClockedNodes.start(t)
     const { lock, times } = await contended(nodes)
     nodes.freezeDaemon(1)
@@ -45,7 +45,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     await Promise.all([call, first])
   })
 
-  it('is notified first even if its event loop was blocked for most of the lease', async t => {
+  it('is notified of the loss before the next grant even if its event loop was blocked for most of the lease', async t => {
     const nodes = await ClockedNodes.start(t)
     const { times } = await contended(nodes)
     nodes.freezeDaemon(1)
@@ -57,7 +57,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     assert.ok(times.aborted! < times.granted!, JSON.stringify(times))
   })
 
-  it('keeps it while all other replicas are blocked in a membership change', async t => {
+  it('keeps the lock while all other replicas are blocked in a membership change', async t => {
     const nodes = await ClockedNodes.start(t)
     const { times } = await contended(nodes)
     for (const nodeId of [2, 3]) nodes.block(nodeId)
@@ -68,7 +68,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     assert.deepEqual(times, {})
   })
 
-  it('keeps it while its event loop is blocked, even if its replica is left out and its events overflow', async t => {
+  it('keeps the lock while its event loop is blocked, even if its replica falls behind and drops events', async t => {
     const nodes = await ClockedNodes.start(t, { maxQueuedBytes: 1024 })
     const { lock, times } = await contended(nodes)
     nodes.block(1)
@@ -86,7 +86,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     assert.deepEqual(Object.keys(times), ['granted'])
   })
 
-  it('is notified when its coordination server is frozen, and the lock is released when that resumes', async t => {
+  it('is notified when its coordination server is frozen, and the lock is released when the server resumes', async t => {
     const nodes = await ClockedNodes.start(t)
     const client = await nodes.client(1)
     const { times } = await contended(nodes, client)
@@ -104,7 +104,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     while (times.granted === undefined) await nodes.advance(1)
   })
 
-  it('frees it at once when its process exits', async t => {
+  it('releases the lock immediately when its process exits', async t => {
     const nodes = await ClockedNodes.start(t)
     const { times } = await contended(nodes)
     const exitedAt = nodes.now
@@ -115,8 +115,8 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a follower of an election', { timeout: 240_000 }, () => {
-  it('has no leader while its node is partitioned or frozen', async t => {
+describe('an observer of an election', { timeout: 240_000 }, () => {
+  it('sees no leader while its node is partitioned or frozen', async t => {
     const nodes = await ClockedNodes.start(t)
     await nodes.run(nodes.cluster(1).elect('e'))
     const leaders = (await nodes.run(nodes.cluster(3).followLeader('e')))[Symbol.asyncIterator]()
@@ -133,7 +133,7 @@ describe('a follower of an election', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a client of the coordination server that does not read', { timeout: 240_000 }, () => {
+describe('a client of the coordination server that stops reading', { timeout: 240_000 }, () => {
   it('stays connected, and gets a snapshot when it reads again', async t => {
     const nodes = await ClockedNodes.start(t)
     const machine = new MapTable(() => {})
@@ -151,7 +151,7 @@ describe('a client of the coordination server that does not read', { timeout: 24
   })
 })
 
-describe('isHeld, read before any timer has run', () => {
+describe('lock.isHeld, read after a stall and before any timer has run,', () => {
   for (const [what, nodes, stallMs, pauseMs, isHeld] of [
     ['a busy event loop', 3, 60_000, 0, true],
     ['a freeze within the lease', 3, 3000, 3000, true],

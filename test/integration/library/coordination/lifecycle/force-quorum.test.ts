@@ -11,7 +11,7 @@ import { CoordinationServers } from '../../../../support/coordination/shared-hos
 import { fakeCluster, quiesce, settled, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
-describe('locks with a missing node', () => {
+describe('locks in a new cluster with a missing node', () => {
   it('become available after a forced recovery, which is skipped if it is not needed', async t => {
     skipIdleTime(t)
     const cpg = new FakeCpg()
@@ -56,7 +56,7 @@ function begin(cluster: Cluster): Promise<boolean> {
   return locksOf(cluster).replica.forceQuorum()
 }
 
-describe('a forced recovery while other replicas have not answered', () => {
+describe('a forced recovery while other replicas have not replied', () => {
   function forceWithAnswerAfter(answerMs: number): Promise<boolean> {
     let now = 0
     const algorithm = { state: 'joining', blockingReason: { kind: 'answers' }, forceRecovery: () => true }

@@ -12,7 +12,7 @@ export function lockBehaviour(stores: StoreCluster): void {
   const onFirst = { nodeId: 1, pid: process.pid, ...(isSession && { client: 'app-1' }) }
   const idle = () => stores.cluster.advance(0)
 
-  it('go to the waiters in order, with a higher fencing token each time', async () => {
+  it('a lock is granted to waiters in order, with a higher fencing token each time', async () => {
     const [a, b, c] = clients()
     const first = await a.lock('printer')
     const second = b.lock('printer')
@@ -33,7 +33,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     assert.equal(first.signal.aborted || held.signal.aborted, false)
   })
 
-  it('name the holder after a timeout, and skip a waiter that has cancelled', async () => {
+  it('a lock names its holder in a timeout error, and skips a waiter that has cancelled', async () => {
     const [a, b, c] = clients()
     const held = await a.lock('a')
     await assert.rejects(b.lock('a', { waitMs: 0 }), {
@@ -52,7 +52,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await a.locks(), [])
   })
 
-  it('keep no request that is cancelled at once', async () => {
+  it('a lock request that is cancelled immediately does not stay queued', async () => {
     const [a, b, c] = clients()
     await using _ = await a.lock('shared', { shared: true })
     for (let ticks = 0; ticks < 8; ticks++) {
@@ -67,7 +67,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     }
   })
 
-  it('expire after their time to live, counted from the last renewal', async () => {
+  it('a lock expires after its time to live, counted from the last renewal', async () => {
     const [a, b] = clients()
     const start = stores.cluster.now()
     const held = await a.lock('ttl', { ttlMs: 1000 })
@@ -78,7 +78,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     await assert.rejects(held.renew(), /longer than 1000 ms/)
   })
 
-  it('are lost on a partitioned node, which reports no leader until it rejoins', async () => {
+  it('a partitioned node loses its locks, and reports no election leader until it rejoins', async () => {
     const [a, b, c] = clients()
     const lost = await a.lock('split')
     const next = b.lock('split')
@@ -103,7 +103,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     )
   })
 
-  it('elect one leader at a time, and notify only the followers of that election', async t => {
+  it('an election has one leader at a time, and notifies only its own observers', async t => {
     const [a, b, c] = clients()
     const [leaders, others] = [await c.followLeader('x'), await c.followLeader('y')]
     const { mock } = t.mock.method(LockTable.prototype, 'holder')
@@ -129,7 +129,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     await others.stop()
   })
 
-  it('are held for as long as a callback runs', async () => {
+  it('a lock taken with a callback is held for as long as the callback runs', async () => {
     const [a, b] = clients()
     const lock = await a.lock('callback', async lock => {
       await assert.rejects(
@@ -154,7 +154,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     await assert.rejects(a.lock('callback', {}, idle() as never), /must be a function/)
   })
 
-  it('report a loss during a callback, even before a timer has fired', async t => {
+  it('a lock reports its loss during a callback, even before its timer has fired', async t => {
     const [a] = clients()
     const outlast = () => stores.cluster.advance(20)
     await assert.rejects(a.lock('late', { ttlMs: 10 }, outlast), /longer than 10 ms/)
@@ -167,7 +167,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     assert.deepEqual(seen, [false, false])
   })
 
-  it('show the value of the current leader', async () => {
+  it('an election shows the value that its current leader has published', async () => {
     const [a, b, c] = clients()
     const leaders = await c.followLeader('url')
     const first = await a.elect('url', { value: { since: 'a' } })

@@ -32,7 +32,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     await assertFree(...names)
   })
 
-  it('refuse a list that is empty, too long or not of names', async () => {
+  it('a multi-lock request is refused if its list is empty, too long or not a list of names', async () => {
     const names = Array.from({ length: WRITE_MARKS_MAX + 1 }, (_, index) => `many-${index}`)
     for (const bad of [[], names]) await assert.rejects(stores.on(1).lock(bad), /must list 1 to 64 locks/)
     for (const bad of [['a', 1], ['a', ['b']], new Array(1)])
@@ -41,7 +41,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     assert.equal(await stores.on(1).lock(names.slice(1), lock => lock.map('many').increment('n')), 1)
   })
 
-  it('never wait for each other, whatever the order of the names', async () => {
+  it('multi-lock requests never deadlock, whatever the order of their names', async () => {
     const add = (id: number, names: string[]) =>
       stores.on(id).lock(names, async lock => {
         const map = lock.map<number>('crossed')
@@ -51,7 +51,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     assert.equal(await stores.on(1).map('crossed').get('n'), 6)
   })
 
-  it('share all locks or none', async () => {
+  it('a shared multi-lock request takes all of its locks in shared mode', async () => {
     const shared = await Promise.all([1, 2].map(id => stores.on(id).lock(['s1', 's2'], { shared: true })))
     for (const lock of [...shared, ...shared]) await lock.map('shared set').increment('n')
     await assert.rejects(assertFree('s2'), { name: 'WaitTimeoutError' })
@@ -92,7 +92,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     await assertFree('d1', 'd2')
   })
 
-  it('count the time to live from the last grant, and renew it for all', async () => {
+  it('a multi-lock counts its time to live from the last grant, and renews all of its locks together', async () => {
     const busy = await stores.on(2).lock('t2')
     const waiting = stores.on(1).lock(['t1', 't2'], { ttlMs: 3000 })
     await untilWaiting('t2')
@@ -124,7 +124,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     }
   })
 
-  it('repeat a write if any of their marks was replaced', () =>
+  it('a write through a multi-lock is retried if the fencing mark of any of its locks was replaced', () =>
     stores.on(1).lock(['m1', 'm2'], async lock => {
       const [map, queue] = [lock.map('marked'), lock.queue('marked')]
       await Promise.all([map.increment('n'), queue.put(1)])
@@ -136,7 +136,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
       assert.deepEqual([await map.get('n'), (await stores.on(2).queue('marked').counts()).pending], [3, 3])
     }))
 
-  it('start again if a lock is lost during the wait for the next', async () => {
+  it('a multi-lock request starts over if it loses one lock while it waits for the next', async () => {
     const busy = await stores.on(2).lock('p2')
     const waiting = stores.on(1).lock(['p1', 'p2'])
     await untilWaiting('p2')

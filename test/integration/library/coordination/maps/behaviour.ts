@@ -12,7 +12,7 @@ import type { StoreCluster } from '../../../../support/coordination/store-cluste
 export function mapBehaviour(stores: StoreCluster): void {
   const mapOn = (id: number, name: string) => stores.on(id).map<number>(name)
 
-  it('have the same entries on all nodes', async () => {
+  it('a map has the same entries on all nodes', async () => {
     const [one, two] = [stores.on(1).map('orders'), stores.on(2).map('orders')]
     const order = { item: 'nail', count: 100 }
     await one.set('1', order, { ttlMs: Number.POSITIVE_INFINITY })
@@ -24,7 +24,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(one.set('x', undefined), { code: 'CS_ERR_INVALID_PARAM' })
   })
 
-  it('return bytes that the application may change', async () => {
+  it('a map returns a copy of a binary value, which the application may modify', async () => {
     const map = stores.on(1).map('blobs', { bytes: true })
     await map.set('x', Uint8Array.of(0, 255))
     const value = await map.get('x')
@@ -34,7 +34,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await map.get('x'), new Uint8Array())
   })
 
-  it('apply all kinds of writes in the order of the calls', async () => {
+  it('a map applies all kinds of writes in call order', async () => {
     const map = mapOn(1, 'order')
     const watch = await mapOn(2, 'order').watch()
     await Promise.all([
@@ -52,7 +52,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     )
   })
 
-  it('change a value only if it is the expected one', async () => {
+  it("a map's compareAndSet changes a value only if it equals the expected value", async () => {
     const [one, two] = [stores.on(1).map('swap'), stores.on(2).map('swap')]
     assert.equal(await one.compareAndSet('x', undefined, { by: 'a' }), true)
     assert.equal(await two.compareAndSet('x', undefined, { by: 'b' }), false)
@@ -62,7 +62,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.equal(await one.has('x'), false)
   })
 
-  it('run the updates of a large value once and in order, and have their changes when a watch stops', async t => {
+  it('a map runs updates of a large value once each and in order, and a stopped watch still gets them', async t => {
     const map = stores.on(1).map<string>('large')
     await map.set('k', ' '.repeat(10_000))
     const watch = await map.watch()
@@ -76,7 +76,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.equal(append.mock.callCount(), 3)
   })
 
-  it('count concurrent increments, and refuse other values', async () => {
+  it('a map counts concurrent increments correctly, and refuses to increment a non-integer', async () => {
     const counts = await Promise.all([1, 2, 3, 1, 2, 3].map(id => mapOn(id, 'hits').increment('all')))
     assert.deepEqual(counts.toSorted(), [1, 2, 3, 4, 5, 6])
     const hits = mapOn(1, 'hits')
@@ -87,7 +87,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(hits.increment('all', 0.5), /by must be a whole number/)
   })
 
-  it('keep the expiry and the owner in an update, unless an option changes them', async () => {
+  it("a map update keeps the entry's expiry and owner, unless an option changes them", async () => {
     const [one, two] = [mapOn(1, 'sessions'), mapOn(2, 'sessions')]
     const lifetime = async () => {
       const { ttlMs, ephemeral } = (await two.getEntry('ann'))!
@@ -107,7 +107,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await lifetime(), [undefined, false])
   })
 
-  it('need about one attempt for each concurrent update', async () => {
+  it('concurrent updates of a map entry need about one attempt each', async () => {
     let attempts = 0
     const update = (id: number) =>
       mapOn(id, 'burst').update('n', n => {
@@ -124,7 +124,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.ok(attempts <= 3 * 30, `${attempts} attempts`)
   })
 
-  it('let one of two transactions on the same versions succeed', async () => {
+  it('only one of two map transactions on the same versions succeeds', async () => {
     await mapOn(1, 'accounts').set('ann', 10)
     const { version } = (await mapOn(2, 'accounts').getEntry('ann'))!
     const move = (id: number, key: string) =>
@@ -146,7 +146,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.ok(entry!.ttlMs! > 0)
   })
 
-  it('refuse a malformed transaction as a whole', async () => {
+  it('a map refuses a malformed transaction as a whole', async () => {
     const map = mapOn(1, 'malformed')
     const writesOf = (length: number) => Array.from({ length }, (_, i) => ({ key: `${i}`, value: i }))
     const writes = writesOf(1)
@@ -165,7 +165,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.equal((await map.transaction({ writes: writesOf(TRANSACTION_ITEMS_MAX) })).succeeded, true)
   })
 
-  it('page through a prefix in key order while it changes', async () => {
+  it('a map can be paged through by prefix in key order while it changes', async () => {
     const map = mapOn(1, 'pages')
     await Promise.all(['u/3', 'v', 'u/', 'u/1', 'a', 'u/4', 'u/5'].map(key => map.set(key, 1)))
     const pageAfter = async (after: string | undefined) => {
@@ -180,7 +180,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(map.page({ limit: 0 }), /limit must be a whole number from 1/)
   })
 
-  it('report the entries and the changes under a prefix, with their versions as revisions', async () => {
+  it('a map watch reports the entries and changes under a prefix, with entry versions as revisions', async () => {
     const map = mapOn(1, 'prefix')
     for (const key of ['a', 'b']) await map.set(key, 1)
     const watch = await mapOn(2, 'prefix').watch('a')
@@ -191,7 +191,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(map.watch('', { afterRevision: 5 }), RevisionUnavailableError)
   })
 
-  it('delete the ephemeral entries of a partitioned node, whose watch then gets all changes', async () => {
+  it('a map deletes the ephemeral entries of a partitioned node, whose watch later gets all changes', async () => {
     const [one, three] = [mapOn(1, 'watched'), mapOn(3, 'watched')]
     await three.set('here', 1, { ephemeral: true })
     await three.set('stays', 1)
@@ -212,7 +212,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     }
   })
 
-  it('accept a time to live of up to ten years, and round it up', async () => {
+  it('a map accepts a time to live of up to ten years, and rounds it up', async () => {
     const map = stores.on(1).map<number>('decade')
     const ttlMs = 3650 * 86_400_000 - 0.5
     await map.set('a', 1, { ttlMs })
@@ -224,7 +224,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await map.clear()
   })
 
-  it('stop a watch that is unreachable, but not one whose loop waits', async t => {
+  it('a map watch stops when it is garbage-collected, but not while a loop is waiting on it', async t => {
     const map = stores.on(1).map<number>('unreachable')
     const streams = t.mock.method(EventStream.prototype, 'push').mock
     const stops = t.mock.method(EventStream.prototype, 'stop').mock

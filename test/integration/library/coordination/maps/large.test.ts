@@ -25,7 +25,7 @@ async function changesOf(watch: MapTracking<unknown>): Promise<readonly EntryCha
   return changes
 }
 
-describe('deletes of many entries', () => {
+describe('bulk deletes of map entries', () => {
   it('are equivalent to single deletes at every stage of the background work', async () => {
     let state = 1
     const random = (bound: number): number => {
@@ -96,7 +96,7 @@ describe('deletes of many entries', () => {
     })
   }
 
-  it('by a departure from several maps need no scan, and leave a gap in the history of each', t => {
+  it("caused by an owner leaving several maps need no scan, and leave a gap in each map's change history", t => {
     const maps = new TimedMaps(4, 10)
     const { table } = maps
     for (let i = 0; i <= RUN_SCAN_MAX + 10; i++) maps.set(`k${i}`, 1, { map: i === 99 ? 'n' : 'm', isEphemeral: true })
@@ -125,7 +125,7 @@ describe('deletes of many entries', () => {
     assert.deepEqual(keys, [...KEYS, 'before'])
   })
 
-  it('by their TTL take several commands, and all deletes free their memory', async t => {
+  it('caused by TTL expiry take several commands, and all deletes free their memory', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())
     const map = cluster.node(1).map<number>('m')
@@ -141,8 +141,8 @@ describe('deletes of many entries', () => {
   })
 })
 
-describe('the entries of a large prefix', () => {
-  it('are sorted in steps', async () => {
+describe('the map entries under a prefix with very many keys', () => {
+  it('are sorted incrementally', async () => {
     const positions = Array.from({ length: 2.5 * SORT_ENTRIES_PER_STEP }, (_, i) => (1 + ((i * 7919) % 100_003)) ** 2)
     let reads = 0
     class Entry {
@@ -169,7 +169,7 @@ describe('the entries of a large prefix', () => {
 })
 
 describe('a watch of a large map', () => {
-  it('loads in steps the entries that precede its first change', async () => {
+  it('incrementally loads the entries as they were before its first change', async () => {
     const maps = new TimedMaps()
     for (const key of KEYS) maps.set(key, 1)
     const request = { map: 'm', prefix: '', afterRevision: undefined, format: JSON_VALUES }
@@ -184,8 +184,8 @@ describe('a watch of a large map', () => {
   })
 })
 
-describe('a value that was read', () => {
-  it('is shared by long lists until it changes', () => {
+describe('a map value that has been read', () => {
+  it('is shared between listings, not copied, until it changes', () => {
     const maps = new TimedMaps()
     for (const key of ['a', 'b']) maps.set(key, 'x'.repeat(5000))
     const first = maps.table.entries('m').values()

@@ -18,8 +18,8 @@ function next<Event>(events: AsyncIterable<Event>): Promise<IteratorResult<Event
   return events[Symbol.asyncIterator]().next()
 }
 
-describe('an invalid call', () => {
-  it('with surplus arguments has no effect in strict mode, unless they come from forEach', async () => {
+describe('a map call', () => {
+  it('with surplus arguments is refused in strict mode, unless they come from forEach', async () => {
     const map = mapOn(1, 'surplus')
     await map.set('a', 1)
     await assert.rejects(Reflect.apply(map.clear, map, ['zz']), /map.clear\(\) got surplus arguments. It deletes all/)
@@ -31,7 +31,7 @@ describe('an invalid call', () => {
     assert.equal(await Reflect.apply(map.delete, map, ['a', undefined]), false)
   })
 
-  it('with surplus arguments causes a warning otherwise', async () => {
+  it('with surplus arguments causes a warning outside strict mode', async () => {
     const warned = once(process, 'warning')
     checkSurplusArguments('map.clear', ['zz'], [], LENIENT)
     assert.equal((await warned)[0].code, 'COROSYNC_SURPLUS_ARGUMENT')
@@ -53,8 +53,8 @@ describe('an invalid call', () => {
   })
 })
 
-describe('a watch', () => {
-  it('ends with the reason of its signal, and leaves no listener', async () => {
+describe('a map watch', () => {
+  it('ends with the reason of its abort signal, and leaves no listener on the signal', async () => {
     const map = mapOn(1, 'signal')
     const controller = new AbortController()
     const { signal } = controller
@@ -66,7 +66,7 @@ describe('a watch', () => {
     await assert.rejects(map.watch('', { signal }), /enough/)
   })
 
-  it('fails without a majority only if it requires a quorum', async () => {
+  it('fails without a majority only if requireQuorum is set', async () => {
     const options = { requireQuorum: true }
     const plain = await mapOn(1, 'cache').watch()
     const failed = assert.rejects(next(await mapOn(1, 'cache').watch('', options)), { name: 'NoQuorumError' })
@@ -82,7 +82,7 @@ describe('a watch', () => {
     await cluster.restart(2)
   })
 
-  it('that requires a quorum fails after a lease without a reply', async t => {
+  it('with requireQuorum fails if its replica does not reply for a lease period', async t => {
     const waiting = next(await mapOn(3, 'cache').watch('', { requireQuorum: true }))
     const start = cluster.now()
     t.mock.method(mapsOf(cluster.node(3)).replica, 'sync', () => cluster.sleep(60_000))
@@ -90,7 +90,7 @@ describe('a watch', () => {
     assert.ok(cluster.now() - start < 15_000)
   })
 
-  it('registers an ephemeral entry again, as the manual shows', async () => {
+  it("can re-register an ephemeral entry after a partition, as in the manual's example", async () => {
     const source = encodeURIComponent(exampleOf('docs/reference/coordination.md', 'register'))
     const { register } = await import(`data:text/javascript,${source}`)
     const controller = new AbortController()

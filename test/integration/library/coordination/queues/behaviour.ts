@@ -12,7 +12,7 @@ const NO_JOB = { code: 'CS_ERR_TIMEOUT' }
 export function queueBehaviour(stores: StoreCluster): void {
   const queueOn = (id: number, name: string) => stores.on(id).queue<string>(name)
 
-  it('deliver each job to one worker, in order', async () => {
+  it('a queue delivers each job to one worker, in order', async () => {
     const [a, b, c] = [queueOn(1, 'jobs'), queueOn(2, 'jobs'), queueOn(3, 'jobs')]
     const early = c.take()
     const ids = await Promise.all(['x', 'y', 'z'].map(job => a.put(job)))
@@ -31,7 +31,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await Promise.all([z.done(), again.done()])
   })
 
-  it('time out without a job, and keep the next job for another worker', async () => {
+  it('a take() from an empty queue times out, and leaves the next job for another worker', async () => {
     const [jobs, other] = [queueOn(1, 'empty'), queueOn(2, 'empty')]
     await assert.rejects(jobs.take({ waitMs: 0 }), NO_JOB)
     await assert.rejects(stores.cluster.advanceUntil(jobs.take({ waitMs: 50 })), {
@@ -41,7 +41,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await (await other.take({ waitMs: 0 })).done()
   })
 
-  it('redeliver the jobs of a partitioned node before newer ones', async () => {
+  it('a queue redelivers the jobs of a partitioned node before newer jobs', async () => {
     const [isolated, jobs] = [queueOn(1, 'split'), queueOn(2, 'split')]
     for (const job of ['x', 'y', 'z']) await jobs.put(job)
     const [lost] = [await isolated.take(), await isolated.take()]
@@ -56,7 +56,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await again.done()
   })
 
-  it('yield jobs to a loop, and can be cleared', async () => {
+  it('a queue yields its jobs to a for-await loop, and can be cleared', async () => {
     const jobs = queueOn(1, 'loop')
     for (const job of ['x', 'y', 'z']) await jobs.put(job)
     const done: string[] = []
@@ -69,7 +69,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.deepEqual((await jobs.info()).jobs, [])
   })
 
-  it('deliver a delayed job to a waiting worker at its time', async () => {
+  it('a queue delivers a delayed job to a waiting worker when it is due', async () => {
     const start = stores.cluster.now()
     const id = await queueOn(1, 'delay').put('x', { delayMs: 3000 })
     const { jobs, delayed } = await queueOn(3, 'delay').info()
@@ -79,7 +79,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await job.done()
   })
 
-  it('list a job that is due as waiting, and deliver it without a wait', async () => {
+  it('a queue lists a delayed job as waiting once it is due, and delivers it immediately', async () => {
     const queue = queueOn(1, 'due')
     const id = await queue.put('x', { delayMs: 0.5 })
     await stores.cluster.advance(5)
@@ -87,7 +87,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await (await queue.take({ waitMs: 0 })).done()
   })
 
-  it('retry a failed job, keep it as a dead letter, and requeue it', async () => {
+  it('a queue retries a failed job, keeps it as a dead letter after the last attempt, and can requeue it', async () => {
     const queue = queueOn(2, 'retry')
     const id = await queueOn(1, 'retry').put('x', { maxAttempts: 2, backoffMs: 200 })
     await (await queue.take()).fail(new RangeError('first'))
@@ -105,7 +105,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await third.done()
   })
 
-  it('page through dead letters, truncate their errors, and remove them', async () => {
+  it('a queue pages through its dead letters, truncates their errors, and can remove them', async () => {
     const queue = queueOn(1, 'pages')
     const ids = await Promise.all(['a', 'b', 'c'].map(value => queue.put(value)))
     const kept = 'e'.repeat(JOB_ERROR_LENGTH_MAX - 1)
@@ -119,7 +119,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await Promise.all(removed.map(selection => queue.removeDeadLetters(selection))), [0, 2, 1])
   })
 
-  it('forget the deduplication ids of deleted jobs', async () => {
+  it('a queue can forget the deduplication ids of deleted jobs', async () => {
     const queue = queueOn(1, 'forgetful')
     const id = await queue.put('a', { deduplicationId: 'a' })
     await queue.clear()
@@ -128,7 +128,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await queue.clear()
   })
 
-  it('count a timeout and a loop that throws as attempts', async () => {
+  it('a queue counts a job timeout, and an exception in the consuming loop, as attempts', async () => {
     const queue = queueOn(1, 'count')
     await queue.put('x', { maxAttempts: 2 })
     await queue.take({ ttlMs: 50 })
@@ -139,7 +139,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.match((await queue.deadLetters())[0]!.lastError, /left its loop/)
   })
 
-  it('do not count a grant to a cancelled take', async () => {
+  it('a queue counts no attempt for a job that was granted to a cancelled take()', async () => {
     const queue = queueOn(1, 'cancel')
     await queue.put('x', { maxAttempts: 1 })
     const controller = new AbortController()
@@ -151,7 +151,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.equal((await queue.take()).attempts, 1)
   })
 
-  it('add one job for concurrent and late puts with the same id', async () => {
+  it('a queue adds only one job for concurrent and late puts with the same deduplication id', async () => {
     const put = (nodeId: number) => queueOn(nodeId, 'once').put('x', { deduplicationId: 'a', deduplicationMs: 500 })
     const [id, ...others] = await Promise.all([1, 2, 3].map(put))
     await (await queueOn(1, 'once').take()).done()
@@ -162,7 +162,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.notEqual(await put(3), id)
   })
 
-  it('make undecodable jobs dead letters, and deliver the next one', async () => {
+  it('a queue turns undecodable jobs into dead letters, and delivers the next job', async () => {
     const [queue, raw] = [queueOn(1, 'bad'), stores.on(2).queue('bad', { bytes: true })]
     for (const byte of [0x7b, 0xff]) await raw.put(Uint8Array.of(byte))
     await queue.put('good')
@@ -173,7 +173,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.equal(stores.log.filter(text => /'bad' cannot be decoded, and is now a dead letter/.test(text)).length, 1)
   })
 
-  it('reject bad arguments, and change nothing', async () => {
+  it('a queue rejects invalid arguments without changing anything', async () => {
     const queue = queueOn(1, 'arguments')
     await queue.put('x')
     const job = await queue.take()
@@ -197,7 +197,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.deepEqual([jobs.length, delayed.length], [0, 1])
   })
 
-  it('count, read and cancel jobs in each state', async () => {
+  it('a queue can count, read and cancel jobs in each state', async () => {
     const [jobs, other, foreign] = [queueOn(1, 'states'), queueOn(2, 'states'), queueOn(2, 'foreign')]
     const ids = await Promise.all(
       ['dead', 'retry', 'taken', 'back', 'new'].map(job => jobs.put(job, { deduplicationId: job })),

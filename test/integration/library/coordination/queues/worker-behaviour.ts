@@ -8,7 +8,7 @@ import type { StoreCluster } from '../../../../support/coordination/store-cluste
 export function workerBehaviour(stores: StoreCluster): void {
   const idle = () => stores.cluster.advance(0)
 
-  it('run a limited number of handlers at once, and finish them at a stop', async () => {
+  it('queue.work() runs a limited number of handlers at once, and lets them finish when it is stopped', async () => {
     const jobs = stores.on(1).queue<number>('pool')
     const running: (() => void)[] = []
     const worker = jobs.work(() => new Promise<void>(resolve => running.push(resolve)), { concurrency: 3 })
@@ -26,7 +26,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.throws(() => jobs.work({} as never), /handler must be/)
   })
 
-  it('retry a job whose handler throws, unless it has ended the attempt', async () => {
+  it('queue.work() retries a job whose handler throws, unless the handler has already ended the attempt', async () => {
     const jobs = stores.on(1).queue<string>('throwing')
     const errors: unknown[] = []
     await using _ = jobs.work(
@@ -41,7 +41,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.equal((await jobs.deadLetters()).map(job => `${job.lastError} ${job.attempts}`).join(), 'bad 1,jam 2')
   })
 
-  it('abort and redeliver the jobs that outlast a stop', async () => {
+  it('queue.work() aborts and redelivers the jobs that outlast its stop timeout', async () => {
     const jobs = stores.on(1).queue<string>('hanging')
     const worker = jobs.work(job => once(job.signal, 'abort'), { concurrency: 2 })
     await jobs.put('x')
@@ -53,7 +53,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.match(stores.log.join('\n'), /'hanging' failed in attempt 1 of job .* the worker was stopped/)
   })
 
-  it('count no attempt for a job that a stop or its holder postpones', async () => {
+  it('queue.work() counts no attempt for a job that is postponed by a stop or by its holder', async () => {
     const jobs = stores.on(1).queue<string>('deployed')
     const worker = jobs.work(job => once(job.signal, 'abort'))
     const id = await jobs.put('x', { maxAttempts: 1 })
@@ -69,7 +69,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.doesNotMatch(stores.log.join('\n'), /'deployed'/)
   })
 
-  it('acknowledge no job that its handler has tried to release, or cannot have run', async () => {
+  it('queue.work() does not acknowledge a job whose handler tried to release it, and refuses a generator', async () => {
     const jobs = stores.on(1).queue<boolean>('refused')
     await using _ = jobs.work(
       job => void (job.value ? job.postpone(Number.NaN) : job.fail('jam', { delayMs: -1 })).catch(() => {}),
@@ -81,7 +81,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.throws(() => jobs.work(async function* () {}), /a function without yield/)
   })
 
-  it('store and log the cause of a failure', async () => {
+  it("queue.work() stores and logs the cause of a handler's failure", async () => {
     const jobs = stores.on(1).queue<string>('caused')
     await using _ = jobs.work(() => Promise.reject(new Error('outer', { cause: new Error('inner') })))
     const id = await jobs.put('x', { maxAttempts: 1 })
@@ -92,7 +92,7 @@ export function workerBehaviour(stores: StoreCluster): void {
       assert.match(text!, /caused by: Error: inner/)
   })
 
-  it('keep a worker running through a partition', async () => {
+  it('queue.work() keeps running through a partition', async () => {
     const jobs = stores.on(2).queue<string>('outage')
     const errors: string[] = []
     await using _ = stores

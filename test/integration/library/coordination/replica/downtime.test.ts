@@ -46,7 +46,7 @@ class DeadlineFixture extends Fixture {
 }
 
 for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
-  describe(`a downtime, with a clock error of ${errorMs} ms`, () => {
+  describe(`the cluster downtime counted towards TTLs, with one clock off by ${errorMs} ms,`, () => {
     for (const [nodes, back] of [
       [
         [1, 2, 3],
@@ -61,7 +61,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
         [1, 2],
       ],
     ] as const) {
-      it(`is exact if the last writer is always wrong, and ${back} of ${nodes} return`, () => {
+      it(`is exact if the last writer's clock is always wrong, and nodes ${back} of ${nodes} restart`, () => {
         const fixture = new DeadlineFixture([...nodes])
         const [a, b] = fixture.hosts
         a.clockStartMs += errorMs
@@ -86,7 +86,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
       })
     })
 
-    it('is never too long if one clock of two jumps at boot', () => {
+    it('is never overestimated if one of two clocks jumps at boot', () => {
       const fixture = new DeadlineFixture([1, 2])
       const [a, b] = fixture.hosts
       return fixture.play(async () => {
@@ -128,7 +128,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
   })
 }
 
-describe('a downtime', () => {
+describe('a downtime of the whole cluster', () => {
   it('counts if it follows the first write at once', () => {
     const fixture = new DeadlineFixture()
     const [a] = fixture.hosts
@@ -144,7 +144,7 @@ describe('a downtime', () => {
     [1, 'disagree'],
     [2, 'have gone back'],
   ] as const) {
-    it(`warns that the wall clocks ${cause} if ${count} of 2 are an hour behind`, t => {
+    it(`causes a warning that the wall clocks ${cause} if ${count} of 2 are an hour behind`, t => {
       const fixture = new DeadlineFixture([1, 2])
       const [a] = fixture.hosts
       let log = ''
@@ -225,7 +225,7 @@ describe('a new replica whose peers do not reply', () => {
     }
   })
 
-  it('keeps a deadline when the only replica with a running clock returns', async () => {
+  it("keeps an entry's expiry time when the only replica with a running clock returns", async () => {
     for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
       const fixture = new DeadlineFixture([1, 2, 3], false)
       const [a, b, c] = fixture.hosts
@@ -262,7 +262,7 @@ describe('a new replica whose peers do not reply', () => {
   })
 })
 
-describe('the offset of a clock', () => {
+describe("the offset of a node's clock from the replicated clock", () => {
   function machineAt(level: number): ConnectedMachine<unknown> {
     const machine = new ConnectedMachine(new MapTable(() => {}), IGNORED, () => {})
     machine.featureLevelChanged(level)
@@ -270,19 +270,19 @@ describe('the offset of a clock', () => {
   }
   const tell = controlCommand({ kind: 'tell', ids: [] })
 
-  it('is not taken from the only node that has reported', () => {
+  it('is not inferred from the only node that has reported its clock', () => {
     const machine = machineAt(5)
     machine.apply(stampedCommand({ reading: 0, timeOfDay: 9000 }, tell), { nodeId: 1, pid: 1 })
     assert.deepEqual([clockOffsetOf(machine, 1), clockOffsetOf(machine, 2)], [0, undefined])
   })
 
-  it('is not taken from the last writer of an older release, if that is behind', () => {
+  it("is not inferred from the last writer of an older release, if that writer's clock is behind", () => {
     const machine = machineAt(4)
     machine.apply(stampedCommand({ reading: 9000, timeOfDay: 2000 }, tell), { nodeId: 1, pid: 1 })
     assert.equal(clockOffsetOf(machine, 2), 0)
   })
 
-  it('is in snapshots from feature level 5 on, for a limited number of absent nodes', () => {
+  it('is stored in snapshots from feature level 5 on, for a limited number of absent nodes', () => {
     for (const level of [4, 5]) {
       const [machine, copy] = [machineAt(level), machineAt(level)]
       const report = stampedCommand({ reading: 10, timeOfDay: 10 }, controlCommand({ kind: 'ask', id: 3 }))

@@ -7,7 +7,7 @@ import { SimulatedFiles } from '../../../../support/replication/simulated-files.
 
 const DISK_STEP_MS = 200
 
-describe('the first call of a new cluster', () => {
+describe('the first call on a new cluster', () => {
   // The client of a server on node 3 has a copy of the state.
   for (const [kind, nodeId] of [
     ['embedded', 1],

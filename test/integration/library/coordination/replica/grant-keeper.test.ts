@@ -9,7 +9,7 @@ import { IGNORED, ServedMachine } from '../../../../support/coordination/served-
 import { fakeCluster } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
-describe('the keeper of a durable lock service', () => {
+describe('a durable lock service', () => {
   it('confirms a ceiling only after a flush has succeeded', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { connected } = new ServedMachine(() => new LockTable(IGNORED))
@@ -43,7 +43,7 @@ describe('the keeper of a durable lock service', () => {
     assert.equal(gate.state.ceiling, gate.state.reserved)
   })
 
-  it('does not mistake a new state for a recovered one while its first ceiling is being flushed', async t => {
+  it('does not mistake a new state for a recovered one while its first fencing token bound is being flushed', async t => {
     const { flush } = ReplicaDriver.prototype
     const retried = new Set<unknown>()
     t.mock.method(ReplicaDriver.prototype, 'flush', async function (this: ReplicaDriver<unknown>) {

@@ -9,7 +9,7 @@ import { Fixture } from '../../../../support/coordination/history/fixture.js'
 
 const TTL_MS = 5000
 
-describe('a grant that waits for a blocked client', () => {
+describe('a lock that is granted while its client is blocked', () => {
   it('has its whole time to live when it arrives', () => {
     const fixture = new Fixture('locks')
     const [a, b] = fixture.hosts
@@ -25,7 +25,7 @@ describe('a grant that waits for a blocked client', () => {
   })
 })
 
-describe('a grant whose heartbeat is delayed', () => {
+describe('a lock grant whose confirming heartbeat is delayed', () => {
   /** The client waits until its lease is stale. Its next `times` heartbeats take `delayMs` longer. */
   async function lockLate(t: TestContext, fixture: Fixture, delayMs: number, times: number, options = {}) {
     const [a, b] = fixture.hosts
@@ -57,7 +57,7 @@ describe('a grant whose heartbeat is delayed', () => {
     })
   })
 
-  it('is renewed at once after a second outage', async t => {
+  it('is renewed immediately after a second outage', async t => {
     const fixture = new Fixture('locks')
     const { leaseMs } = fixture.stage.setup
     await fixture.play(async () => {
@@ -76,7 +76,7 @@ describe('a grant whose heartbeat is delayed', () => {
     })
   })
 
-  it('arrives even if every heartbeat is slow', async t => {
+  it('reaches the client even if every heartbeat is slow', async t => {
     const fixture = new Fixture('locks')
     await fixture.play(async () => {
       const { lock } = await lockLate(t, fixture, 2000, 100, { waitMs: 7000 })
@@ -85,7 +85,7 @@ describe('a grant whose heartbeat is delayed', () => {
   })
 })
 
-describe('a holder whose renewal is committed late', () => {
+describe('a lock holder whose renewal is committed late', () => {
   it('aborts before the next grant', () => {
     const fixture = new Fixture('locks')
     const [a, b] = fixture.hosts
@@ -126,7 +126,7 @@ describe('a heartbeat that is committed late', () => {
   })
 })
 
-describe('a replica whose events have overflowed', () => {
+describe('a replica that has dropped events after an overflow', () => {
   it('does not vote for a state that lacks them', () => {
     const fixture = new Fixture('maps')
     const [a, b, c] = fixture.hosts
@@ -147,8 +147,8 @@ describe('a replica whose events have overflowed', () => {
   })
 })
 
-describe('a holder whose replica is already blocked', () => {
-  it('aborts as soon as its node is partitioned', () => {
+describe('a lock holder whose replica already lacks a majority', () => {
+  it('has its signal aborted as soon as its node is partitioned', () => {
     const fixture = new Fixture('locks')
     const [a, b, c] = fixture.hosts
     const { deployment, setup } = fixture.stage
@@ -186,7 +186,7 @@ describe('a clock reading that is queued for a blocked replica', () => {
   })
 })
 
-describe('a timestamp that starts the service time late', () => {
+describe('a delayed timestamp that starts the replicated clock', () => {
   /** Blocks the clients as soon as one has made a stamp, and resolves with its host. */
   async function blockAtStamp(t: TestContext, { hosts, stage }: Fixture): Promise<Host> {
     let sender: Host | undefined
@@ -209,7 +209,7 @@ describe('a timestamp that starts the service time late', () => {
     assert.ok(lifeMs > TTL_MS - 500, `it lives for ${lifeMs} ms`)
   }
 
-  it('does not shorten the first deadlines', async t => {
+  it('does not shorten the first TTLs', async t => {
     const fixture = new Fixture('maps', { isAgreedOnly: true })
     await fixture.play(async () => {
       const [a] = fixture.hosts
@@ -238,7 +238,7 @@ describe('a timestamp that starts the service time late', () => {
   })
 })
 
-describe('the first grant after a restart of the majority', () => {
+describe('the first lock grant after a restart of the majority', () => {
   it('waits one lease if the third node returns with a frozen server', () => {
     const fixture = new Fixture('locks', { kind: 'server', isDurable: true })
     const [a, b, c] = fixture.hosts

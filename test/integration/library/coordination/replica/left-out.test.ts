@@ -8,7 +8,7 @@ import { freePort } from '../../../../support/processes/free-port.js'
 const clusters: Cluster[] = []
 after(() => Promise.all(clusters.map(cluster => cluster.close())))
 
-it('a node that is left out has no state of the services that others use, until it uses them', async () => {
+it('a node with sharedState: false holds no replica of a service until it uses that service itself', async () => {
   const port = await freePort()
   const nodes = [1, 2, 3, 4].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}`, sharedState: nodeId !== 1 }))
   const configs = nodes.map(({ nodeId }) => ({ nodeId, nodes, port, ...STEADY_RING }))

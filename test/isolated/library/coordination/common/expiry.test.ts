@@ -31,7 +31,7 @@ describe('an item with a TTL', () => {
     assert.deepEqual(pass(10_000), ['20 at 20', '30 at 70', '150 at 150', '3000 at 3000'])
   })
 
-  it('expires later on a server that defers to other servers', t => {
+  it('expires later on a server that leaves the first attempt to other servers', t => {
     const { overdue, pass } = watch(t)
     overdue.add({ ttlMs: 20, renewals: 0 }, 200)
     overdue.add({ ttlMs: 100, renewals: 0 }, 0)
@@ -47,7 +47,7 @@ describe('an item with a TTL', () => {
     assert.deepEqual(pass(10_000), ['5000 at 8000'])
   })
 
-  it('is reported in bounded batches, each after the previous one was handled', async () => {
+  it('is reported as expired in bounded batches, each after the previous batch was handled', async () => {
     const batches: number[] = []
     let isHandling = false
     const overdue = new ExpiryWatch(async items => {
@@ -62,7 +62,7 @@ describe('an item with a TTL', () => {
     assert.deepEqual(batches, [STEP_ITEMS, STEP_ITEMS, STEP_ITEMS])
   })
 
-  it('is reported repeatedly until it is removed', t => {
+  it('is reported as expired repeatedly until it is removed', t => {
     const { overdue, pass } = watch(t)
     const item = { ttlMs: 20, renewals: 0 }
     overdue.add(item, 0)

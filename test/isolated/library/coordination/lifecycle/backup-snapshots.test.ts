@@ -36,7 +36,7 @@ async function statesOf(replicas: Record<string, ReturnType<typeof fakeReplica>>
 }
 
 describe('the snapshots for a backup', () => {
-  it('leave an unused service unused', async () => {
+  it('write no pause marker to a service that has never been used', async () => {
     const queues = fakeReplica(0)
     assert.deepEqual(await statesOf({ maps: fakeReplica(5), queues }), [5, 0])
     assert.equal(queues.algorithm.markers, 0)
@@ -70,7 +70,7 @@ describe('the snapshots for a backup', () => {
     assert.equal(maps.algorithm.markers, 2)
   })
 
-  it('are refused while a service has replicas that would not pause', async () => {
+  it('are refused while a service has older replicas that would not pause', async () => {
     const maps = fakeReplica(5)
     await assert.rejects(statesOf({ maps, queues: fakeReplica(5, 1) }), /the service 'queues' is not upgraded yet/)
     assert.equal(maps.algorithm.markers, 0)

@@ -112,7 +112,7 @@ describe('a delayed job', () => {
     assert.deepEqual([queue.take(), queue.take(), queue.take(), queue.take()], [3, 2, 1, 4])
   })
 
-  it('asks for a wake command only while a worker waits, and goes to that worker', () => {
+  it('schedules a wake-up only while a worker is waiting, and is delivered to that worker', () => {
     const queue = new Timed()
     const wakeTimes = () => Array.from(queue.table.queues(), ({ wakeAt }) => wakeAt)
     queue.put(1, { delayMs: 100 })
@@ -124,7 +124,7 @@ describe('a delayed job', () => {
     assert.equal(queue.table.find(WORKER, 1)?.job?.value[0], 1)
   })
 
-  it('is deleted by clear', () => {
+  it('is deleted when its queue is cleared', () => {
     const queue = new Timed()
     queue.put(1, { delayMs: 100 })
     queue.apply(clearQueueCommand('q'))
@@ -132,7 +132,7 @@ describe('a delayed job', () => {
   })
 })
 
-describe('the backoff of a job', () => {
+describe('the retry backoff of a job', () => {
   const cases: [string, PutOptions, DeliveryEnd['outcome'], number[]][] = [
     ['doubles up to its maximum', { backoffMs: 10, maxBackoffMs: 50 }, 'failed', [10, 20, 40, 50]],
     ['starts at one second after a failure', {}, 'failed', [1000, 2000]],
@@ -174,7 +174,7 @@ describe('the backoff of a job', () => {
   })
 })
 
-describe('a job with a maximum of attempts', () => {
+describe('a job with maxAttempts', () => {
   it('becomes a dead letter, however its attempts end', () => {
     const queue = new Timed()
     queue.put(1, { maxAttempts: 4, backoffMs: 0 })
@@ -199,7 +199,7 @@ describe('a job with a maximum of attempts', () => {
 })
 
 describe('dead letters', () => {
-  it('survive clear, and are requeued with all their attempts or removed', () => {
+  it('survive a clear of their queue, and can be removed or requeued with a reset attempt count', () => {
     const queue = new Timed()
     for (const value of [1, 2, 3]) queue.put(value)
     for (const error of ['a', 'b', 'c']) {
@@ -233,7 +233,7 @@ describe('dead letters', () => {
   })
 })
 
-describe('a deduplication id', () => {
+describe("a job's deduplication id", () => {
   const options = { deduplicationId: 'a', deduplicationMs: 100 }
   const duplicate = { state: 'duplicate', id: 1 }
 
@@ -251,7 +251,7 @@ describe('a deduplication id', () => {
     assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
   })
 
-  it('is all that remains of a cancelled job, from level 5 on', () => {
+  it('is all that remains of a cancelled job, from feature level 5 on', () => {
     const queue = new Timed()
     queue.put(1, options)
     assert.throws(() => queue.apply(cancelJobCommand('q', 1)), RangeError)
@@ -262,7 +262,7 @@ describe('a deduplication id', () => {
     assert.deepEqual([table.legacy.effect(), table.legacy.isUnknownAt?.(4)], ['snapshot', true])
   })
 
-  it('can be forgotten from level 5 on', () => {
+  it('can be forgotten on request from feature level 5 on', () => {
     const queue = new Timed()
     queue.put(1, options)
     queue.apply(clearQueueCommand('q'))
@@ -272,7 +272,7 @@ describe('a deduplication id', () => {
     assert.deepEqual([table.stored.bytes, [...table.queues()], table.legacy.isUnknownAt?.(4)], [0, [], true])
   })
 
-  it('counts toward the size limit until an idle queue forgets it', () => {
+  it('counts toward the size limit until it expires, even in an idle queue', () => {
     const queue = new Timed()
     const growth = () => queue.table.stored.growthOf(addCommand(1, options))
     const expected = growth()
@@ -324,7 +324,7 @@ describe('a job at feature level 6', () => {
     return queue
   }
 
-  it('keeps its attempt when its holder postpones it, but not after a loss', () => {
+  it('uses no attempt when its holder postpones it, unless the holder has already lost it', () => {
     const queue = withJob({ maxAttempts: 2 })
     queue.backoffs('failed', 1)
     queue.take()
@@ -345,7 +345,7 @@ describe('a job at feature level 6', () => {
     assert.deepEqual(withJob({}).backoffs('returned', 3), [0, 0, 0])
   })
 
-  it('lets the next job pass after its second lost lease, which older copies learn from a snapshot', () => {
+  it('lets the next job pass after its second lost lease, which older replicas learn from a snapshot', () => {
     const queue = withJob({})
     queue.put(2)
     for (const isSecond of [false, true]) {
@@ -372,7 +372,7 @@ describe('a job at feature level 6', () => {
     assert.deepEqual(queue.backoffs('abandoned', 2), [0, 1000])
   })
 
-  it('counts the details of its error as data, and keeps them through the restore of a backup', () => {
+  it('has its error details counted as stored data, and keeps them through the restore of a backup', () => {
     const queue = withJob({})
     queue.take()
     const before = queue.table.stored.bytes
@@ -382,14 +382,14 @@ describe('a job at feature level 6', () => {
     assert.equal(queueState(restored, 'q').dead[0]?.lastErrorDetails, 'é')
   })
 
-  it('keeps its losses in each snapshot after a restore at a lower level', () => {
+  it('keeps its count of lost workers in each snapshot after a restore at a lower level', () => {
     const queue = withJob({})
     queue.backoffs('abandoned', 1)
     queue.table = tableAt(5, tableAt(4, queue.table.snapshot()).snapshot())
     assert.deepEqual(queue.backoffs('abandoned', 1), [1000])
   })
 
-  it('has waited since its put, or since the end of its delay', () => {
+  it('counts its waiting time from its put, or from the end of its delay', () => {
     const waitAt = ({ table }: Timed, ms: number) => table.byName.get('q')!.oldestWaitMs(START + ms * 1000, 0)
     const [plain, delayed] = [withJob({}), withJob({ delayMs: 100 })]
     assert.deepEqual([waitAt(plain, 70), waitAt(delayed, 70), waitAt(delayed, 130)], [70, 0, 30])
@@ -400,7 +400,7 @@ describe('a job at feature level 6', () => {
   })
 })
 
-describe('random commands', () => {
+describe('the queue state machine under random commands', () => {
   /** `isOld`: an older client can send it. */
   function randomCommand(
     prng: Prng,

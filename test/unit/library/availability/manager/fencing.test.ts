@@ -50,7 +50,7 @@ describe('a node with a fence agent', () => {
     assert.deepEqual(without.obey(), TAKEOVER)
   })
 
-  it('cannot join while it is being fenced, and a late result is ignored', () => {
+  it('cannot rejoin while it is being fenced, and a late fencing result is ignored', () => {
     const side = lost()
     const number = claim(side)
     assert.deepEqual([claim(side), side.join(1).reason], [undefined, `${N1} is being fenced`])
@@ -60,7 +60,7 @@ describe('a node with a fence agent', () => {
     assert.notEqual(side.manager.state!.nodes.get(N1)!.owner, undefined)
   })
 
-  it('is not fenced after a clean leave, nor as a standby', () => {
+  it('is not fenced after a clean leave, or if it was only a standby', () => {
     const side = new ManagerSide(FENCED).start()
     side.lose(2)
     assert.equal(claim(side, 1), undefined)
@@ -78,7 +78,7 @@ describe('a node with a fence agent', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('keeps the older rules below their feature level', () => {
+  it('is not fenced below the feature level of fencing, where lease expiry allows the takeover', () => {
     const side = new ManagerSide(FENCED, { quorum: 'split' }, BASE_LEVEL).start()
     side.lose(1)
     assert.throws(() => claim(side), /unknown command: fence/)
@@ -87,8 +87,8 @@ describe('a node with a fence agent', () => {
   })
 })
 
-describe('a failed cleanup', () => {
-  it('is repeated with backoff, and blocks the takeover even when its node is lost', () => {
+describe('a failed cleanup of a component', () => {
+  it('is retried with backoff, and blocks the takeover even when its node is lost', () => {
     const side = new ManagerSide(SERVICE).start()
     side.fails = words => words.startsWith('n1')
     side.submit(1, SWAP)
@@ -129,7 +129,7 @@ describe('a failed cleanup', () => {
   })
 })
 
-describe('two nodes that can both be quorate', () => {
+describe('failover between two nodes that can both be quorate', () => {
   /** The sides of n1, which is active, and of n2, after their leases have expired. */
   function partition(text: string, level?: typeof FEATURE_LEVEL): [ManagerSide, ManagerSide] {
     const first = new ManagerSide(text, { quorum: 'split' }, level).start()
@@ -141,7 +141,7 @@ describe('two nodes that can both be quorate', () => {
     return [first, second]
   }
 
-  it('leave the work with the active node, which may restart it until it reboots', () => {
+  it('leaves the service with the active node, which may keep restarting it until that node reboots', () => {
     const [first, second] = partition(SERVICE)
     assert.deepEqual([first.obey(), second.obey()], [[], []])
     first.crash('a', 1)
@@ -156,7 +156,7 @@ describe('two nodes that can both be quorate', () => {
     )
   })
 
-  it('do not restart work that a lock or failures have stopped, because the other node may have taken over', () => {
+  it('does not restart a service stopped by a lock or by failures, as the peer may have taken over', () => {
     const lock = (side: ManagerSide) => {
       for (const operation of ['lock', 'unlock'] as const) {
         side.submit(1, { do: 'administer', operation, name: N1 })
@@ -182,7 +182,7 @@ describe('two nodes that can both be quorate', () => {
     }
   })
 
-  it('add no service while the other side may add it too', () => {
+  it('starts no newly added service while the other partition might start it too', () => {
     const [first] = partition(SERVICE, FEATURE_LEVEL)
     first.submit(1, { do: 'replace', model: readModel(SERVICE + SERVICE.replace('= s', '= t').replace(' n2', '')) })
     assert.deepEqual(first.obey(), [])
@@ -190,7 +190,7 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(first.obey(), ['n1 instantiate a'])
   })
 
-  it('get their whole stop timeout, unless a lease can lead to a takeover', () => {
+  it('gives components their full stop timeout, unless lease expiry can lead to a takeover', () => {
     const graceOf = (text: string, quorum: 'split' | 'follow') => {
       const node = new NodeTimes('n1', { ms: 1000, decisionMs: 0, quorum })
       const local = { stopMs: 0, addresses: { goneWithinMs: 0 } }
@@ -206,7 +206,7 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual([graceOf(SERVICE, 'follow'), graceOf(`accept_split_brain = true\n${SERVICE}`, 'split')], [0, 0])
   })
 
-  it('start nothing beside an absent voter until the model names it, and it is confirmed down', () => {
+  it('starts nothing while a voter is absent, until the model lists it and it is confirmed down', () => {
     const alone = SERVICE.replace(' n2', '')
     const side = new ManagerSide(alone, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
     const explain = () => `${explainAmf(side.manager.state!, 'safSi=s,safApp=s')}`
@@ -221,7 +221,7 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), ['n1 instantiate a'])
   })
 
-  it('start beside a voter outside the model once it has answered the current agent', () => {
+  it('starts a service once a voter outside the model has told the current agent that it runs nothing', () => {
     const side = new ManagerSide(SERVICE.replace(' n2', ''), { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
     const ordersAfter = (guard: string) => {
       side.submit(2, { do: 'idle', guard })
@@ -234,14 +234,14 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(ordersAfter('second'), ['n1 instantiate a'])
   })
 
-  it('explain what a load waits for while no unit is active', () => {
+  it('explains what a configuration load waits for while no unit is active', () => {
     const second = new ManagerSide(SERVICE, { quorum: 'split' }, FEATURE_LEVEL).start()
     second.lose(1)
     second.submit(2, { do: 'replace', model: readModel(SERVICE.replace('n1 ', '')) })
     assert.match(`${explainAmf(second.manager.state!, 'safSi=s,safApp=s')}`, /not in force yet: node n1 is lost/)
   })
 
-  it('name the other service for whose stop a load waits', () => {
+  it('names the other service whose stop a configuration load waits for', () => {
     const both = `${SERVICE}\n${SERVICE.replace('= s ', '= t ').replace('n1 n2', 'n2 n1')}`
     const side = new ManagerSide(both, { quorum: 'split' }, FEATURE_LEVEL).start()
     side.submit(1, { do: 'replace', model: readModel(both.replaceAll('= a ', '= b ')) })
@@ -252,7 +252,7 @@ describe('two nodes that can both be quorate', () => {
     assert.doesNotMatch(text, /s-n1 is stopping/)
   })
 
-  it('trust neither their right to restart nor a confirmation after a restart of their agent', () => {
+  it('needs a new confirm-down before it restarts a service after a restart of the agent', () => {
     for (const isConfirmed of [false, true]) {
       const side = new ManagerSide(SERVICE, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
       side.lose(2)
@@ -265,7 +265,7 @@ describe('two nodes that can both be quorate', () => {
     }
   })
 
-  it('take over after a clean leave, or with accept_split_brain', () => {
+  it('takes over after a clean leave, or with accept_split_brain', () => {
     assert.deepEqual(partition(`${SERVICE}accept_split_brain = true`)[1].obey(), TAKEOVER)
     const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
     side.submit(1, { do: 'leave' })
@@ -282,13 +282,13 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual([side.obey(), needsFence(AmfManager.contextOf(side.manager)!, N1)], [[], true])
   })
 
-  it('take over when a new model accepts split brain', () => {
+  it('takes over once a new model sets accept_split_brain', () => {
     const [, second] = partition(SERVICE)
     second.submit(2, { do: 'replace', model: readModel(`${SERVICE}accept_split_brain = true`) })
     assert.deepEqual(second.obey(), TAKEOVER)
   })
 
-  it('let the active node fence first', () => {
+  it('lets the active node fence first', () => {
     const [first, second] = partition(`${FENCED}fence_delay = 700`)
     assert.deepEqual(
       [
@@ -299,7 +299,7 @@ describe('two nodes that can both be quorate', () => {
     )
   })
 
-  it('let the standby fence first while the active node is being locked or shuts down', () => {
+  it('lets the standby fence first while the active node is being locked or is shutting down', () => {
     for (const command of [{ do: 'administer', operation: 'lock', name: N1 }, { do: 'withdraw' }] as const) {
       const delayOf = (lost: number, from: string, target: string) => {
         const side = new ManagerSide(`${FENCED}fence_delay = 700`, { quorum: 'split' }, FEATURE_LEVEL).start()
@@ -311,7 +311,7 @@ describe('two nodes that can both be quorate', () => {
     }
   })
 
-  it('wait for a node that has never joined', () => {
+  it('waits for a node that has never joined', () => {
     const side = new ManagerSide(SERVICE, { quorum: 'split' })
     side.join(2)
     side.expire('startup')
@@ -320,7 +320,7 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('let the side with active work win the merge', () => {
+  it('prefers the state of the partition with active services at a merge', () => {
     const { manager } = new ManagerSide(SERVICE)
     const commands = [{ do: 'alive', isBusy: true }, { do: 'alive' }, { do: 'time', number: 1 }] as const
     assert.deepEqual(
@@ -330,8 +330,8 @@ describe('two nodes that can both be quorate', () => {
   })
 })
 
-describe('a client that predates fencing', () => {
-  it('gets no unknown event, and decides nothing by its own command', () => {
+describe('an availability client from before fencing was introduced', () => {
+  it('gets no event that it does not know, and does not apply a confirm-down on its own', () => {
     const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
     side.lose(1)
     side.expire(`lost ${N1}`)
@@ -363,8 +363,8 @@ describe('two nodes with a quorum device', () => {
   })
 })
 
-describe('a node that has founded a primary component alone', () => {
-  it('starts nothing until the nodes that it has never met have joined or are confirmed down', () => {
+describe('a node that has formed a primary component alone', () => {
+  it('starts no service until the nodes that it has never seen have joined or are confirmed down', () => {
     const side = new ManagerSide(SERVICE, { quorum: 'primary' }, FEATURE_LEVEL)
     side.join(1)
     side.expire('start')

@@ -42,7 +42,7 @@ function worldWith(...fitNodes: readonly number[]): AmfWorld {
   return world
 }
 
-describe('the fitness of a unit', () => {
+describe("a service unit's fitness to become active", () => {
   it('is awaited before the preferred unit starts', () => {
     const world = worldWith(3, 2)
     assert.equal(world.activeUnits('web'), '')
@@ -68,7 +68,7 @@ describe('the fitness of a unit', () => {
     assert.equal(world.activeUnits('web'), 'web-n3')
   })
 
-  it('forgets a failed standby check that was removed and is added again', () => {
+  it('is not affected by an old failure of a standby check that was removed and added again', () => {
     const text = service('').replace('address = ', 'run = /bin/a')
     const world = new AmfWorld(readModel(text), V0_2_LEVEL)
     world.join()
@@ -80,13 +80,13 @@ describe('the fitness of a unit', () => {
     }
   })
 
-  it('ignores a standby check that fails after the unit has become active', () => {
+  it('is not affected by a standby check that fails after the unit has become active', () => {
     const world = worldWith(1, 2, 3)
     report(world, 1, { check: 'too late' })
     assert.equal(world.activeUnits('web'), 'web-n1')
   })
 
-  it('is reported only by the current agent of its node', () => {
+  it('is accepted only from the current agent of its node', () => {
     const world = worldWith(1, 2, 3)
     world.killAgent('n2')
     world.join('n2')
@@ -119,8 +119,8 @@ stop = /bin/sh -c :
   })
 })
 
-describe('the keys address and standby_check', () => {
-  it('work in the long form and in objects', () => {
+describe('the amf.conf settings address and standby_check', () => {
+  it('work in the long SA Forum format and in model objects', () => {
     const components = [
       { name: 'address', address: '192.0.2.100/24', interface: 'eth1' },
       { name: 'server', run: ['/bin/server'] },
@@ -143,7 +143,7 @@ describe('the keys address and standby_check', () => {
     )
   })
 
-  it('are checked against the interfaces and the nodelist', () => {
+  it("are checked against the host's interfaces and the nodelist", () => {
     const files = { read: () => Buffer.from('  eth0: 0\n  eth1: 0\n') }
     const interfaces = [{ name: 'eth0', family: 4, address: '192.0.2.1', prefix: 24 }] as const
     for (const [address, message] of [
@@ -160,7 +160,7 @@ describe('the keys address and standby_check', () => {
     }
   })
 
-  it('get no subnet from loopback, or from the address that they replace', () => {
+  it('find no matching subnet on the loopback interface, or in the floating address being replaced', () => {
     const interfaces = fixedInterfaces(MODEL, [
       { name: 'eth0', family: 4, address: '192.0.2.100', prefix: 24 },
       { name: 'lo', family: 4, address: '192.0.2.1', prefix: 24 },
@@ -173,7 +173,7 @@ describe('the keys address and standby_check', () => {
     assert.match(warning!.message, /no interface of this host/)
   })
 
-  it('must be free, unless the current model manages them', () => {
+  it('require a floating address to be unused, unless the current model already manages it', () => {
     const countNew = (current: string, next = MODEL): number =>
       newAddresses(next, readModel(current), path => (path === '/vip' ? '#!/bin/sh\nIP=192.0.2.100' : undefined)).length
     assert.equal(countNew(service('192.0.2.9/24')), 1)

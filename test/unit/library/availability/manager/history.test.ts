@@ -25,8 +25,8 @@ function storyOf(world: AmfWorld, from = 0): readonly string[] {
   })
 }
 
-describe('the history of availability', () => {
-  it('tells a failure in its order', () => {
+describe('the event history of the availability manager', () => {
+  it('lists a component failure and its recovery in order', () => {
     const world = started()
     assert.deepEqual(storyOf(world), [
       '0 n1 joined',
@@ -56,7 +56,7 @@ describe('the history of availability', () => {
     assert.equal(storyOf(world, 13).length, 0)
   })
 
-  it('has the time of a loss soon after it', () => {
+  it('gets the timestamp of a node loss shortly after the loss', () => {
     const world = started()
     world.cutOff('n1')
     assert.deepEqual(storyOf(world, 6), ['? n1 lost', '? w interrupted'])
@@ -68,7 +68,7 @@ describe('the history of availability', () => {
     assert.deepEqual(storyOf(world, 10), ['11 n1 joined', '11 c instantiated', '11 u1 standby w'])
   })
 
-  it('tells what an administrator has done, and what follows', () => {
+  it('records an administrative command and its consequences', () => {
     const world = started()
     const name = 'safSu=u1,safSg=g,safApp=a'
     world.submit({ do: 'administer', operation: 'shutdown', name })
@@ -82,7 +82,7 @@ describe('the history of availability', () => {
     ])
   })
 
-  it('ends with the latest events', () => {
+  it('keeps only the latest 200 events', () => {
     const world = started()
     for (let i = 0; i < 300; i++) {
       const operation = i % 2 === 0 ? 'lock' : 'unlock'

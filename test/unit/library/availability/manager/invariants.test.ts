@@ -27,7 +27,7 @@ function damaged(damage: (active: PartState, standby: PartState) => void) {
   return { manager, violations, allowed, sound }
 }
 
-describe('the invariants of the availability manager', () => {
+describe('the invariant checks of the availability manager', () => {
   it('refuse only the start that would make two units active, until the violation ends', () => {
     const { manager, violations, allowed, sound } = damaged((_, standby) =>
       Object.assign(standby, { mayBeActive: true }),
@@ -43,13 +43,13 @@ describe('the invariants of the availability manager', () => {
     assert.deepEqual(allowed(), ['instantiate true', 'instantiate true'])
   })
 
-  it('refuse a start that the state does not record', () => {
+  it('refuse a start that the replicated state does not record', () => {
     const { violations, allowed } = damaged(active => Object.assign(active, { mayBeActive: false }))
     assert.deepEqual(allowed(), ['instantiate false', 'instantiate true'])
     assert.match(violations.join(), /is ordered to start without active work/)
   })
 
-  it('report active work that counts as stopped', () => {
+  it('report an active assignment that is recorded as stopped', () => {
     const { violations } = damaged((_, standby) => Object.assign(standby, { state: 'active' }))
     assert.match(violations.join(), /n2.* has active work of .*, but counts as stopped/)
   })

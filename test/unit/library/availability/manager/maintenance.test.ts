@@ -44,8 +44,8 @@ function maintained(quorum?: QuorumRule): AmfWorld {
   return world
 }
 
-describe('maintenance mode', () => {
-  it('restores a deleted address only after the report of the standby', () => {
+describe('the maintenance mode of a service', () => {
+  it('restores a deleted floating address only after the standby has reported', () => {
     const world = new AmfWorld(readModel(SERVICE.replace('run = /bin/web', 'address = 192.0.2.1/24')), V0_2_LEVEL)
     world.join()
     for (const node of world.nodes) world.say(node, { do: 'fitness', unit: `safSu=web-${node},${GROUP}` })
@@ -57,7 +57,7 @@ describe('maintenance mode', () => {
     assert.equal(mayRestore(), true)
   })
 
-  it('is unknown below level 5', () => {
+  it('is an unknown command below feature level 5', () => {
     assert.throws(() => turn(new AmfWorld(readModel(FILE), V0_1_LEVEL), true), /unknown command/)
   })
 
@@ -67,7 +67,7 @@ describe('maintenance mode', () => {
     assert.match(reason!, /cannot run without its agent/)
   })
 
-  it('reaches all nodes before a guard acts, if the manager follows the quorum', () => {
+  it('needs confirmation from all nodes before it takes effect, if the manager follows votequorum', () => {
     const world = started('follow')
     turn(world, true)
     report(world, 'n1')
@@ -78,7 +78,7 @@ describe('maintenance mode', () => {
     assert.match(turn(world, true).reason!, /n2 has no agent, and could become quorate/)
   })
 
-  it('is a warning, and critical if the active host returns without the service', () => {
+  it('is reported as a warning, and as critical if the active host returns without the service', () => {
     const world = maintained()
     const kinds = (): string[] => checkAmf(AmfManager.contextOf(world.manager)!).problems.map(({ kind }) => kind)
     assert.deepEqual(kinds(), ['service_in_maintenance'])
@@ -89,7 +89,7 @@ describe('maintenance mode', () => {
     assert.match(explained(world), /has stopped, and starts at the end of the mode/)
   })
 
-  it('is critical if the service fails while maintenance off waits for another node', () => {
+  it('is reported as critical if the service fails while "maintenance off" waits for another node', () => {
     const world = maintained()
     world.leave('n2')
     turn(world, false)
@@ -100,7 +100,7 @@ describe('maintenance mode', () => {
     assert.equal(phaseOf(world), 'ending')
   })
 
-  it('refuses to change the service, and outlasts other changes of the model', () => {
+  it('refuses changes to that service, and persists through other changes of the model', () => {
     const world = maintained()
     const lock = world.submit({ do: 'administer', operation: 'lock', name: 'safAmfNode=n1' })
     assert.match(lock.reason!, /web is in maintenance mode/)
@@ -115,7 +115,7 @@ describe('maintenance mode', () => {
     ['majority', 'leave'],
     ['split', 'killAgent'],
   ] as const) {
-    it(`fences only a node that is still missing at the end (${quorum}, ${loss})`, () => {
+    it(`fences a node only if it is still missing after the mode ends (${quorum}, ${loss})`, () => {
       const world = maintained(quorum)
       world[loss]('n1')
       world.run(2 * PROBE_WAIT_MS)
@@ -139,7 +139,7 @@ describe('maintenance mode', () => {
     ['in another container', 1, { bootId: 'a', recordPath: 'old', host: { ...HOST, network: '2' } }, /another host/],
     ['after a reboot', 1, { bootId: 'b', recordPath: 'new' }, undefined],
   ] as const) {
-    it(`${refusal ? 'refuses' : 'accepts'} an agent ${what}`, () => {
+    it(`${refusal ? 'refuses' : 'accepts'} a replacement agent ${what}`, () => {
       const world = maintained()
       world.say('n1', { do: 'alive', bootId: 'a', recordPath: 'old', host: HOST })
       world.leave('n1')
@@ -153,7 +153,7 @@ describe('maintenance mode', () => {
   }
 
   for (const loss of ['leave', 'killAgent'] as const) {
-    it(`gives a node time to return while maintenance off waits for another (${loss})`, () => {
+    it(`gives a node time to return before fencing while "maintenance off" waits for another node (${loss})`, () => {
       const world = maintained()
       world.leave('n2')
       turn(world, false)
@@ -166,7 +166,7 @@ describe('maintenance mode', () => {
   }
 
   for (const quorum of ['majority', 'follow', 'split'] as const) {
-    it(`cancels a premature end and its fence, even during a load (${quorum})`, () => {
+    it(`can be resumed after a premature "maintenance off", which cancels the pending fencing (${quorum})`, () => {
       const world = maintained(quorum)
       const other = SERVICE.replaceAll('web', 'db').replace('n1 n2', 'n2')
       world.submit({ do: 'replace', model: readModel(FILE + other) })
@@ -183,14 +183,14 @@ describe('maintenance mode', () => {
     })
   }
 
-  it('does not cancel an end that the other side of a partition may have completed', () => {
+  it('cannot be resumed if the other side of a partition may have completed "maintenance off"', () => {
     const world = maintained('follow')
     turn(world, false)
     world.cutOff('n2')
     assert.match(turn(world, true).reason!, /n2 has no agent/)
   })
 
-  it('reports immediately that maintenance off waits for a missing node', () => {
+  it('reports immediately that "maintenance off" waits for a missing node', () => {
     const world = maintained()
     world.leave('n2')
     turn(world, false)
@@ -199,7 +199,7 @@ describe('maintenance mode', () => {
     assert.equal(awaitsAbsentNode(world.manager.state!, GROUP), false)
   })
 
-  it('keeps the copies of run records until the probe', () => {
+  it("keeps the replicated copies of the components' run records until the final probe", () => {
     const world = started()
     const mode = () => world.manager.state!.maintenance!.get(GROUP)!
     turn(world, true)
@@ -210,7 +210,7 @@ describe('maintenance mode', () => {
     assert.deepEqual(mode().records, { c: 'copy' })
   })
 
-  it('restarts nothing beside a copy that cannot be stopped', () => {
+  it('restarts nothing at its end while a stray copy cannot be stopped', () => {
     const world = maintained()
     world.runningOn('n1').clear()
     world.outcomeOf = ({ component }) => (component.includes('web-n2') ? 'fails' : undefined)
@@ -225,7 +225,7 @@ describe('maintenance mode', () => {
   })
 })
 
-describe('a node that stops stray components after a loss of state', () => {
+describe('a node that is stopping stray components after the cluster lost its state', () => {
   it('is fenced only when it stops sending reports', () => {
     const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
     world.join('n2')
@@ -239,7 +239,7 @@ describe('a node that stops stray components after a loss of state', () => {
   })
 
   for (const end of ['join', 'confirm-down']) {
-    it(`blocks the service beyond the startup timeout, until its ${end}`, () => {
+    it(`blocks the service beyond the startup timeout, until a ${end} for that node`, () => {
       const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
       world.submit({ do: 'strays', node: 'n2', components: [`safComp=c,safSu=web-n2,${GROUP}`] })
       world.join('n1')
@@ -254,8 +254,8 @@ describe('a node that stops stray components after a loss of state', () => {
   }
 })
 
-describe('a new address that a standby has already', () => {
-  it('is added nowhere until all nodes report that it is free', () => {
+describe('a newly configured floating address that a standby already has', () => {
+  it('is added on no node until all nodes report that it is free', () => {
     const modelWith = (ip: string) => readModel(SERVICE.replace('run = /bin/web', `address = ${ip}/24`))
     const world = new AmfWorld(modelWith('192.0.2.100'), V0_2_LEVEL)
     const activeAfter = (node: string, facts = {}): string => {
@@ -275,8 +275,8 @@ describe('a new address that a standby has already', () => {
   })
 })
 
-describe('an address that is added by hand on a standby', () => {
-  it('is critical, and lets the active node restart its server', () => {
+describe('a floating address that is added by hand on a standby', () => {
+  it('is reported as critical, but still lets the active node restart its server component', () => {
     const world = new AmfWorld(
       readModel(SERVICE.replace('component', 'component = ip {\naddress = 192.0.2.100/24\n}\n$&')),
       V0_2_LEVEL,
@@ -296,7 +296,7 @@ describe('an address that is added by hand on a standby', () => {
   })
 })
 
-describe('a node that may have a copy', () => {
+describe('a node that may have a stray copy of a component', () => {
   const copies = [`safComp=c,safSu=web-n3,${GROUP}`]
   function reported(level = V0_2_LEVEL): AmfWorld {
     const world = new AmfWorld(
@@ -327,7 +327,7 @@ describe('a node that may have a copy', () => {
     })
   }
 
-  it('is named with a remedy whenever maintenance off waits for it', () => {
+  it('is named, with a remedy, whenever "maintenance off" waits for it', () => {
     const { state, catalog } = reported().manager
     for (const dn of [catalog!.clusterDn, 'safApp=web', GROUP])
       assert.match(explainAmf(state!, dn)!.join(' '), /n3 may have a copy.*Stop the copy by hand/)
@@ -340,7 +340,7 @@ describe('a node that may have a copy', () => {
     assert.match(explained(world), /is active on unit web-n1/)
   })
 
-  it('blocks nothing after its lease, or below level 5', () => {
+  it('blocks nothing after its lease has expired, or below feature level 5', () => {
     for (const level of [V0_1_LEVEL, V0_2_LEVEL]) {
       const world = reported(level)
       world.cutOff('n1', ...(level === V0_2_LEVEL ? ['n3'] : []))
@@ -350,8 +350,8 @@ describe('a node that may have a copy', () => {
   })
 })
 
-describe('a full disk', () => {
-  it('is named while it delays maintenance mode', () => {
+describe("a full disk on an availability agent's node", () => {
+  it('is named as the cause while it delays maintenance mode', () => {
     const world = started()
     turn(world, true)
     report(world, 'n2')
@@ -360,7 +360,7 @@ describe('a full disk', () => {
     assert.match(explained(world), /Do not stop corosync yet.\nNode n1 reports that ENOSPC/)
   })
 
-  it('is a warning until it has room again', () => {
+  it('is reported as a warning until it has free space again', () => {
     const world = started()
     const statuses = [{ isDiskFull: true } as const, {}].map(facts => {
       world.say('n2', { do: 'alive', ...facts })

@@ -97,7 +97,7 @@ describe('the availability manager', () => {
     assert.deepEqual([world.activeUnits('w'), world.standbyUnits('w')], ['u1', 'u2'])
   })
 
-  it('AMF-13: lets the standby of several units take over for one', () => {
+  it('AMF-13: lets a standby that covers several units take over from the one that fails', () => {
     const group = 'saAmfSGRedundancyModel=nplusm\nsaAmfSGNumPrefActiveSUs=2\nsaAmfSGMaxActiveSIsperSUs=2'
     const world = started({ group, units: ['n1', 'n2', 'n3'], work: ['w1', 'w2', 'w3', 'w4'] })
     news(world)
@@ -116,7 +116,7 @@ describe('the availability manager', () => {
     assert.deepEqual(own, ['u3/c p none', 'u3/c p none', 'u3/c p active', 'u3/c p active'])
   })
 
-  it('AMF-14: moves work away from a unit that is locked, and lets it finish when it is shut down', () => {
+  it('AMF-14: moves assignments off a locked unit, and lets a unit that is shut down finish its work', () => {
     const world = started(PAIR)
     news(world)
     const unit = unitName('u1')
@@ -150,7 +150,7 @@ describe('the availability manager', () => {
     assert.deepEqual(news(world), ['u1/c p quiesced', 'u2/c p active', 'u1/c p standby'])
   })
 
-  it('makes the old unit standby only after the new one is active, even if that was still becoming standby', () => {
+  it('makes the old unit standby in a swap only after the new unit is active, even if that unit is slow', () => {
     const world = new AmfWorld(amfModel(PAIR))
     const isSlow = (order: AmfOrder) => order.kind === 'assign' && order.component === component('u2')
     world.durationOf = order => (isSlow(order) ? SECOND_MS : 20)
@@ -182,7 +182,7 @@ describe('the availability manager', () => {
     assert.notEqual(world.activeUnits('w'), '')
   })
 
-  it('AMF-17: replaces one of several active units', () => {
+  it('AMF-17: replaces a failed unit in a group with several active units', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=nwayactive\nsaAmfSGAutoRepair=false',
       units: ['n1', 'n2', 'n3'],
@@ -254,7 +254,7 @@ describe('the availability manager', () => {
     assert.deepEqual(world.running, [])
   })
 
-  it('removes the old assignments first when components exchange them', () => {
+  it('removes the old assignments first when two components exchange their assignments', () => {
     const instance = (unit: string) => `safRankedSu = ${unit} {\nsaAmfRank = 1\n}`
     const world = new AmfWorld(
       amfModel({
@@ -275,7 +275,7 @@ describe('the availability manager', () => {
     assert.deepEqual([world.activeUnits('w1'), world.activeUnits('w2')], ['u1', 'u2'])
   })
 
-  it('fails back to the preferred unit automatically, but gives up after repeated failures', () => {
+  it('fails back to the preferred unit automatically, but stops doing so after repeated failures', () => {
     const group = 'saAmfSGRedundancyModel=2n\nsaAmfSGAutoAdjust=true\nsaAmfSGAutoAdjustProb=60000'
     const world = started({ ...PAIR, group })
     world.run(10 * SECOND_MS)
@@ -295,7 +295,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u1')
   })
 
-  it('assigns the unit of a blocked instance to another instance', () => {
+  it('reuses the unit of an instance with a missing dependency for another instance', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=noredundancy',
       units: ['n1', 'n2'],
@@ -312,7 +312,7 @@ describe('the availability manager', () => {
   })
 
   for (const recovery of ['application_restart', 'cluster_reset', 'node_switchover', 'node_failover']) {
-    it(`does not repeat ${recovery} forever`, () => {
+    it(`does not repeat the recovery action ${recovery} forever`, () => {
       const isBad = ({ component, kind }: AmfOrder) => component.includes('u1') && kind === 'assign'
       const world = started({ ...PAIR, component: `saAmfCompRecoveryOnError=${recovery}` }, order =>
         isBad(order) ? 'fails' : undefined,

@@ -30,8 +30,8 @@ function retry(side: ManagerSide) {
   return side.obey()
 }
 
-describe('after a failed cleanup', () => {
-  it('starts continue on that node without events, and the service stays when one succeeds', () => {
+describe('after the cleanup of a component has failed', () => {
+  it('its start is retried on the same node without new events, and the service stays there on success', () => {
     const side = inDoubt()
     const { length } = side.manager.state!.events
     for (let i = 0; i < 8; i++) assert.deepEqual(retry(side), FAILED_ATTEMPT)
@@ -41,7 +41,7 @@ describe('after a failed cleanup', () => {
     assert.ok(side.context.isActive(INSTANCE))
   })
 
-  it('a new agent first starts the components before it', () => {
+  it('a new agent first starts the components that precede it', () => {
     const side = inDoubt()
     side.lose(1)
     side.join(1, { failed: [{ component: side.component('a', 1), reason: 'exit code 1' }] })
@@ -59,7 +59,7 @@ describe('after a failed cleanup', () => {
     assert.ok(side.context.isActive(INSTANCE))
   })
 
-  it('an engine that has exited restarts, although the commands of its container hang', () => {
+  it('a container engine that has exited restarts, although the commands of its container hang', () => {
     const side = inDoubt(SERVICE.replace('start = /disk\nstop = /s', 'run = /engine'))
     side.doubt = 'no_evidence'
     retry(side)
@@ -67,7 +67,7 @@ describe('after a failed cleanup', () => {
     assert.deepEqual(side.obey(), ['n1 cleanup disk', 'n1 instantiate disk'])
   })
 
-  it('the engine of a running container returns after its exit and after a new join, and only the cleanup is retried', () => {
+  it('the engine of a running container restarts after an exit or a rejoin, and only the cleanup is retried', () => {
     const side = inDoubt(SERVICE.replace('n3\n', '$&component = engine {\nrun = /engine\n}\n'))
     side.doubt = 'running'
     retry(side)
@@ -78,7 +78,7 @@ describe('after a failed cleanup', () => {
     assert.deepEqual([...side.obey(), ...retry(side)], ['n1 instantiate engine', 'n1 instantiate disk', ...CLEANUP])
   })
 
-  it('the explanation of the service names the failed cleanup, the error before it, and the remedy', () => {
+  it('the explanation of the service names the failed cleanup, the preceding error, and the remedy', () => {
     const side = new ManagerSide(SERVICE, {}, FEATURE_LEVEL)
     side.doubt = 'never_up'
     side.fails = order => /^n1 \w+ disk$/.test(order)
@@ -103,7 +103,7 @@ describe('after a failed cleanup', () => {
     )
   })
 
-  it('an attempt that outlasts its backoff is followed by a short pause', () => {
+  it('a retry that takes longer than its backoff is followed by a short pause', () => {
     const side = inDoubt()
     for (let i = 0; i < 3; i++) retry(side)
     side.expire('cleanup')
@@ -113,13 +113,13 @@ describe('after a failed cleanup', () => {
     assert.equal(side.timer('cleanup')!.ms, 2000)
   })
 
-  it('nothing starts at level 6, before a reset by a watchdog, or beside a running workload', () => {
+  it('no start is retried at feature level 6, before a watchdog reset, or while the workload still runs', () => {
     const running = Object.assign(inDoubt(), { doubt: 'running' })
     for (const side of [inDoubt(SERVICE, V0_3_LEVEL), inDoubt(SERVICE, FEATURE_LEVEL, { hasWatchdog: true }), running])
       assert.deepEqual(retry(side), CLEANUP)
   })
 
-  it('nothing starts once an administrator has ordered a stop', () => {
+  it('no start is retried once an administrator has requested a stop', () => {
     for (const command of [
       { do: 'administer', operation: 'lock', name: UNIT },
       { do: 'administer', operation: 'shutdown', name: INSTANCE },
@@ -132,14 +132,14 @@ describe('after a failed cleanup', () => {
     }
   })
 
-  it('starts continue only once the fence has failed', () => {
+  it('starts are retried on a node with a fence agent only once fencing has failed', () => {
     const side = inDoubt(`${SERVICE}node = n1 {\nfence = fence_x\n}\n`)
     assert.deepEqual(retry(side), CLEANUP)
     side.submit(2, { do: 'fenced', number: side.submit(2, { do: 'fence', node: 'n1' }).claim!, isDone: false })
     assert.ok([...side.obey(), ...retry(side)].includes('n1 instantiate a'))
   })
 
-  it('a repair waits for a start in progress, and needs a lock if its command has succeeded', () => {
+  it('a repair waits for a start in progress, and needs the unit locked if the start command succeeded', () => {
     const side = inDoubt()
     const repair = () => side.submit(1, { do: 'administer', operation: 'repaired', name: UNIT })
     const fail = (fields: object) =>
@@ -160,7 +160,7 @@ describe('after a failed cleanup', () => {
   })
 })
 
-describe('a failed cleanup in a group with two instances', () => {
+describe('a failed cleanup in a service group with two service instances', () => {
   const component = (name: string) =>
     `safComp = ${name} {\nsaAmfCompCategory = local\nsaAmfCompCapability = x_active_or_y_standby\n` +
     `saAmfCompInstantiateCmd = /${name}\nsaAmfCompTerminateCmd = /s\nsaAmfCompCsTypes {\n${name}\n}\n}\n`
@@ -194,14 +194,14 @@ describe('a failed cleanup in a group with two instances', () => {
     return side
   }
 
-  it('leaves a stable plan if the unit has no capacity for the work of all its doubts', () => {
+  it('leaves the assignments stable if the unit lacks capacity for all instances that may still be running', () => {
     const side = changingWork()
     Object.assign(side, { doubt: 'inconclusive', fails: (order: string) => order.startsWith('n1') })
     side.obey()
     assert.deepEqual(activeOn(side, 1), ['safSi=w2,safApp=s'])
   })
 
-  it('is retried for its own work, although the unit has begun other work meanwhile', () => {
+  it('is retried for its original instance, although the unit has been assigned another one meanwhile', () => {
     const side = changingWork()
     Object.assign(side, { doubt: 'inconclusive', fails: (order: string) => /^n1 (terminate|cleanup) b$/.test(order) })
     side.obey()
@@ -210,7 +210,7 @@ describe('a failed cleanup in a group with two instances', () => {
     assert.ok(['w1', 'w2'].every(name => side.context.isActive(`safSi=${name},safApp=s`)))
   })
 
-  it('gets no work if it is unknown which instance may be running', () => {
+  it('leads to no new start if it is unknown which instance may be running', () => {
     const side = new ManagerSide(text, {}, FEATURE_LEVEL)
     Object.assign(side, { doubt: 'inconclusive', fails: (order: string) => order === 'n1 cleanup b' })
     side.join(1, { failed: [{ component: side.component('b', 1), reason: '', doubt: 'inconclusive' }] })
@@ -219,7 +219,7 @@ describe('a failed cleanup in a group with two instances', () => {
   })
 })
 
-describe('a workload that n1 has tracked', () => {
+describe('a component whose processes node n1 has successfully tracked', () => {
   function tracked(level: number = FEATURE_LEVEL) {
     const side = new ManagerSide(SERVICE, {}, level).start()
     side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'tracked' } })
@@ -228,7 +228,7 @@ describe('a workload that n1 has tracked', () => {
   const onStandby = (side: ManagerSide) =>
     leavesProcesses(side.context, side.manager.catalog!.components.get(side.component('a', 2))!)
 
-  it('counts as tracked on n2 from level 7 on, until its start command changes', () => {
+  it('counts as trackable on n2 too from feature level 7 on, until its start command changes', () => {
     assert.equal(onStandby(tracked(V0_3_LEVEL)), undefined)
     for (const [path, expected] of [
       ['/disk', true],
@@ -241,7 +241,7 @@ describe('a workload that n1 has tracked', () => {
     }
   })
 
-  it('is named as the reason for a doubt on n2, after a restart by hand on n1', () => {
+  it('has a manual restart on n1 named as the reason why a cleanup on n2 is inconclusive', () => {
     const side = tracked()
     side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'escaped' } })
     side.doubt = 'never_up'
@@ -251,7 +251,7 @@ describe('a workload that n1 has tracked', () => {
     assert.match(side.explain(INSTANCE), /s-n2 could not be cleaned up.*as after a restart by hand/)
   })
 
-  it('is explained, and not restarted, when its monitor outlives its processes', () => {
+  it('is reported as untracked, and not restarted, if its monitor succeeds after its processes have exited', () => {
     const side = tracked()
     side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'escaped' } })
     assert.deepEqual([side.obey(), onStandby(side)], [[], false])

@@ -47,8 +47,8 @@ function setUp() {
   return { context, lines, executing, connect, pass }
 }
 
-describe('an overloaded service', () => {
-  it('has a short backlog, shares it equally, and names the busiest credential until the end', async () => {
+describe('an overloaded coordination service', () => {
+  it('keeps its backlog short, serves clients equally, and names the busiest credential while overloaded', async () => {
     const { context, lines, executing, connect, pass } = setUp()
     const clients = [connect('shop', 3000), connect('mail', 1800), connect('web', 1800)]
     await pass(1500)
@@ -68,7 +68,7 @@ describe('an overloaded service', () => {
 })
 
 describe('a server that is short of memory', () => {
-  it('stops reading from clients that ignore their window, unless they use locks or the service is stalled', async () => {
+  it('stops reading from clients that exceed their send window, unless they use locks or the service stalls', async () => {
     const { context, connect, pass } = setUp()
     memoryOf({ context }).set(256 << 20)
     const clients = [connect('a', 3000), connect('b', 1000), connect('c', 64)]
@@ -83,7 +83,7 @@ describe('a server that is short of memory', () => {
   })
 })
 
-describe('a stalled service', () => {
+describe('a stalled coordination service', () => {
   it('delays neither heartbeats nor other services, and is not reported as overloaded', async () => {
     const { lines, executing, connect, pass } = setUp()
     const { scheduler, events } = connect('shop', 5000)
@@ -94,10 +94,10 @@ describe('a stalled service', () => {
   })
 })
 
-describe('a late heartbeat', () => {
+describe('a client whose heartbeat is late', () => {
   for (const other of ['busy', 'waiting for disks', 'stuck', 'partitioned', 'without a majority']) {
     const isBusy = ['busy', 'waiting for disks'].includes(other)
-    it(`is ${isBusy ? '' : 'not '}reported as busy if another service of the client is ${other}`, async () => {
+    it(`is ${isBusy ? '' : 'not '}sent a "busy" notice if another service that it uses is ${other}`, async () => {
       const { context, connect, pass } = setUp()
       const { session, events } = connect('shop')
       const counts = [0]
@@ -118,7 +118,7 @@ describe('a late heartbeat', () => {
   }
 })
 
-it('starts publications in order, as earlier ones are delivered', async () => {
+it('the server starts channel publications in order, as earlier ones are delivered', async () => {
   const queue = new PublicationQueue()
   const started: (() => void)[] = []
   const all = [PUBLISHING_BYTES_MAX, 1, PUBLISHING_BYTES_MAX, 1].map(bytes =>
@@ -136,7 +136,7 @@ it('starts publications in order, as earlier ones are delivered', async () => {
   assert.equal(started.length, 3)
 })
 
-it('tells a client whose request waits for memory when those ahead of it advance', async () => {
+it('the server notifies a client whose request waits for memory when requests ahead of it make progress', async () => {
   const { context, pass } = setUp()
   const events: string[] = []
   const clients = [0, 1, 2].map(id => ({
@@ -155,7 +155,7 @@ it('tells a client whose request waits for memory when those ahead of it advance
   assert.deepEqual(events, ['2'])
 })
 
-it('batches resumes only while many clients reconnect', async () => {
+it('the server batches session resumptions only while many clients are reconnecting', async () => {
   const { context, pass } = setUp()
   const replica = { keepRunning() {}, open() {}, clients: { replica: {}, add() {} }, timers: context.timers }
   const service = await SessionService.of(replica as never)

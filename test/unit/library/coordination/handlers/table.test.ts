@@ -37,8 +37,8 @@ async function served(t: TestContext) {
   return { nodes, a: open(), b: open(), other: nodes.cluster(2), onAll }
 }
 
-describe('the calls of locks', { timeout: 120_000 }, () => {
-  it('share locks with embedded nodes, and release them with the connection', async t => {
+describe('the lock and election calls of the client protocol', { timeout: 120_000 }, () => {
+  it('share locks with embedded nodes, and release them when the connection closes', async t => {
     const { nodes, a, b, other } = await served(t)
     const { fence } = await a.call('lock.acquire', { name: 'l' })
     await b.call('lock.acquire', { name: 'kept', shared: true })
@@ -62,7 +62,7 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
     assert.equal(text((await a.call('election.leader', { name: 'e' })).leader.value), '"b"')
   })
 
-  it('list the process of the client', async t => {
+  it("list the client's process id as the lock holder", async t => {
     const { nodes, other } = await served(t)
     const request = { kind: LockKind.LOCK, name: 'l', ttlMs: 0, isShared: false, clientPid: 4711 }
     await nodes.run(locksOf(nodes.cluster(1)).service.claim(request, {}))
@@ -82,7 +82,7 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
     await nodes.run(other.lock('l', { waitMs: 0 }))
   })
 
-  it('keep a lock that was lost in a short partition until its lease expires', async t => {
+  it('keep a lock that was lost in a short partition reserved until its lease expires', async t => {
     const { nodes, a, other } = await served(t)
     const { handle, validMs } = await a.call('lock.acquire', { name: 'l' })
     nodes.cpg.reconfigure([[1], [2, 3]])
@@ -108,8 +108,8 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
   })
 })
 
-describe('the calls of maps, queues and channels', { timeout: 120_000 }, () => {
-  it('read and write the entries of the library, and read locally without a majority', async t => {
+describe('the map, queue and channel calls of the client protocol', { timeout: 120_000 }, () => {
+  it('read and write the same entries as the library, and can read locally without a majority', async t => {
     const { nodes, a, other } = await served(t)
     const at = { map: 'm', key: 'k' }
     assert.deepEqual(await a.call('map.get', at), {})
@@ -144,7 +144,7 @@ describe('the calls of maps, queues and channels', { timeout: 120_000 }, () => {
     assert.deepEqual(await b.call('map.has', { map: 'm', key: 'b' }), { exists: true })
   })
 
-  it('redeliver a job until it is done', async t => {
+  it('redeliver a job until it is acknowledged', async t => {
     const { a, b, onAll } = await served(t)
     await onAll(cluster => cluster.queue('q').info())
     const queue = { queue: 'q' }
@@ -164,7 +164,7 @@ describe('the calls of maps, queues and channels', { timeout: 120_000 }, () => {
     assert.deepEqual(Object.values(await b.call('queue.info', queue)).flat(), [])
   })
 
-  it('use no attempt for a job that is granted to a closed connection, or postponed', async t => {
+  it('count no attempt for a job that is granted to a closed connection, or postponed', async t => {
     const { nodes, a, b, onAll } = await served(t)
     await onAll(cluster => cluster.queue('q').info())
     const queue = { queue: 'q' }
@@ -214,7 +214,7 @@ describe('the calls of maps, queues and channels', { timeout: 120_000 }, () => {
   })
 })
 
-describe('a client with a heavy load', { timeout: 120_000 }, () => {
+describe('a client that puts a heavy load on the server', { timeout: 120_000 }, () => {
   const value = new Uint8Array(600_000)
 
   it('gets a long list in parts from one consistent view', async t => {
@@ -237,7 +237,7 @@ describe('a client with a heavy load', { timeout: 120_000 }, () => {
     assert.equal((await b.call('next', { handle })).events[0].key, 'k')
   })
 
-  it('does not fill the command queue of others', async t => {
+  it('does not fill the command queue for other clients', async t => {
     const { nodes, a, b } = await served(t)
     commandLimitOf(nodes.cluster(1)).max = 10
     const at = { map: 'm', key: 'k' }
@@ -264,7 +264,7 @@ describe('a client with a heavy load', { timeout: 120_000 }, () => {
     await calls[EXECUTING_CALLS_MAX]
   })
 
-  it('is charged in full for unread dead letters, which are copies', async t => {
+  it('has the full size of unread dead letters counted against its memory budget', async t => {
     const { a, onAll } = await served(t)
     await onAll(cluster => cluster.queue('q').info())
     const bytes = 2 ** 20
@@ -278,7 +278,7 @@ describe('a client with a heavy load', { timeout: 120_000 }, () => {
     assert.ok(mock.calls.some(call => call.arguments[1] > bytes))
   })
 
-  it('builds a list of copies after that of another client, even if that one fails', async () => {
+  it("has its large listing built only after another client's, even if that listing fails", async () => {
     const context = new ClusterContext()
     const steps: string[] = []
     const scan = (name: string) =>
@@ -292,7 +292,7 @@ describe('a client with a heavy load', { timeout: 120_000 }, () => {
     assert.equal(steps.join(''), 'aabb')
   })
 
-  it('lists locks and resumes a quiet watch without waiting for slow readers', async t => {
+  it('can list locks and resume an idle watch without waiting for slow readers', async t => {
     const { a, onAll } = await served(t)
     await onAll(cluster => Promise.all([cluster.map('m').set('k', 1), cluster.locks()]))
     const { revision } = await a.call('map.watch', { map: 'm' })
@@ -306,7 +306,7 @@ describe('a client with a heavy load', { timeout: 120_000 }, () => {
     assert.equal(enter.mock.callCount(), 1)
   })
 
-  it('has room for one list beside its unread events, but not for two', () => {
+  it('may buffer one listing in addition to its unread events, but not two', () => {
     const share = shareOf(new ClusterContext())
     share.charge({ overflow() {} }, CONNECTION_UNREAD_BYTES_MAX / 2)
     assert.ok(share.hasRoomFor(1))
@@ -314,7 +314,7 @@ describe('a client with a heavy load', { timeout: 120_000 }, () => {
     assert.ok(!share.hasRoomFor(1))
   })
 
-  it('is the one that loses its events when the server is at its limit', () => {
+  it('loses its unread events first when the server reaches its memory limit', () => {
     const context = new ClusterContext()
     const dropped: number[] = []
     for (const fraction of [0.9, 1, 0.9, 0.9, 0.4]) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { Claim } from '../../../../../src/library/coordination/lifecycle/claim.js'
 
-it('the signal of a lost claim is aborted, whenever it is first accessed', async () => {
+it('the abort signal of a lost lock or job is aborted, even if it is first accessed after the loss', async () => {
   const reason = new Error('gone')
   const [early, late] = [new Claim(1, { ttlMs: 0 }, true), new Claim(2, { ttlMs: 0 }, true)]
   const { signal } = early

@@ -44,7 +44,7 @@ function statesOf(table: LockTable): unknown {
 }
 
 describe('a lock', () => {
-  it('counts its time to live from the service time right after the switch to level 6', () => {
+  it('counts its time to live from the replicated clock right after the upgrade to feature level 6', () => {
     const deadlineAfterSwitch = (level: number) => {
       const locks = new Table()
       locks.table.advance(5000)
@@ -137,7 +137,7 @@ describe('fencing tokens', () => {
   })
 })
 
-describe('owners that leave', () => {
+describe('lock owners that leave', () => {
   it('release their locks immediately, and are granted no others', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
@@ -151,7 +151,7 @@ describe('owners that leave', () => {
   })
 })
 
-describe('a time to live', () => {
+describe('the time to live of a lock', () => {
   it('releases the lock when it expires, unless it was renewed', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a', { ttlMs: 5 })
@@ -174,7 +174,7 @@ describe('a time to live', () => {
   })
 })
 
-describe('a snapshot of the locks', () => {
+describe('a snapshot of the lock state machine', () => {
   it('contains the complete state', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a', { isShared: true, ttlMs: 5000, clock: 99 })
@@ -192,7 +192,7 @@ describe('a snapshot of the locks', () => {
     assert.ok(Number(copy.ask(1, 9, 'b')) > Number(locks.table.find(owner(1), 1)!.fence))
   })
 
-  it('yields the same fencing tokens when an owner leaves', () => {
+  it('yields the same fencing tokens as the original when an owner leaves', () => {
     const locks = new Table()
     locks.ask(2, 1, 'y')
     locks.ask(1, 1, 'x')
@@ -216,7 +216,7 @@ describe('a snapshot of the locks', () => {
   })
 })
 
-describe('commands', () => {
+describe('commands of the lock state machine', () => {
   it('are rejected without effect if they are malformed', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
@@ -229,7 +229,7 @@ describe('commands', () => {
   })
 })
 
-describe('the value of a leader', () => {
+describe('the value that an election leader publishes', () => {
   const request = { number: 1, kind: LockKind.ELECTION, name: 'e', isShared: false, mayWait: true, pid: 7, ttlMs: 0 }
   const campaign = (value?: Uint8Array, clock = 0) => acquireCommand({ ...request, clock }, value)
   const value = Uint8Array.of(49)
@@ -239,14 +239,14 @@ describe('the value of a leader', () => {
     return table
   }
 
-  it('is refused below level 5, and passes the grant gate like any request', () => {
+  it('is refused below feature level 5, and its campaign is held back and bounded like any lock request', () => {
     const table = tableAt(4)
     assert.throws(() => table.apply(campaign(value), owner(1)), RangeError)
     assert.ok(table.gated.isRequest(campaign(value)))
     assert.deepEqual(table.gated.tokens!.clamp(campaign(value, 9), 5), campaign(value, 5))
   })
 
-  it('is in snapshots, except in those of older clients', () => {
+  it('is included in snapshots, except in those for older clients', () => {
     const [table, copy, older] = [tableAt(5), tableAt(5), tableAt(4)]
     for (const node of [1, 2, 3]) {
       table.apply(campaign(node === 2 ? undefined : value), owner(node))

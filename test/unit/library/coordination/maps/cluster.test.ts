@@ -4,7 +4,7 @@ import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
 
-describe('maps of three nodes', () => {
+describe('replicated maps on three nodes', () => {
   let cluster: TestCluster
   const mapOn = (id: number, name: string) => cluster.node(id).map<number>(name)
   before(async () => {
@@ -79,7 +79,7 @@ describe('maps of three nodes', () => {
   })
 })
 
-describe('maps before the switch to feature level 4', () => {
+describe('maps before the upgrade to feature level 4', () => {
   it('refuse new operations, count downtime, and keep their TTLs after it', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(

@@ -7,9 +7,9 @@ import { EventStream } from '../../../../../src/library/core/event-stream.js'
 import { JSON_VALUES } from '../../../../../src/library/core/validation/values.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 
-describe('a value that is not JSON', { timeout: 120_000 }, () => {
+describe('a map value that is not valid JSON', { timeout: 120_000 }, () => {
   for (const kind of ['an embedded node', 'a client of the server']) {
-    it(`is skipped by the watches of ${kind}, and named by its reads`, async t => {
+    it(`is skipped by the watches of ${kind}, and its key is named in read errors`, async t => {
       const nodes = await ClockedNodes.start(t)
       const cluster = kind === 'an embedded node' ? nodes.cluster(1) : await nodes.client(1)
       const lines: string[] = []
@@ -52,7 +52,7 @@ describe('a value that is not JSON', { timeout: 120_000 }, () => {
     })
   }
 
-  it('does not hide a gap', async () => {
+  it("does not hide a watch's resync flag when it is skipped", async () => {
     const request = { map: 'm', prefix: '', afterRevision: undefined, format: JSON_VALUES }
     const watcher = new MapWatchers().add(
       request,

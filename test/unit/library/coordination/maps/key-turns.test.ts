@@ -6,7 +6,7 @@ import { NoQuorumError, QueueFullError } from '../../../../../src/library/core/e
 
 const ready = async () => {}
 
-describe('calls that wait for one key', () => {
+describe('map updates that are queued for the same key', () => {
   it('fail together when the quorum is lost, not one timeout after the other', async () => {
     const turns = new KeyTurns()
     let attempts = 0
@@ -22,7 +22,7 @@ describe('calls that wait for one key', () => {
     assert.equal(await turns.run('a', ready, async () => 'free'), 'free')
   })
 
-  it('are limited, and do not delay other keys', async () => {
+  it('are limited in number, and do not delay other keys', async () => {
     const turns = new KeyTurns()
     const forever = () => new Promise<never>(() => {})
     for (let i = 0; i <= WAITING_COMMANDS_MAX; i++) turns.run('a', ready, forever)

@@ -13,7 +13,7 @@ import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 import { ownerOn, TimedMaps } from '../../../../support/coordination/timed-maps.js'
 
 describe('many watches of one map', () => {
-  it('are visited only by the writes, departures and clears that match them', async t => {
+  it('are processed only for the writes, owner departures and clears that match their prefix', async t => {
     const maps = new TimedMaps()
     for (const prefix of ['', 'a', 'ab', 'ab', 'abc', 'b']) maps.watch(undefined, prefix)
     const { mock } = t.mock.method(MapWatcher.prototype, 'changed')
@@ -26,7 +26,7 @@ describe('many watches of one map', () => {
     assert.equal(visited.join(' '), '/ /a /ab /ab / /a /ab /ab / /b / /b')
   })
 
-  it('get few revisions after rare writes, and can all resume after many', async t => {
+  it('get few progress notifications after rare writes, and can all resume after many writes', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())
     const node = cluster.node(1)

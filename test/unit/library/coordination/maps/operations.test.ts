@@ -21,7 +21,7 @@ function randomBelow(): (bound: number) => number {
   }
 }
 
-describe('the deadline of an entry', () => {
+describe('the expiry time of a map entry', () => {
   it('travels with a snapshot, and hides the entry from commands', () => {
     const first = new TimedMaps()
     const { version } = first.set('a', 1, { ttlMs: 100 })
@@ -70,7 +70,7 @@ describe('the deadline of an entry', () => {
   })
 })
 
-describe('an increment', () => {
+describe('a map increment', () => {
   it('sets the expiry once, and starts again after it', () => {
     const maps = new TimedMaps()
     const counts = [0, 60, 39, 1, 99].map(ms => {
@@ -97,7 +97,7 @@ describe('an increment', () => {
   })
 })
 
-describe('a transaction', () => {
+describe('a map transaction', () => {
   it('writes everything if all versions match, and otherwise nothing', () => {
     const maps = new TimedMaps()
     const { version } = maps.set('a', 1)
@@ -114,7 +114,7 @@ describe('a transaction', () => {
   })
 })
 
-describe('at feature level 1', () => {
+describe('the map state machine at feature level 1', () => {
   it('new commands are unknown, deletes take no version, and snapshots have the first format', () => {
     const maps = new TimedMaps(1)
     assert.throws(() => maps.increment('a'), /unknown command: 5/)
@@ -128,7 +128,7 @@ describe('at feature level 1', () => {
   })
 })
 
-describe('random commands', () => {
+describe('the map state machine under random commands', () => {
   it('keep the copy of an older client in step, and add no more than they announce', () => {
     const random = randomBelow()
     const [maps, old] = [new TimedMaps(), new TimedMaps(1)]

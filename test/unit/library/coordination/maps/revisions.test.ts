@@ -38,7 +38,7 @@ function changeEverything(maps: TimedMaps): string {
   return 'a:>1 a:1> b:>1 b:1> c:>1 c:1> d:>1 d:1> e:>1 f:>1 e:1> f:1>'
 }
 
-describe('a watch', () => {
+describe('a map watch', () => {
   it('gets every kind of change with a revision of its own', async () => {
     const maps = new TimedMaps()
     const watch = maps.watch()
@@ -100,7 +100,7 @@ describe('a watch', () => {
     assert.throws(() => behind.watch(version), RevisionUnavailableError)
   })
 
-  it('of a quiet map continues and resumes, whatever other maps drop from the history', async () => {
+  it('on an idle map continues and resumes, even if busy maps push changes out of the history', async () => {
     const [maps, behind] = [new TimedMaps(4, 2), new TimedMaps(4, 2)]
     const flood = () => {
       for (let i = 0; i < 3; i++) maps.set('n', i, { map: 'busy' })
@@ -122,7 +122,7 @@ describe('a watch', () => {
     for (const lost of [unwritten, version + 1]) assert.throws(() => behind.watch(lost), RevisionUnavailableError)
   })
 
-  it('does not resume in a map that the history has forgotten', () => {
+  it('cannot resume in a map that has been dropped from the change history', () => {
     const maps = new TimedMaps(4, 2)
     const { version } = maps.set('a', 1)
     for (let i = 0; i < 6; i++) maps.set('n', i, { map: `other ${i}` })
@@ -155,7 +155,7 @@ describe('a watch', () => {
     assert.equal(textOf(await changesOf(plain)), '!a:1>2')
   })
 
-  it('does not resume across the restore of a backup', () => {
+  it('cannot resume across the restore of a backup', () => {
     const maps = new TimedMaps()
     const { version } = maps.set('a', 1)
     maps.table.prepareRestore(maps.time + 1000)
@@ -186,7 +186,7 @@ describe('a watch', () => {
   })
 })
 
-describe('the history', () => {
+describe('the change history of the maps', () => {
   it('keeps a bounded number of changes', () => {
     const maps = new TimedMaps()
     const versions = Array.from({ length: 2 * HISTORY_CHANGES_MAX + 5 }, () => maps.increment('n').version)
@@ -196,7 +196,7 @@ describe('the history', () => {
     assert.equal(maps.table.changesAfter('m', 0)?.length, undefined)
   })
 
-  it('copies only the changes with a prefix, also from reused slots', t => {
+  it('copies only the changes that match a prefix, even after its buffer has wrapped around', t => {
     const maps = new TimedMaps()
     const { mock } = t.mock.method(ChangeQueue.prototype, 'at')
     for (const round of ['a', 'b']) {

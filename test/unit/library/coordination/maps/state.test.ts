@@ -41,7 +41,7 @@ class Maps {
 }
 
 describe('a map', () => {
-  it('has entries in the order in which their keys were first set, and tells of each change', () => {
+  it('keeps its entries in the order in which their keys were first set, and reports each change', () => {
     const maps = new Maps()
     maps.change('b', '1')
     maps.change('a', '2')
@@ -71,7 +71,7 @@ describe('a map', () => {
     assert.equal(maps.change('a', '3', { expected: seen }).isDone, false)
   })
 
-  it('has versions that rise with the time of day, and also if that goes back', () => {
+  it('assigns versions that follow the wall clock, and still increase if it goes back', () => {
     const maps = new Maps()
     const clocks = [50, 50, 90, 10]
     assert.deepEqual(
@@ -81,8 +81,8 @@ describe('a map', () => {
   })
 })
 
-describe('entries', () => {
-  it('end with their owners, unless somebody else has set them since', () => {
+describe('map entries', () => {
+  it('are deleted when their owner leaves if they are ephemeral, unless they have been overwritten since', () => {
     const maps = new Maps()
     maps.change('a', '1', { isEphemeral: true })
     maps.change('b', '1', { isEphemeral: true })
@@ -94,7 +94,7 @@ describe('entries', () => {
     assert.equal(maps.content, 'b=2 c=1 d=2')
   })
 
-  it('end after their time, unless they have been set again', () => {
+  it('expire after their TTL, unless they have been set again', () => {
     const maps = new Maps()
     maps.change('a', '1', { ttlMs: 5 })
     maps.change('b', '1', { ttlMs: 5 })
@@ -105,8 +105,8 @@ describe('entries', () => {
   })
 })
 
-describe('a snapshot of the maps', () => {
-  it('has everything, and tells what is different', () => {
+describe('a snapshot of the map state machine', () => {
+  it('contains the complete state, and reports the differences when it is restored', () => {
     const maps = new Maps()
     maps.change('a', '1', { ttlMs: 9 })
     maps.change('b', '1', { isEphemeral: true }, 2)
@@ -124,7 +124,7 @@ describe('a snapshot of the maps', () => {
     assert.equal(copy.content, '\uFEFF\uFEFFmarks=1 c=1')
   })
 
-  it('of another version, or cut short, is refused and changes nothing', () => {
+  it('is rejected without effect if it is truncated or has another version', () => {
     const maps = new Maps()
     maps.change('a', '1')
     const snapshot = maps.table.snapshot()
@@ -134,8 +134,8 @@ describe('a snapshot of the maps', () => {
   })
 })
 
-describe('commands', () => {
-  it('that are none are refused, and change nothing', () => {
+describe('commands of the map state machine', () => {
+  it('are rejected without effect if they are malformed', () => {
     const maps = new Maps()
     maps.change('a', '1')
     const before = maps.table.snapshot()

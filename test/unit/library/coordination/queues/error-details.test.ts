@@ -7,8 +7,8 @@ import {
 
 const headingsOf = (error: unknown) => errorDetailsOf(error)?.replace(/\n +at .*/g, '')
 
-describe('the details of an error', () => {
-  it('include its causes, members, codes and location, but no other property', () => {
+describe("the stored details of a job's error", () => {
+  it('include its causes, aggregated errors, codes and source location, but no other property', () => {
     const refused = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', password: 'secret' })
     const error = new TypeError('fetch failed', { cause: new AggregateError([refused, 'text', { token: 'secret' }]) })
     assert.deepEqual(headingsOf(error)?.split('\n'), [
@@ -21,7 +21,7 @@ describe('the details of an error', () => {
     assert.match(errorDetailsOf(error)!, /^.*\n +at .*error-details\.test/)
   })
 
-  it('are bounded, and keep the causes behind long messages', () => {
+  it('are bounded in length, and keep the causes even after long messages', () => {
     let error = new Error('root')
     for (let i = 0; i < 7; i++) error = new Error(`x${'😀'.repeat(9000)}`, { cause: error })
     const details = errorDetailsOf(error)!

@@ -4,7 +4,7 @@ import { queuesOf } from '../../../../../src/library/coordination/queues/replica
 import { STEP_ITEMS } from '../../../../../src/library/coordination/state/steps.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 
-describe('long listings for one client', () => {
+describe('long queue listings for one client', () => {
   it('are built one at a time, even after one has failed', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())

@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { JobOrder, type JobRow, mergeRows } from '../../../../../src/library/coordination/queues/order.js'
 import { Prng } from '../../../../../src/sim/prng.js'
 
-it('an order of jobs behaves like a sorted array, and its copies do not change', () => {
+it('the sorted job index behaves like a sorted array, and its copies are unaffected by later changes', () => {
   const random = new Prng(1, 'order')
   const order = new JobOrder()
   const rows: JobRow[] = []
@@ -30,7 +30,7 @@ it('an order of jobs behaves like a sorted array, and its copies do not change',
   }
 })
 
-it('an order of several chunks counts by rank, and deletes by id without changing its copy', () => {
+it('a large sorted job index counts by rank, and deletes by id without affecting its copy', () => {
   const order = new JobOrder()
   for (let rank = 0; rank < 1000; rank++) order.add((rank * 7) % 1000, 1000 - rank)
   const copy = order.copy()

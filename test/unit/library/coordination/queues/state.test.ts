@@ -44,7 +44,7 @@ class Queues {
   }
 }
 
-describe('a queue', () => {
+describe('a job queue', () => {
   it('matches jobs to workers, both in FIFO order', () => {
     const queues = new Queues()
     assert.equal(queues.take(1, 1), 'waiting')
@@ -57,7 +57,7 @@ describe('a queue', () => {
     assert.deepEqual(queues.told, ['1 gets 1', '2 gets 2', '3 gets 3'])
   })
 
-  it('names a ticket only once in a command for older replicas', async () => {
+  it('lists a delivery only once in a release command for older replicas, even if it is given twice', async () => {
     const queues = new Queues()
     queues.put(1)
     queues.take(1, 1)
@@ -125,7 +125,7 @@ describe('a queue', () => {
   })
 })
 
-describe('a snapshot of the queues', () => {
+describe('a snapshot of the queue state machine', () => {
   it('contains the complete state, and is rejected if it is corrupt or has another version', () => {
     const queues = new Queues()
     queues.put(1, 2, 3, 4)

@@ -13,7 +13,7 @@ import { createTestCluster, type TestCluster } from '../../../../../src/testing.
 import { queueState } from '../../../../support/coordination/queue-state.js'
 import { IGNORED } from '../../../../support/coordination/served-machine.js'
 
-describe('the worker of a queue', () => {
+describe('a queue worker', () => {
   let cluster: TestCluster
   const queueOn = (nodeId: number, name: string) => cluster.node(nodeId).queue<string>(name)
   before(async () => {
@@ -21,7 +21,7 @@ describe('the worker of a queue', () => {
   })
   after(() => cluster.close())
 
-  it('uses an attempt at close for a job that it holds, but not for one in flight', async () => {
+  it('that closes uses up an attempt of the job it holds, but not of a job still in flight to it', async () => {
     for (const value of ['seen', 'unseen']) await queueOn(1, 'close').put(value, { maxAttempts: 1 })
     const seen = await queueOn(2, 'close').take()
     const taking = assert.rejects(queueOn(2, 'close').take(), { name: 'ClosedError' })
@@ -61,7 +61,7 @@ describe('the worker of a queue', () => {
     })
   }
 
-  it('gets no job after a signal, and can still finish the one that it has', async () => {
+  it('gets no new job after a shutdown signal, and can still finish its current job', async () => {
     for (const value of ['a', 'b']) await queueOn(1, 'signal').put(value, { maxAttempts: 1 })
     const queue = queueOn(2, 'signal')
     const running = await queue.take()
@@ -89,7 +89,7 @@ describe('the worker of a queue', () => {
     await cluster.restart(2)
   })
 
-  it('is notified of arguments that would be ignored, and keeps its job', async () => {
+  it('gets an error for arguments that would be ignored, and keeps its job', async () => {
     const queue = queueOn(1, 'mistakes')
     await queue.put('x')
     const job = await queue.take()
@@ -109,14 +109,14 @@ describe('the worker of a queue', () => {
     await assert.rejects(job.done(), /fail\(\) or putBack\(\) was called/)
   })
 
-  it('is notified of a second done', async () => {
+  it('gets an error if it calls done() twice', async () => {
     await queueOn(1, 'twice').put('x')
     const job = await queueOn(1, 'twice').take()
     await job.done()
     await assert.rejects(job.done(), { name: 'OwnershipLostError', message: /done\(\) was already called/ })
   })
 
-  it('skips an undecodable job without losing it, and refuses new operations, before the switch', async t => {
+  it('skips an undecodable job without losing it, and has newer operations refused, at feature level 1', async t => {
     const { replica } = queuesOf(cluster.node(1))
     const local = replica.clients.replica!
     const submit = local.submit.bind(local)
@@ -155,8 +155,8 @@ describe('the worker of a queue', () => {
   })
 })
 
-describe('an absent replica', () => {
-  it('keeps its jobs, but neither it nor its clients get new ones', () => {
+describe('a queue replica that has left the membership', () => {
+  it('keeps the jobs that it holds, but neither it nor its clients get new jobs', () => {
     const [table, copy] = [new QueueTable(IGNORED), new QueueTable(IGNORED)]
     const machine = new ConnectedMachine(
       table,

@@ -30,20 +30,20 @@ function afterMarker(isActive: boolean, meta = OTHER) {
   return machine
 }
 
-describe('a backup marker', () => {
-  it('delays the next command for the whole pause, and no later one', async () => {
+describe('the log entry that pauses a service for a backup', () => {
+  it('delays the next command for the whole pause, but no later command', async () => {
     const machine = afterMarker(true)
     assert.ok((await machine.apply(COMMAND, OTHER)) >= PAUSE_MS)
     assert.equal(typeof machine.apply(COMMAND, OTHER), 'number')
   })
 
-  it('delays only the own commands of a replica that replays its log', async () => {
+  it("delays only a replica's own commands while that replica replays its log", async () => {
     const machine = afterMarker(false)
     assert.equal(typeof machine.apply(COMMAND, OTHER), 'number')
     assert.ok((await machine.apply(COMMAND, OWN)) >= PAUSE_MS)
   })
 
-  it('holds the state of the replica that takes the backup, even if that is no longer active', async () => {
+  it('freezes the state of the replica that takes the backup, even if that replica is no longer active', async () => {
     assert.ok((await afterMarker(false, OWN).apply(COMMAND, OTHER)) >= PAUSE_MS)
   })
 

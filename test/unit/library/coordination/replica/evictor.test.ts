@@ -64,7 +64,7 @@ async function start() {
   return { state, clock, deliver, settle }
 }
 
-describe('the evictor', () => {
+describe('the eviction of departed lock holders', () => {
   it('frees the locks of a process that has exited', async () => {
     const { state, deliver, settle } = await start()
     deliver(JOINED, left('procdown'))

@@ -4,8 +4,8 @@ import { locksOf } from '../../../../../src/library/coordination/locks/replica.j
 import { Group } from '../../../../../src/library/core/group.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 
-describe('a heartbeat', () => {
-  it('waits until a replica with a backlog of events has read the current ring', async t => {
+describe("a replica's lease heartbeat", () => {
+  it('waits until the replica has worked through its event backlog to the current ring', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())
     await cluster.node(1).lock('printer')

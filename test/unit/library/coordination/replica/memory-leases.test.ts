@@ -40,12 +40,12 @@ function follower() {
   return { ring, presence, algorithm, clock, leases, depart }
 }
 
-describe('a lease in memory', () => {
-  it('never expires while its holder may run, whichever replicas restart', () => {
+describe('a lease that is renewed in memory, without a disk write,', () => {
+  it('never expires while its holder may be running, whichever replicas restart', () => {
     for (let seed = 1; seed <= 400; seed++) runLeaseHistory(seed)
   })
 
-  it('drops its oldest request at the limit', async () => {
+  it('rejects its oldest pending renewal when too many are waiting', async () => {
     const { ring, leases } = follower()
     ring.isInSync = false
     const [oldest] = Array.from({ length: LEASE_REQUESTS_MAX + 1 }, () => leases.renew())
@@ -53,8 +53,8 @@ describe('a lease in memory', () => {
   })
 })
 
-describe('a lease in memory that follows the quorum', () => {
-  it('is renewed only on a quorate ring beside which no voter can have taken over', async () => {
+describe('an in-memory lease of a service that follows votequorum', () => {
+  it('is renewed only on a quorate ring, and only if no voter outside that ring can have taken over', async () => {
     for (const [expected, decided, current] of [
       [true, {}, {}],
       [false, {}, { ringSeq: 12 }],
@@ -71,7 +71,7 @@ describe('a lease in memory that follows the quorum', () => {
     }
   })
 
-  it('counts from the departure of its holder, and from the end of a block', () => {
+  it('counts from the departure of its holder, and again from when the replica becomes writable', () => {
     const { algorithm, clock, leases, depart } = follower()
     const waits: number[] = []
     const become = (state: string) => () => {
@@ -87,8 +87,8 @@ describe('a lease in memory that follows the quorum', () => {
   })
 })
 
-describe('a lease with a primary component', () => {
-  it('is not renewed by outdated voters outside the primary', async () => {
+describe('an in-memory lease of a service that uses a primary component', () => {
+  it('is not renewed by outdated voters outside the primary component', async () => {
     for (const decision of [true, false, undefined]) {
       const { algorithm, presence, leases } = follower()
       Object.assign(algorithm.control, { primary: { isPrimary: () => decision } })

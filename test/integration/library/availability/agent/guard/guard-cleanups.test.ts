@@ -234,7 +234,7 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
     assert.deepEqual(excused, [7])
   })
 
-  it('excuses a failed stop with a setup error if both the probe and the start reported that error', async () => {
+  it('lets a failed stop be ignored if the probe and the start both reported a setup error', async () => {
     const excused = await excusedCodes(async (cleanups, component) => {
       const starts = new ComponentStarts(SYSTEM_HOST, cleanups)
       await probe(cleanups, component, starts)
@@ -246,7 +246,7 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
     assert.deepEqual(excused, [5, 6, 7])
   })
 
-  it('excuses a failed stop with a setup error if no start was attempted', async () => {
+  it('lets a failed stop be ignored if it reports a setup error and no start was attempted', async () => {
     assert.deepEqual(await excusedCodes(probe), [5, 6, 7])
   })
 

@@ -10,7 +10,7 @@ import {
 } from '../../../../../../src/library/coordination/replica/disk/other-folders.js'
 import { PrimaryFile, prepareFolder } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
 
-it('stores the primary component for one process at a time, and gives a damaged record a new id', async t => {
+it('the primary component file admits one process at a time, and gets a new record id if it is damaged', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const damages: string[] = []
@@ -39,7 +39,7 @@ it('stores the primary component for one process at a time, and gives a damaged 
   assert.deepEqual([second.wasDamaged, third.wasDamaged], [false, true])
 })
 
-it('finds every other folder that may have a decision', async t => {
+it('a node finds every other state directory that may hold a primary component decision', async t => {
   const parent = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(parent, { recursive: true }))
   const folder = join(parent, 'services-a-1')
@@ -66,7 +66,7 @@ it('finds every other folder that may have a decision', async t => {
   await assert.rejects(findOtherFolders(join(links[1]!, 'services-a-1')), { code: 'ELOOP' })
 })
 
-it('takes a folder of release 0.3.0 to a new node id under a new identity, and back', async t => {
+it('a state directory from 0.3.0 moves to a new node id under a new identity, and back again', async t => {
   const parent = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(parent, { recursive: true }))
   const folderOf = (nodeId: number) => join(parent, `services-a-${nodeId}`)
@@ -103,7 +103,7 @@ it('takes a folder of release 0.3.0 to a new node id under a new identity, and b
   assert.equal((await open(1)).details.profile!.isOfOlderRelease, false)
 })
 
-it('takes the former id of a node that had resigned under release 0.3.0 from the name of its folder', async t => {
+it('a node that left the primary component under 0.3.0 gets its former id from its directory name', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const file = (await PrimaryFile.open(folder, await prepareFolder(folder, 1), assert.fail))!
@@ -119,7 +119,7 @@ it('takes the former id of a node that had resigned under release 0.3.0 from the
   )
 })
 
-it('takes no folder that may belong to another daemon of the host', () => {
+it('a node with a new id adopts no state directory that may belong to another daemon on the host', () => {
   const [own, old] = [0x0a000002, 0x0a000001]
   const former = (nodeId: number, names: readonly string[], ...addresses: readonly string[]) =>
     formerFolderOf(

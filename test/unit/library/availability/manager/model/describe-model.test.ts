@@ -51,8 +51,8 @@ function problemsOf(description: unknown): readonly string[] {
   return 'problems' in reading ? reading.problems.map(({ message }) => message) : []
 }
 
-describe('the description of a model', () => {
-  it('is equivalent to a short amf.conf', () => {
+describe('an availability model given as an object', () => {
+  it('is equivalent to the corresponding amf.conf', () => {
     const file = readAmfModel(`safAmfCluster = c {
 safAmfNode = n1 {
 }

@@ -7,9 +7,9 @@ import { exampleOf } from '../../../../../support/tools/page-examples.js'
 
 const PAGE = 'docs/reference/availability.md'
 
-describe('the applications in the manual', () => {
+describe('the example availability models in the manual', () => {
   for (const form of ['model', 'short']) {
-    it(`are the same as a file and as an object: ${form}`, async () => {
+    it(`are equivalent as a file and as an object (example "${form}")`, async () => {
       const program = exampleOf(PAGE, `${form}-object`).replace(' as const', '')
       const given: ModelSource[] = []
       const cluster = { availability: ({ model }: { model: ModelSource }) => given.push(model) }
@@ -25,7 +25,7 @@ describe('the applications in the manual', () => {
     assert.deepEqual(loadAmfModel(model), model)
   })
 
-  it('get an error that names a wrong field of the object', () => {
+  it('are refused with an error that names the field if the object form has a wrong field', () => {
     const withComponent = (component: object) => () =>
       loadAmfModel({ services: [{ name: 's', nodes: ['n1'], components: [{ name: 'c', ...component }] }] })
     assert.throws(withComponent({ run: ['/a'], stopTimeout: 1 }), /c has an unknown key: 'stopTimeout' .*stopTimeoutMs/)

@@ -38,7 +38,7 @@ function swap(side: ManagerSide, to: string): AmfAnswer {
   return side.submit(1, { do: 'swap', name: 'safSi=web,safApp=web', to })
 }
 
-describe('loading a model', () => {
+describe('loading a new availability model', () => {
   for (const [change, text, orders] of [
     ['timeouts', service({ ...ABC, a: 'monitor_interval = 7\nstop_timeout = 8\nstart_timeout = 9' }), ''],
     ['a health check', service({ ...ABC, a: 'monitor = /bin/true' }), ''],
@@ -51,7 +51,7 @@ describe('loading a model', () => {
     ['another order', service({ b: '', a: '', c: '' }), 'n2 -c; n2 -b; n2 -a; n2 +b; n2 +a; n2 +c'],
     ['a removed active node', service(ABC, 'n1').concat('node = n2 {\n}'), 'n2 -c; n2 -b; n2 -a; n1 +a; n1 +b; n1 +c'],
   ] as const) {
-    it(`stops only what it must, and predicts that, for ${change}`, () => {
+    it(`stops only the components that it must, as its preview predicts, for ${change}`, () => {
       const side = started()
       swap(side, 'n2')
       side.obey()
@@ -82,7 +82,7 @@ describe('loading a model', () => {
     })
   }
 
-  it('keeps the roles of hot standbys', () => {
+  it('keeps the active and standby roles of a hot standby pair', () => {
     const shape = { group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w'] }
     const world = new AmfWorld(amfModel(shape), V0_2_LEVEL)
     world.join()
@@ -96,7 +96,7 @@ describe('loading a model', () => {
     assert.deepEqual([world.activeUnits('w'), world.standbyUnits('w')], ['u2', 'u1'])
   })
 
-  it('restarts in place beside a node in doubt, and stops nothing that could not start again', () => {
+  it('restarts components in place while a lost node may be active, but stops none that could not restart', () => {
     const side = started(service({ a: '' }), 'split')
     side.lose(2)
     side.expire('lost safAmfNode=n2')
@@ -107,7 +107,7 @@ describe('loading a model', () => {
     assert.deepEqual(side.obey(), ['n1 terminate a', 'n1 instantiate a'])
   })
 
-  it('does not rename an instance beside a node in doubt', () => {
+  it('does not rename a service instance while a lost node may be active', () => {
     const side = started(service({ a: '' }), 'split')
     side.lose(2)
     const model = readModel(service({ a: '' }))
@@ -127,7 +127,7 @@ describe('loading a model', () => {
     assert.equal(side.manager.state!.next, undefined)
   })
 
-  it('reports that a rollback starts the failed service, and where', () => {
+  it('reports that a rollback starts the failed service, and on which unit', () => {
     const side = started(service({ a: '' }))
     swap(side, 'n2')
     side.obey()
@@ -144,7 +144,7 @@ describe('loading a model', () => {
     assert.deepEqual(activationLines(later, later), [])
   })
 
-  it('tries a failed service again', () => {
+  it('retries a service that had failed to start', () => {
     const side = started(service({ a: '' }))
     side.fails = words => words.includes('instantiate')
     load(side, service({ a: CHANGED }))
@@ -153,7 +153,7 @@ describe('loading a model', () => {
   })
 })
 
-describe('the file of a node after a full stop', () => {
+describe("a node's amf.conf, compared with the stored model after a stop of all nodes,", () => {
   const fileOf = (name: string): string => service({ a: '' }, 'n1 n2', name)
   for (const [story, steps, winner] of [
     ['loses to a later load', 'load b, stop, start a, stop, start a', 'b'],
@@ -180,7 +180,7 @@ describe('the file of a node after a full stop', () => {
     })
   }
 
-  it('is not recorded below level 5', () => {
+  it('is not tracked below feature level 5', () => {
     const side = new ManagerSide(fileOf('a'), {}, V0_1_LEVEL).start()
     side.submit(2, { do: 'load', model: readModel(fileOf('a')), kind: 'file' })
     side.submit(2, { do: 'replace', model: readModel(fileOf('b')) })
@@ -189,8 +189,8 @@ describe('the file of a node after a full stop', () => {
   })
 })
 
-describe('a swap with a target', () => {
-  it('moves to a spare, or stops nothing', () => {
+describe('a swap of a service to a named target', () => {
+  it('can move it to a spare unit, and stops nothing if the target is refused', () => {
     const side = started(service({ a: '' }, 'n1 n2 n3'), 'follow')
     assert.equal(swap(side, 'n1').refusal, 'no_op')
     assert.match(swap(side, 'n4').reason!, /must name one of its units/)

@@ -11,16 +11,16 @@ import { ManagerSide } from '../../../../../support/availability/manager-side.js
 const file = (code: number) =>
   `service = s {\nnodes = n1\ncomponent = c {\nrun = /a\nmonitor = /c\nmonitor_stopped_codes = ${code}\n}\n}`
 
-describe('a stopped code above 123', () => {
+describe('a model with a monitor_stopped_codes value above 123', () => {
   const model = readModel(file(125))
 
-  it('needs level 7', () => {
+  it('needs feature level 7', () => {
     assert.deepEqual(newerKeysOf(model, V0_3_LEVEL), ['monitor_stopped_codes above 123'])
     assert.deepEqual(newerKeysOf(model, FEATURE_LEVEL), [])
     assert.deepEqual(newerKeysOf(readModel(file(123)), V0_3_LEVEL), [])
   })
 
-  it('is refused by the manager at level 6, with the reason of version 0.3.0', () => {
+  it('is refused at feature level 6, with the same message as in version 0.3.0', () => {
     assert.equal(new ManagerSide(file(125), {}, V0_3_LEVEL).manager.state, undefined)
     const replace = (level: number) => new ManagerSide(file(123), {}, level).submit(1, { do: 'replace', model })
     assert.deepEqual(replace(V0_3_LEVEL), { isDone: false, reason: 'monitorStoppedCodes of component c is [125]' })

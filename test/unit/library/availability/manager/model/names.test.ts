@@ -6,7 +6,7 @@ import { Catalog } from '../../../../../../src/library/availability/manager/mode
 import { AmfNames } from '../../../../../../src/library/availability/manager/model/names.js'
 import { amfModel } from '../../../../../support/availability/amf-models.js'
 
-describe('names of an availability model', () => {
+describe('the entity names of an availability model', () => {
   const catalog = new Catalog(amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w', 'u2'] }))
   const names = new AmfNames(catalog)
 
@@ -19,12 +19,12 @@ describe('names of an availability model', () => {
     for (const text of ['', 'x', 'c,u3', 'u1,c', 'safSu=w', 'w,w']) assert.deepEqual(names.match(text), [], text)
   })
 
-  it('may match several entities', () => {
+  it('may match several entities when abbreviated', () => {
     assert.deepEqual(names.match('u2'), ['safSu=u2,safSg=g,safApp=a', 'safSi=u2,safApp=a'])
     assert.equal(names.match('safComp=c').length, 2)
   })
 
-  it('are as short as possible', () => {
+  it('are displayed in their shortest unambiguous form', () => {
     const all = [...catalog.lockable, ...catalog.components.keys()]
     assert.deepEqual(
       all.map(dn => names.shortOf(dn)),

@@ -39,7 +39,7 @@ describe('an embedded node with stored state', () => {
     assert.equal(await run(read), 'paid')
   })
 
-  it('runs in memory, with one warning, only if the unusable folder is a default without a state', async t => {
+  it('falls back to memory, with one warning, only if the unusable directory is the default and has no state', async t => {
     const { folder } = await nodeWithState(t)
     const stateDir = dirname(folder)
     const config = join(stateDir, 'corosync.conf')
@@ -60,7 +60,7 @@ describe('an embedded node with stored state', () => {
     }
   })
 
-  it('creates no empty state with memoryOnly', async t => {
+  it('does not start from an empty state when it is restarted with memoryOnly', async t => {
     const { run } = await nodeWithState(t)
     const isBlocked = async (cluster: Cluster) =>
       (await cluster.serviceStatus()).every(({ notReadyReason }) => notReadyReason?.includes('has not been read'))
