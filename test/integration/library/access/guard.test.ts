@@ -124,7 +124,7 @@ describe('every call of the client protocol', () => {
 })
 
 describe('a credential that is restricted to a name prefix', () => {
-  it('sees only its own names and credentials, and cannot widen its rights', async t => {
+  it('lists only the names and credentials under its prefix, and cannot widen its rights', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const node = site.cluster.node(1)
@@ -205,7 +205,7 @@ describe('the revocation of a credential', () => {
     assert.equal(mock.callCount(), 1)
   })
 
-  it('is assumed possible, and calls fail, if the credential list is unreadable', async t => {
+  it('cannot be ruled out if the credential list is unreadable, so calls fail', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const client = await site.connect(site.secrets.app)

@@ -26,7 +26,7 @@ export function holderBehaviour(stores: StoreCluster): void {
     assert.equal(await client.map('held').get('n'), 3)
   })
 
-  it("writes through a lock are retried in order if a former holder's fencing mark is committed late", () =>
+  it('writes under a lock are retried in order if a late command of the former holder invalidates them', () =>
     stores.on(1).lock('late', async lock => {
       const map = lock.map('late')
       await map.increment('n')

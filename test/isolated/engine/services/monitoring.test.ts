@@ -258,7 +258,7 @@ describe('the watchdog service', () => {
     assert.equal(wd.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('logs a failure once, until a key of the resource other than its readings changes', () => {
+  it('logs a failed resource only once, until its state or settings in cmap change', () => {
     resource('quit')
     const wd = new WdService({ map, log, readings })
     host.ns = BigInt(60_000 * MS)
@@ -297,7 +297,7 @@ describe('the watchdog service', () => {
   })
 })
 
-describe('the load generator', () => {
+describe('the pload load test service', () => {
   const start = (count: number, size: number, little: boolean) => {
     const bytes = new Uint8Array(24)
     new DataView(bytes.buffer).setUint32(16, count, little)
@@ -318,7 +318,7 @@ describe('the load generator', () => {
     }
   })
 
-  it('logs a refusal when cmap requests a load test', () => {
+  it('logs a refusal when a load test is requested through cmap', () => {
     new PloadService(log, map)
     map.set('pload.count', { type: 'u32', value: 10 })
     assert.deepEqual(logged, [])

@@ -306,7 +306,7 @@ describe('a ring that loses all multicasts for a while, but no token,', () => {
     }
   })
 
-  it('lets a sender wait until the other members have its messages', () => {
+  it("reports a sender's messages as safe only once the other members have them", () => {
     const { network, members } = lose(0, 3)
     const areSafe = members[1]!.ring.watchSafety()
     assert.deepEqual([messages(members[1]!).length, areSafe()], [3, false])

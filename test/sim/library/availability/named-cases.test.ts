@@ -24,7 +24,8 @@ async function linesBetween(name: string, first: string, last = '== the faults e
 
 describe('in the failover simulation', () => {
   for (const { title, name, notes } of Object.values(NAMED_CASES)) {
-    it(`${title} (${name})`, async () => assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
+    it(`${title} (scenario ${name})`, async () =>
+      assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
   }
 
   it('start retries after a failed cleanup are at most 30 s apart, even after a restart of the agent', async () => {
@@ -49,7 +50,7 @@ describe('in the failover simulation', () => {
     assert.match(lines.join('\n'), /refused: .*corosync-amf lock web-n2/)
   })
 
-  it('a daemon that restarts without evidence of its stop is tracked again before its next periodic monitor', async () => {
+  it('the processes of a daemon restarted after an unconfirmed stop are tracked again before the next monitor run', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
     const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)
     await world.run(FEATURE_LEVEL, async () => {
@@ -73,7 +74,7 @@ describe('in the failover simulation', () => {
     assert.doesNotMatch((await rejoin('engine-codes')).join('\n'), warning)
   })
 
-  it('an agent stops its components in maintenance mode if the other nodes may have forgotten the mode', async () => {
+  it('an agent stops components that are in maintenance mode if the other nodes may have lost that state', async () => {
     const { type, site, outcomes } = parseCase('daemon/none/maintenance')
     const world = new World(type, site, new Outcomes(outcomes, new Set()), undefined)
     await world.run(FEATURE_LEVEL, async () => {

@@ -114,7 +114,7 @@ describe('a peer that runs openais services', () => {
     assert.equal(written.at(-1), 'none')
   })
 
-  it('may send a hold cancel message with any second byte', () => {
+  it('has its hold cancel message recognised as 1.4, whatever the second header byte is', () => {
     assert.equal(guessGeneration(Uint8Array.of(5, 0x9c, 0x22, 0xff), 0, 4), '1.4')
   })
 })

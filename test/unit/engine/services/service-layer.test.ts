@@ -76,7 +76,7 @@ describe('the service layer, until synchronisation completes,', () => {
     assert.equal(cluster.node(2).queue.transitional.length, 0)
   })
 
-  it('defers its ready signal to refused clients, and then gives it once', () => {
+  it('defers the notification that lets refused clients retry, and then sends it only once', () => {
     const { cluster, clients, nodes } = three()
     const calls = nodes[0]!.readyCalls
     const next = cluster.form([1, 2])

@@ -204,7 +204,7 @@ describe('the state machine of dynamic linear voting (YKD)', () => {
     assert.equal(node.sent.length, 1)
   })
 
-  it('is never primary with more nodes than its messages have room for', () => {
+  it('never declares a primary component with more nodes than its messages can list', () => {
     const node = new Played()
     node.ring(...Array.from({ length: 33 }, (_, i) => i + 1))
     assert.equal(node.sent.length, 0)

@@ -38,7 +38,7 @@ function joinBytes(name: LegacyName, change: (wire: ReturnType<typeof wireOf>) =
 
 for (const name of LEGACY_NAMES) {
   describe(`a Totem ring with the ${name} wire format`, () => {
-    it('is led by the lowest address, delivers in one order, and notices a leave at once', () => {
+    it('has the lowest address as representative, delivers in total order, and detects a leave immediately', () => {
       const { network, members } = form(name)
       assert.equal(members[0]!.ring.ring.nodeId, 3)
       members[0]!.send('from 1')

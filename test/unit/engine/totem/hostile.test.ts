@@ -55,7 +55,7 @@ describe('a forged join message with a huge ring sequence number', () => {
     ['at the limit', 2 ** 52],
     ['just above the limit', 2 ** 52 + 1],
     ['just below the limit', 2 ** 52 - 1],
-    ['at the end of integers', Number.MAX_SAFE_INTEGER],
+    ['the largest safe integer', Number.MAX_SAFE_INTEGER],
   ] as const) {
     it(`(${text}) does not prevent any node from forming rings`, () => {
       const { network, members } = form([1, 2, 3])
@@ -138,10 +138,10 @@ describe('a forged multicast with the current ring id', () => {
   }
 
   for (const [text, nodeId, systemFrom] of [
-    ['a stranger', 9, 9],
-    ['a stranger in the header', 9, 2],
-    ['a stranger as its source', 2, 9],
-    ['two members at once', 2, 3],
+    ['a non-member', 9, 9],
+    ['a non-member in the message header', 9, 2],
+    ['a non-member in the source field', 2, 9],
+    ['a different member in each sender field', 2, 3],
   ] as const) {
     it(`is dropped if its claimed sender is ${text}`, () => {
       const { network, members } = form([1, 2, 3])

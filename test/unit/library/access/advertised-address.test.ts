@@ -34,16 +34,28 @@ function placeOf(boundAddress: string, ring: string, certified: readonly string[
 describe('the host that a server advertises to clients', () => {
   for (const [what, bound, ring, certified, expected] of [
     ['the bound address', '10.1.0.1', '10.0.0.1', '10.0.0.1 10.1.0.1', '10.1.0.1'],
-    ['not a ring address without a listener', '10.1.0.1', 'n1 10.0.0.1', '10.0.0.1 n1', undefined],
-    ['the name on the ring', '0.0.0.0', 'n1.a.example 10.0.0.1', '10.0.0.1 *.a.example', 'n1.a.example'],
-    ['the address on the ring', '::', 'n1 10.0.0.1', '10.0.0.1', '10.0.0.1'],
+    ['not a ring address on which the server does not listen', '10.1.0.1', 'n1 10.0.0.1', '10.0.0.1 n1', undefined],
+    ['the host name that the ring uses', '0.0.0.0', 'n1.a.example 10.0.0.1', '10.0.0.1 *.a.example', 'n1.a.example'],
+    ['the address that the ring uses', '::', 'n1 10.0.0.1', '10.0.0.1', '10.0.0.1'],
     ['not an address of another IP version', '0.0.0.0', 'fd00::1', 'fd00::1', undefined],
-    ['a name of this host alone', '0.0.0.0', '10.0.0.1', 'gone all.example n2.example front.example', 'front.example'],
-    ['the host name under a wildcard', '0.0.0.0', '10.0.0.1', '*.nodes.example', 'host1.nodes.example'],
+    [
+      'a certified name that resolves only to this host',
+      '0.0.0.0',
+      '10.0.0.1',
+      'gone all.example n2.example front.example',
+      'front.example',
+    ],
+    [
+      'the host name if a wildcard certificate covers it',
+      '0.0.0.0',
+      '10.0.0.1',
+      '*.nodes.example',
+      'host1.nodes.example',
+    ],
     ['a certified address of another interface', '0.0.0.0', '10.0.0.1', '10.1.0.1', '10.1.0.1'],
-    ['missing behind a load balancer', '0.0.0.0', '10.0.0.1', 'all.example', undefined],
+    ['omitted if the certificate names only a load balancer', '0.0.0.0', '10.0.0.1', 'all.example', undefined],
   ] as const) {
-    it(`is ${what}`, async () =>
+    it(`is derived from the listener and its certificate, and is ${what}`, async () =>
       assert.equal(await advertisedHost(placeOf(bound, ring, certified.split(' ')), facts), expected))
   }
 

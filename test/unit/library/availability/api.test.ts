@@ -33,7 +33,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     assert.equal(await ask(availability.unlock('u1,g')), true)
   })
 
-  it('resolves a name that a service shares with its component to the service', async () => {
+  it('picks the service if a service and its component have the same name', async () => {
     const { cluster, ask } = oneNode()
     const model = 'service = pg {\nnodes = n1 n2\ncomponent = pg {\nrun = /bin/true\n}\n}\n'
     const availability = await ask(cluster.availability({ model }))

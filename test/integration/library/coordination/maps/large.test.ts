@@ -75,7 +75,7 @@ describe('bulk deletes of map entries', () => {
 
   const causes: Record<string, (maps: TimedMaps) => void> = {
     'a clear': maps => maps.apply(clearCommand('m')),
-    'a departure': maps => maps.table.left([ownerOn(1)]),
+    'the departure of their owner': maps => maps.table.left([ownerOn(1)]),
     'a restore': maps => maps.copyFrom(new TimedMaps()),
   }
   for (const [name, cause] of Object.entries(causes)) {
@@ -112,7 +112,7 @@ describe('bulk deletes of map entries', () => {
     assert.deepEqual([table.size, table.changesAfter('n', table.revisionOf('n'))], [1, []])
   })
 
-  it('reach a watch before a close ends it', async () => {
+  it('are delivered to a watch before closing the cluster ends that watch', async () => {
     const maps = new TimedMaps(4, 10)
     for (const key of KEYS) maps.set(key, 1)
     const watch = maps.watch()

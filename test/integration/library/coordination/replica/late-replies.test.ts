@@ -166,7 +166,7 @@ describe('a lock holder whose replica already lacks a majority', () => {
 })
 
 describe('a clock reading that is queued for a blocked replica', () => {
-  it('is not mistaken for the current time', () => {
+  it('is not mistaken for the current time when the replica resumes', () => {
     const fixture = new Fixture('maps')
     const [a, , c] = fixture.hosts
     const { deployment } = fixture.stage

@@ -7,7 +7,7 @@ import { ManagerTimers } from '../../../../../src/library/availability/agent/man
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
 
 describe('the timers of the availability manager', () => {
-  it('retry a failed expiry command until they are removed', async t => {
+  it('resubmit their expiry command after a failed commit, until they are cancelled', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const told: AmfCommand[] = []
     let isCutOff = true

@@ -136,9 +136,9 @@ function compare(nodes: number, portOf: (nodeId: number) => Port, ...flood: Para
 
 describe('the adaptive window under full load on a slow switch port', () => {
   const layouts = [
-    { name: 'one of three', nodes: 3, slow: [2], flooders: 1, clientFrames: 1 },
-    { name: 'all of four, beside a client with large messages', nodes: 4, flooders: 1, clientFrames: 40 },
-    { name: 'all of five, from three nodes', nodes: 5, flooders: 3, clientFrames: 12 },
+    { name: 'one of three ports is slow', nodes: 3, slow: [2], flooders: 1, clientFrames: 1 },
+    { name: 'all four ports are slow, and a client sends large messages', nodes: 4, flooders: 1, clientFrames: 40 },
+    { name: 'all five ports are slow, and three nodes send', nodes: 5, flooders: 3, clientFrames: 12 },
   ]
   for (const mbit of [10, 100]) {
     for (const queueBytes of [40_000, 2_000_000]) {

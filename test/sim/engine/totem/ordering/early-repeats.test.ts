@@ -166,7 +166,7 @@ describe('a lost token, with early retransmission,', () => {
     assert.deepEqual([fixture.losses(1).length, fixture.traffic.joins.length], [2, 0])
   })
 
-  it('costs a few rotations between distant sites', () => {
+  it('delays a message by only a few rotations between distant sites', () => {
     const fixture = new Fixture({ hopMs: 20 })
     const healthyMs = fixture.write(1)
     assert.ok(fixture.traffic.tokens.every(({ message }) => message.repeatedBy === 0))

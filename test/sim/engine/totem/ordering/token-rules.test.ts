@@ -71,7 +71,7 @@ describe('the first token of a ring', () => {
     )
   })
 
-  it('installs the ring first on the second member, at its fourth visit, and last on the representative', () => {
+  it('makes the second member install the ring first, at its fourth visit, and the representative last', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network)
     const members = [1, 2, 3].map(id => network.start(id))
@@ -92,7 +92,7 @@ describe('the first token of a ring', () => {
     assert.equal(visits, 4)
   })
 
-  it('carries no new message in the visit that installs the ring', () => {
+  it('lets a member send no new message during the visit in which it installs the ring', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     for (let i = 0; i < 5; i++) members[1]!.send(`m${i}`)

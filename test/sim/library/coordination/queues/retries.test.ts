@@ -153,7 +153,7 @@ describe('the retry backoff of a job', () => {
     })
   }
 
-  it('counts from the last command if the worker leaves at an unknown time', () => {
+  it('starts at the time of the last command if the worker leaves at an unknown time', () => {
     const queue = new Timed()
     queue.put(1, { backoffMs: 10 })
     queue.take()
@@ -163,7 +163,7 @@ describe('the retry backoff of a job', () => {
     assert.equal(queueState(table, 'q').delayed[0]?.at, START + 10_000)
   })
 
-  it('lets newer jobs pass, and then puts the job ahead of them', () => {
+  it('lets newer jobs be delivered meanwhile, and then puts the job ahead of those still waiting', () => {
     const queue = new Timed()
     for (const value of [1, 2, 3]) queue.put(value)
     queue.take()
@@ -189,7 +189,7 @@ describe('a job with maxAttempts', () => {
     assert.deepEqual(queue.dead, ['1 after 4: the worker exited or lost its connection to the cluster'])
   })
 
-  it('uses no attempt for a grant that the application never saw', () => {
+  it('uses no attempt for a delivery that the application never saw', () => {
     const queue = new Timed()
     queue.put(1, { maxAttempts: 1, backoffMs: 10 })
     queue.put(2)
@@ -305,7 +305,7 @@ describe('queues at feature level 1', () => {
     assert.throws(() => tableAt(1).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
   })
 
-  it('lose nothing of a newer backup while they prepare its restore', () => {
+  it('keep the dead letters and delayed jobs of a newer backup while they prepare its restore', () => {
     const queue = new Timed()
     queue.put(1, { maxAttempts: 1 })
     queue.put(2, { delayMs: 5 })

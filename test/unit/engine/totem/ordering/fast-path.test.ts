@@ -40,7 +40,7 @@ describe('a fast path message on an idle ring', () => {
     for (let i = 0; i < 6; i++) assertFast(ring, 1 + (i % 3), `m${i}`)
   })
 
-  it('does not postpone the next rotation, which parks the token again', () => {
+  it('does not postpone the next periodic token rotation', () => {
     const ring = new FastPathRing(3)
     const start = ring.network.now
     for (let i = 0; ring.count('orfToken') === 0; i++) {
@@ -76,7 +76,7 @@ describe('a fast path message on an idle ring', () => {
     assert.ok(ring.untilSafe('b') <= 3 * TIMEOUT_MS)
   })
 
-  it('is not safe while one member lacks it', () => {
+  it('does not become safe while one member lacks it', () => {
     const ring = new FastPathRing(4)
     ring.lose(({ kind, to }) => kind === 'mcast' && to === 3)
     ring.submit(2, 'a')

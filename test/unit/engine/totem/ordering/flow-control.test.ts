@@ -121,7 +121,7 @@ describe('a negotiated flow control window', () => {
     assert.equal(using(120).allowance(token({}), 0), 40)
   })
 
-  it('leaves a share to a member that has backed off further than the others', () => {
+  it("guarantees a minimum share to a member whose own window has shrunk more than the others'", () => {
     for (const fcc of [WINDOW, 100, 200]) assert.equal(using(WINDOW).allowance(token({ fcc }), 5), 10)
   })
 

@@ -28,7 +28,7 @@ function damaged(damage: (active: PartState, standby: PartState) => void) {
 }
 
 describe('the invariant checks of the availability manager', () => {
-  it('refuse only the start that would make two units active, until the violation ends', () => {
+  it('block only the start that would make two units active, and allow it once the state is repaired', () => {
     const { manager, violations, allowed, sound } = damaged((_, standby) =>
       Object.assign(standby, { mayBeActive: true }),
     )

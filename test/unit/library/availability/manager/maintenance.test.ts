@@ -61,7 +61,7 @@ describe('the maintenance mode of a service', () => {
     assert.throws(() => turn(new AmfWorld(readModel(FILE), V0_1_LEVEL), true), /unknown command/)
   })
 
-  it('is refused for components that need their agent', () => {
+  it('is refused for SA-aware components, which cannot run without their agent', () => {
     const model = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1'], work: ['w'] })
     const { reason } = new AmfWorld(model, V0_2_LEVEL).submit({ do: 'maintenance', name: 'safApp=a', isOn: true })
     assert.match(reason!, /cannot run without its agent/)
@@ -315,7 +315,7 @@ describe('a node that may have a stray copy of a component', () => {
   }
 
   for (const [name, change] of Object.entries(changes)) {
-    it(`delays a ${name} until its monitor fails`, () => {
+    it(`delays a ${name} of the service until the monitor on that node fails`, () => {
       const world = reported()
       assert.equal(checkAmf(AmfManager.contextOf(world.manager)!).problems[0]?.kind, 'possible_copy')
       change(world)

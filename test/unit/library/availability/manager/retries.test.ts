@@ -91,7 +91,7 @@ describe('after the cleanup of a component has failed', () => {
     assert.doesNotMatch(text, /becoming active/)
   })
 
-  it('the explanation names an earlier component that does not start', () => {
+  it('the explanation names a preceding component that fails to start', () => {
     const side = inDoubt()
     side.fails = order => /^n1 (cleanup a|instantiate disk)$/.test(order)
     side.lose(1)

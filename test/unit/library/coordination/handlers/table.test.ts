@@ -217,7 +217,7 @@ describe('the map, queue and channel calls of the client protocol', { timeout: 1
 describe('a client that puts a heavy load on the server', { timeout: 120_000 }, () => {
   const value = new Uint8Array(600_000)
 
-  it('gets a long list in parts from one consistent view', async t => {
+  it('gets a long listing in pages, all from one consistent view', async t => {
     const { nodes, a } = await served(t)
     for (const key of 'abc') await a.call('map.set', { map: 'm', key, value })
     const first = await a.call('map.entries', { map: 'm' })

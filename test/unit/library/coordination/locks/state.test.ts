@@ -239,7 +239,7 @@ describe('the value that an election leader publishes', () => {
     return table
   }
 
-  it('is refused below feature level 5, and its campaign is held back and bounded like any lock request', () => {
+  it('is refused below feature level 5, and is subject to the same grant checks as a lock request', () => {
     const table = tableAt(4)
     assert.throws(() => table.apply(campaign(value), owner(1)), RangeError)
     assert.ok(table.gated.isRequest(campaign(value)))

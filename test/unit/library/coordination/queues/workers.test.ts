@@ -78,7 +78,7 @@ describe('a queue worker', () => {
     assert.deepEqual(await queueOn(1, 'signal').deadLetters(), [])
   })
 
-  it('has time to restart before the job that it held at exit is redelivered', async () => {
+  it('that exits while holding a job has that job redelivered only after 10 s, so that it can restart', async () => {
     await queueOn(1, 'poison').put('x', { maxAttempts: 3 })
     await queueOn(2, 'poison').take()
     const start = cluster.now()

@@ -89,7 +89,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     }
   })
 
-  it('is not adopted after a manual restart, and its monitor then cannot override a failed stop', async () => {
+  it('is not adopted after a manual restart, and a failed stop then counts even if its monitor fails', async () => {
     for (const works of [false, true]) {
       const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
       const { cleanup } = cleanups.heldRecords()[0]!

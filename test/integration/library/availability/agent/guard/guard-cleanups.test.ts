@@ -137,7 +137,7 @@ describe('the component cleanups that the guard process runs', { timeout: 240_00
     }
   })
 
-  it('kill an unfinished start before the stop command, and other processes after it', async () => {
+  it('kill an unfinished start command before running the stop command, and other processes afterwards', async () => {
     for (const state of ['starting', 'running'] as const) {
       const pid = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!.pid
       const script = `if grep -qs '^State:.[RSD]' /proc/${pid}/status; then echo running; else echo starting; fi > seen`

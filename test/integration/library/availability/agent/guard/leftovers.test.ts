@@ -53,7 +53,7 @@ describe('a voter that the availability model does not list', { timeout: 240_000
   })
   afterEach(() => rmSync(folder, { recursive: true }))
 
-  it('gives a component time to stop once the cluster has forgotten its maintenance mode', async t => {
+  it('gracefully stops a leftover component once the cluster no longer has it in maintenance mode', async t => {
     const script = 'trap "sleep 0.2; exit 7" TERM; echo $$; while :; do sleep 0.05; done'
     const server = new Child('setsid', ['sh', '-c', script])
     t.after(() => server.kill('SIGKILL'))

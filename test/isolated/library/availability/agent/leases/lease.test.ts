@@ -83,7 +83,7 @@ describe('the expiry timer of a node lease that can be renewed in memory', () =>
     return { manager, submit, hasLease: () => manager.hasJoined(owner) }
   }
 
-  it('ends the lease only after a poll has found no renewal', t => {
+  it('ends the lease only after a poll of the replicas has found no renewal', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { manager, submit, hasLease } = joined(V0_2_LEVEL)
     const waits = [900, undefined, 0]

@@ -173,7 +173,7 @@ describe('an absent node that had a stray copy of a component', () => {
     'its return': side => side.join(3, { observed: { [COPY]: STOPPED } }),
   }
   for (const [name, end] of Object.entries(ends)) {
-    it(`blocks a takeover beyond its lease and its watchdog, until ${name}`, () => {
+    it(`blocks a takeover even after its lease and watchdog timeout, until ${name}`, () => {
       for (const hasWatchdog of [false, true]) {
         const side = started(SERVICE, FEATURE_LEVEL, { hasWatchdog })
         report(side, RUNNING)

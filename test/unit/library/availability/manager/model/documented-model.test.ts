@@ -18,7 +18,7 @@ describe('the example availability models in the manual', () => {
     })
   }
 
-  it('result in a model that is itself accepted as input', () => {
+  it('yield a parsed model that can be loaded again unchanged', () => {
     const model = loadAmfModel(
       exampleOf('docs/how-to/failover-recipes.md', 'agents') + exampleOf('docs/how-to/fencing.md', 'node'),
     )

@@ -40,15 +40,15 @@ function swap(side: ManagerSide, to: string): AmfAnswer {
 
 describe('loading a new availability model', () => {
   for (const [change, text, orders] of [
-    ['timeouts', service({ ...ABC, a: 'monitor_interval = 7\nstop_timeout = 8\nstart_timeout = 9' }), ''],
-    ['a health check', service({ ...ABC, a: 'monitor = /bin/true' }), ''],
+    ['changed timeouts', service({ ...ABC, a: 'monitor_interval = 7\nstop_timeout = 8\nstart_timeout = 9' }), ''],
+    ['an added health check', service({ ...ABC, a: 'monitor = /bin/true' }), ''],
     ['another standby', service(ABC, 'n3 n1 n2'), ''],
     ['a removed standby', service(ABC, 'n2'), ''],
-    ['a component at the end', service({ ...ABC, d: '' }), 'n2 +d'],
-    ['a component in the middle', service({ a: '', b: '', d: '', c: '' }), 'n2 -c; n2 +d; n2 +c'],
+    ['a component added at the end', service({ ...ABC, d: '' }), 'n2 +d'],
+    ['a component added in the middle', service({ a: '', b: '', d: '', c: '' }), 'n2 -c; n2 +d; n2 +c'],
     ['a changed component', service({ ...ABC, b: CHANGED }), 'n2 -c; n2 -b; n2 +b; n2 +c'],
     ['a removed component', service({ a: '', c: '' }), 'n2 -c; n2 -b; n2 +c'],
-    ['another order', service({ b: '', a: '', c: '' }), 'n2 -c; n2 -b; n2 -a; n2 +b; n2 +a; n2 +c'],
+    ['reordered components', service({ b: '', a: '', c: '' }), 'n2 -c; n2 -b; n2 -a; n2 +b; n2 +a; n2 +c'],
     ['a removed active node', service(ABC, 'n1').concat('node = n2 {\n}'), 'n2 -c; n2 -b; n2 -a; n1 +a; n1 +b; n1 +c'],
   ] as const) {
     it(`stops only the components that it must, as its preview predicts, for ${change}`, () => {
@@ -156,12 +156,12 @@ describe('loading a new availability model', () => {
 describe("a node's amf.conf, compared with the stored model after a stop of all nodes,", () => {
   const fileOf = (name: string): string => service({ a: '' }, 'n1 n2', name)
   for (const [story, steps, winner] of [
-    ['loses to a later load', 'load b, stop, start a, stop, start a', 'b'],
+    ['loses to a model that was loaded later', 'load b, stop, start a, stop, start a', 'b'],
     ['wins if it was edited while the nodes were down', 'load b, stop, start c', 'c'],
     ['wins if it was edited before the stop', 'load b, edit c, stop, start c', 'c'],
     ['loses if it was edited before the load', 'edit c, load b, stop, start c', 'b'],
     ['loses if it is a late copy of a replaced file', 'load b, load c, stop, start b', 'c'],
-    ['wins if it rolls the loaded file back', 'load b, edit b, stop, start a', 'a'],
+    ['wins if it was edited to roll back the loaded model', 'load b, edit b, stop, start a', 'a'],
     ['loses if its node has missed the load', 'leave, load b, stop, start c', 'b'],
   ] as const) {
     it(story, () => {

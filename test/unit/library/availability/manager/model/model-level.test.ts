@@ -27,7 +27,7 @@ describe('a model with a monitor_stopped_codes value above 123', () => {
     assert.deepEqual(replace(FEATURE_LEVEL), { isDone: true })
   })
 
-  it('reaches a client of version 0.3.0 in a snapshot', () => {
+  it('is still sent to a client of version 0.3.0 in a snapshot', () => {
     const { legacy, state } = new ManagerSide(file(125), {}, FEATURE_LEVEL).start().manager
     assert.equal(legacy.level, FEATURE_LEVEL)
     const { model, observations } = readAmfState(new TextDecoder().decode(legacy.snapshot(V0_3_LEVEL)))
