@@ -78,7 +78,7 @@ async function check(language: string, code: string): Promise<void> {
   await (CHECKS[language] ?? assert.fail(`unknown language '${language}' on the fence`))(code)
 }
 
-describe('the samples of the manual', () => {
+describe('the code samples in the manual', () => {
   for (const page of PAGES.filter(name => name.endsWith('.md'))) {
     for (const { line, language, code } of blocksOf(page).filter(block => !UNCHECKED.includes(block.language)))
       it(`are valid: ${page}:${line}`, { skip: language === 'python' && unless('python3') }, () =>
@@ -86,7 +86,7 @@ describe('the samples of the manual', () => {
       )
   }
 
-  it('are rejected if they have a mistake', async () => {
+  it('fail the check if they contain a mistake', async () => {
     for (const [language, code, message] of [
       ['', 'corosync', /unknown language/],
       ['sh', 'for i in 1; do', /syntax error/],

@@ -88,9 +88,9 @@ class Watch {
   }
 }
 
-describe('a message whose sender wants to know', () => {
+describe('a multicast with delivery confirmation in simulated clusters with faults', () => {
   for (const [wire, seeds] of Object.entries(WIRES))
-    it(`is where the answer says, on rings of ${wire}`, () => {
+    it(`was delivered by every node that its result confirms, on wire ${wire}`, () => {
       let everywhere = 0
       let unknown = 0
       for (let seed = 1; seed <= seeds; seed++) {

@@ -61,8 +61,8 @@ const lose = (senders: number[], receivers: number[]): Fault => ({
   forMs: LONG,
 })
 
-describe('a lossy node', () => {
-  it('is named once by all nodes, itself included, with its loss', () => {
+describe('a node that loses packets', () => {
+  it('is reported once by every node, itself included, with its loss rate', () => {
     const { named, reports, logs } = observe({ nodes: 3 }, [lose([1], [0, 2]), lose([0, 2], [1])], 15_000)
     assert.deepEqual(named, Array(3).fill('2 packet_loss'))
     assert.ok(Math.abs(reports[0]!.sick[0]!.loss! - 0.1) < 0.05)
@@ -71,7 +71,7 @@ describe('a lossy node', () => {
   })
 })
 
-describe('a repeated token that overtakes the original on a spare link', () => {
+describe('a retransmitted token that overtakes the original on a second link', () => {
   it('does not count as lost', () => {
     const delay: Fault = { kind: 'link', link: 0, senders: [0], receivers: [1], loss: 0, extraMs: 35, forMs: LONG }
     const seen = watch({ nodes: 3, links: 2, gapMs: 1000 }, [delay], 2000)
@@ -81,7 +81,7 @@ describe('a repeated token that overtakes the original on a spare link', () => {
 
 describe('a node that stalls the ring without leaving it', () => {
   for (const setting of [{ nodes: 3 }, { nodes: 3, links: 1, passive: [1] }]) {
-    it(`is named when it stutters: ${JSON.stringify(setting)}`, () => {
+    it(`is reported as unresponsive when it pauses repeatedly: ${JSON.stringify(setting)}`, () => {
       const { named, reports } = observe(setting, repeat(pause(1, 800), 6, 1000), 6000)
       assert.deepEqual(named, ['2 unresponsive', '', '2 unresponsive'])
       const { stallMs } = reports[0]!.sick[0]!
@@ -89,7 +89,7 @@ describe('a node that stalls the ring without leaving it', () => {
     })
   }
 
-  it('names itself when its port flaps', () => {
+  it('reports itself as unresponsive when its network port flaps', () => {
     const down: Fault = { kind: 'partition', sides: [[2], [0, 1]], forMs: 700 }
     assert.deepEqual(observe({ nodes: 3 }, repeat(down, 6, 1500), 9000).named, Array(3).fill('3 unresponsive'))
   })
@@ -100,19 +100,19 @@ describe('a node that stalls the ring without leaving it', () => {
   })
 })
 
-describe('a crash loop', () => {
+describe('crash loop detection', () => {
   for (const [how, faults] of [
     ['with death notices', repeat({ kind: 'crash', host: 1, forMs: 1000 }, 5, 2000)],
     ['that is faster than the timeouts', repeat(powerOff(1, 1000), 5, 2000)],
   ] as const) {
-    it(`is called a crash loop, ${how}`, () => {
+    it(`reports a node that crashes repeatedly, ${how}`, () => {
       const { named, logs } = observe({ nodes: 3, gapMs: 3000 }, faults, 10_000)
       assert.deepEqual(named, ['2 crash_loop', '', '2 crash_loop'])
       assert.match(logs[0]!, /^Node 2 is kept out .*, because it is in a crash loop/m)
     })
   }
 
-  it('is not a series of clean restarts', () => {
+  it('ignores a series of clean restarts', () => {
     const { named } = observe({ nodes: 3, gapMs: 3000 }, repeat({ kind: 'leave', host: 1, forMs: 1 }, 5, 2000), 10_000)
     assert.deepEqual(named, ['', '', ''])
   })
@@ -128,19 +128,19 @@ describe('a removal by remove_slow_nodes', () => {
     assert.deepEqual(warningsAt(2500), [undefined, undefined, undefined])
   })
 
-  it('is no longer blamed when the other nodes have failed', () => {
+  it('is no longer given as the cause of lost quorum once the other nodes have failed', () => {
     const faults = [pause(1, 1000), at(1200, powerOff(0)), at(1200, powerOff(2))]
     const adviceAt = (ms: number) => keptOutAdvice(observe(SLOW, faults, ms).reports[1]!)
     assert.match(adviceAt(1300)!, /^this node is kept out/)
     assert.equal(adviceAt(12_000), undefined)
   })
 
-  it('is not called a readmission if that fails', () => {
+  it('is not logged as a readmission if the node stalls again while it joins', () => {
     const { logs } = observe(SLOW, [cut(1, 2), cut(2, 1), ...repeat(pause(2, 200), 12, 400, 600)], 5000)
     assert.match(logs[0]!, /same members: node 3 stalled the ring while joining, and was not admitted/)
   })
 
-  it('is explained on both sides', () => {
+  it('is reported by both the removed node and the remaining nodes', () => {
     const { logs, reports } = observe(
       { nodes: 3, totem: { removesSlowNodes: true } },
       repeat(pause(1, 800), 4, 1000),

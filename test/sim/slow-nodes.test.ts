@@ -36,8 +36,8 @@ function assertRemoved(seen: Seen, nodes: number, gone: readonly number[], withi
   )
 }
 
-describe('a node that stalls the ring', () => {
-  it('is removed in about 0.3 s, at any size and position', () => {
+describe('with remove_slow_nodes, a node that stalls the ring', () => {
+  it('is removed in about 0.3 s, at any cluster size and ring position', () => {
     for (const nodes of [3, 5, 24]) {
       for (const host of nodes > 3 ? [nodes - 2] : hosts(nodes)) {
         assertRemoved(watch({ nodes, seed: host + 1 }, [pause(host)], 1000), nodes, [host])
@@ -46,7 +46,7 @@ describe('a node that stalls the ring', () => {
     for (const links of [1, 2]) assertRemoved(watch({ nodes: 3, links, ...BUSY }, [powerOff(0)], 1000), 3, [0], 320)
   })
 
-  it('is removed together with a second one', () => {
+  it('is removed together with a second stalled node', () => {
     assertRemoved(watch({ nodes: 5 }, [pause(0), powerOff(1)], 1000), 5, [0, 1])
   })
 
@@ -56,7 +56,7 @@ describe('a node that stalls the ring', () => {
     }
   })
 
-  it('is removed if it only sends, or only receives', () => {
+  it('is removed if it can only send, or only receive', () => {
     assertRemoved(watch({ nodes: 3, links: 1 }, [cut(1, 0), cut(2, 0)], 9000), 3, [0], 500)
     assertRemoved(watch({ nodes: 3, links: 1 }, [cut(0, 1), cut(0, 2)], 9000), 3, [0], 500)
   })
@@ -77,7 +77,7 @@ describe('a node that stalls the ring', () => {
   const smallMtu = (a: number, b: number): Fault => ({ kind: 'mtu', hosts: [a, b], bytes: 200, forMs: LONG })
   const ROTATING = { nodes: 3, links: 1, gapMs: 150, totem: { seqnoUnchangedConst: 30 } }
 
-  it('is removed if its network drops large packets, whichever node sends the first', () => {
+  it('is removed if its network drops large packets, whichever node sends such a packet first', () => {
     for (const host of hosts(3)) {
       const seen = watch(ROTATING, [smallMtu(host, (host + 1) % 3), smallMtu(host, (host + 2) % 3)], 700)
       assertRemoved(seen, 3, [host], 500)
@@ -85,7 +85,7 @@ describe('a node that stalls the ring', () => {
     }
   })
 
-  it('stays a member despite dropped messages while locks have no leases', t => {
+  it('stays a member despite dropped messages as long as locks are not protected by leases', t => {
     t.mock.method(Majority.prototype, 'lackForRemoval', () => 'leases')
     assert.equal(watch(ROTATING, [smallMtu(0, 2), smallMtu(1, 2)], 700).changes, 0)
   })
@@ -111,7 +111,7 @@ describe('a node that stalls the ring', () => {
     }
   })
 
-  it('is removed again at once if a one-way cut outlasts its minute', () => {
+  it('is removed again at once if a one-way network failure outlasts its one-minute exclusion', () => {
     const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2)], 65_000)
     assert.deepEqual(
       eventsOf(seen, 'slowNodeRemoved').filter(({ stallMs }) => stallMs > 500),
@@ -121,12 +121,12 @@ describe('a node that stalls the ring', () => {
     assertBetween(seen.lastChangeMs, 55_000, 60_000)
   })
 
-  it('is back soon if it was keeping out another node', () => {
+  it('is readmitted soon if it was itself excluding another node', () => {
     const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2, 700), at(1019, cut(1, 0, 700))], 6000)
     assert.deepEqual(seen.rings.get(1), [1, 2, 3])
   })
 
-  it('gives up its quorum when it resumes, and is back half a second later', () => {
+  it('loses its quorum when it resumes from a pause, and rejoins half a second later', () => {
     const seen = watch({ nodes: 3, links: 1 }, [pause(2, 800)], 3000)
     assertBetween(timesOf(seen, 'left', 1, 3)[0], 800, 830)
     assert.deepEqual(seen.lostQuorum, [3])
@@ -140,17 +140,17 @@ describe('a node that stalls the ring', () => {
     for (const [i, ms] of [2000, 8000, 24_000, 58_000].entries()) assertBetween(absences[i], ms, ms + 2000)
   })
 
-  it('replaces a member that freezes while it is kept out', () => {
+  it('is readmitted in place of a member that freezes during its exclusion', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(700, pause(1))], 3000)
     assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], [3]])
     assertBetween(timesOf(seen, 'left', 2)[0], 850, 2000)
   })
 })
 
-describe('no node is removed early', () => {
+describe('remove_slow_nodes removes no node', () => {
   const assertKept = (seen: Seen) => assert.deepEqual([seen.changes, eventsOf(seen, 'failedByEvidence')], [0, []])
 
-  it('for one short pause, or for packet loss', () => {
+  it('for one short pause, or for moderate packet loss', () => {
     assertKept(watch({ nodes: 3, ...BUSY }, [pause(1, 160)], 1000))
     assertKept(watch({ nodes: 5, links: 1, loss: 0.1 }, [], 10_000))
   })
@@ -171,7 +171,7 @@ describe('no node is removed early', () => {
     assert.equal(seen.changes, 1)
   })
 
-  it('by a node without a quorum provider that has only been alone', () => {
+  it('on behalf of a node that has no quorum provider and has always been alone', () => {
     assert.deepEqual(runSeed(217_140, { sick: true, removesSlowNodes: true }).violations, [])
   })
 

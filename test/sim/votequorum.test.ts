@@ -18,8 +18,8 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'the window of last_man_standing never ends': 991,
 }
 
-describe('votequorum through random histories', () => {
-  it('answers as the reference model does, in all that a history can have', () => {
+describe('votequorum under random event histories', () => {
+  it('matches the reference model, with every kind of event covered', () => {
     const counts = createCounts()
     const faults: string[] = []
     for (let seed = 1; seed <= HISTORIES; seed++) {
@@ -32,10 +32,10 @@ describe('votequorum through random histories', () => {
   })
 })
 
-describe('votequorum on whole nodes, with faults', () => {
+describe('the comparison of simulated votequorum nodes with a reference model', () => {
   const counts = () => ({ compared: 0, requests: 0, quorate: 0 })
 
-  it('sends and answers as a model that is told the same', () => {
+  it('finds the same messages and responses under faults', () => {
     const all = counts()
     const faults: string[] = []
     for (let seed = 1; seed <= SCENARIOS; seed++) faults.push(...runWholeSeed(seed, all).faults)
@@ -46,7 +46,7 @@ describe('votequorum on whole nodes, with faults', () => {
   })
 
   for (const [name, breaks] of Object.entries(BREAKS)) {
-    it(`and is noticed when ${name}`, () => {
+    it(`detects an injected bug in which ${name}`, () => {
       for (let seed = FIRST_SEEDS[name] ?? 1; seed <= MUTANT_SCENARIOS; seed++) {
         if (runWholeSeed(seed, counts(), { breaks }).faults.length > 0) return
       }
@@ -55,7 +55,7 @@ describe('votequorum on whole nodes, with faults', () => {
   }
 })
 
-describe('votequorum broken on purpose', () => {
+describe('the votequorum reference model detects an injected bug:', () => {
   for (const [name, make] of Object.entries(MUTANTS)) {
     it(name, () => {
       const counts = createCounts()

@@ -94,8 +94,8 @@ function assertRefused(victim: Victim, datagrams: readonly Uint8Array[]): void {
 for (const little of ORDERS) {
   const wire = createGeneration3({ littleEndian: little })
 
-  describe(`a ${orderName(little)} token`, () => {
-    it('CVE-2025-30472, #778: with more requests than its list may hold, all of them there', () => {
+  describe(`a forged ${orderName(little)} token`, () => {
+    it('is rejected if it has more retransmit requests than allowed (CVE-2025-30472, corosync#778)', () => {
       const victim = new Victim([1, 2, 3], true)
       const tokens = [31, 91, 92, 1000, 4090].map(count => {
         const bytes = new Uint8Array(RTR_LIST + count * RTR_LENGTH).fill(1)
@@ -105,7 +105,7 @@ for (const little of ORDERS) {
       assertRefused(victim, tokens)
     })
 
-    it('CVE-2025-30472, #778: with requests that are not there', () => {
+    it('is rejected if its retransmit count exceeds its length (CVE-2025-30472, corosync#778)', () => {
       const victim = new Victim([1, 2, 3], true)
       const bytes = token(victim, little)
       const counts = [1, 30, 31, 1000, 0x7fffffff, 0x80000000, 0x10000000, 0xffffffff]
@@ -115,7 +115,7 @@ for (const little of ORDERS) {
       )
     })
 
-    it('#4, #371: far ahead of what anybody has received, is survived', () => {
+    it('does not crash the ring with a sequence number far ahead (corosync#4, corosync#371)', () => {
       for (const ahead of [16383, 16384, 16385, 32767, 32768, 0x7fffffff, 0x80000000, 0xffff0000]) {
         const victim = new Victim([1, 2, 3], true)
         const seq = victim.epoch.processOf(victim.ring.hosts[0]!).view!.last
@@ -128,8 +128,8 @@ for (const little of ORDERS) {
     })
   })
 
-  describe(`a ${orderName(little)} commit token`, () => {
-    it('CVE-2026-35091: shorter than its lists', () => {
+  describe(`a forged ${orderName(little)} commit token`, () => {
+    it('is rejected if it is shorter than its member lists (CVE-2026-35091)', () => {
       const victim = new Victim([1, 2, 3], true)
       const whole = commitToken(victim, little, 0)
       const cut = Array.from({ length: whole.length }, (_, length) => whole.subarray(0, length))
@@ -138,7 +138,7 @@ for (const little of ORDERS) {
       assertRefused(victim, [...cut, ...more])
     })
 
-    it('#35: with an index behind its last member, also to those that gather', () => {
+    it('is rejected if its member index is out of range, even in the gather state (corosync#35)', () => {
       const victim = new Victim([1, 2, 3], true)
       const indexes = [4, 5, 383, 0x7fffffff, 0x80000000, 0xffffffff]
       const whole = commitToken(victim, little, 0)
@@ -154,8 +154,8 @@ for (const little of ORDERS) {
     })
   })
 
-  describe(`a ${orderName(little)} join`, () => {
-    it('CVE-2026-35092: with lists whose lengths add up to little in 32 bits', () => {
+  describe(`a forged ${orderName(little)} join message`, () => {
+    it('is rejected if its list lengths overflow 32 bits (CVE-2026-35092)', () => {
       const victim = new Victim([1, 2, 3], true)
       const whole = join(victim, little)
       const pairs: readonly (readonly [number, number])[] = [
@@ -177,7 +177,7 @@ for (const little of ORDERS) {
       )
     })
 
-    it('of 385 and of 16000 processors, all of them there', () => {
+    it('is rejected if it lists more than 384 processors', () => {
       const victim = new Victim([1, 2, 3], true)
       const joins = [385, 768, 16000].map(count => {
         const bytes = new Uint8Array(wire.joinLength(count, 0)).fill(1)
@@ -188,8 +188,8 @@ for (const little of ORDERS) {
     })
   })
 
-  describe(`a ${orderName(little)} datagram`, () => {
-    it('CVE-2018-1084: too short for what has to be in front of it', () => {
+  describe(`a forged ${orderName(little)} datagram`, () => {
+    it('is rejected if it is shorter than its headers (CVE-2018-1084)', () => {
       const victim = new Victim([1, 2, 3], true)
       const starts = [token(victim, little), join(victim, little), commitToken(victim, little, 0)]
       const short = starts.flatMap(bytes => Array.from({ length: 25 }, (_, length) => bytes.subarray(0, length)))
@@ -197,7 +197,7 @@ for (const little of ORDERS) {
       assertRefused(victim, [...short, ...noise])
     })
 
-    it('#29: of a type that there is not', () => {
+    it('is rejected if its message type is unknown (corosync#29)', () => {
       const victim = new Victim([1, 2, 3], true)
       const types = [6, 7, 42, 127, 128, 255]
       const datagrams = types.map(type => {
@@ -209,7 +209,7 @@ for (const little of ORDERS) {
     })
   })
 
-  describe(`a packet of a ${orderName(little)} member`, () => {
+  describe(`a node that receives malformed packets from a ${orderName(little)} member`, () => {
     /** The last member writes in this byte order. */
     const ring = () => (little ? new Victim([1, 2, 3]) : new Victim([3, 1, 2], true))
     const order = (victim: Victim) => (little ? victim.nodeIds.length - 1 : 0)
@@ -229,7 +229,7 @@ for (const little of ORDERS) {
     const message = (length: number) => new Uint8Array(length)
     const ofServices = (payload: Uint8Array) => packetOf([grouped(GROUP_SERVICES, payload, little)], { little })
 
-    it('#319: of fragments that add up to more than any message', () => {
+    it('survives fragments that add up to more than the maximum message size (corosync#319)', () => {
       const piece = message(1300).fill(0x41)
       const count = Math.ceil((3 * ASSEMBLY_SIZE_MAX) / piece.length)
       const victim = ring()
@@ -248,7 +248,7 @@ for (const little of ORDERS) {
       victim.assertTalking('afterwards', from)
     })
 
-    it('#503: whose counts and lengths do not agree with its length', () => {
+    it('survives counts and lengths that contradict the packet length (corosync#503)', () => {
       const whole = ofServices(message(40))
       const victim = survive(() => [
         ...Array.from({ length: whole.length }, (_, length) => whole.subarray(0, length)),
@@ -260,7 +260,7 @@ for (const little of ORDERS) {
       assert.ok(victim.ring.node(1).layer.reassembly.stats.malformedPackets >= whole.length)
     })
 
-    it('3.1.7 (no checks of lengths above totem): with service messages shorter than their structures', () => {
+    it('survives service messages shorter than their structures (unchecked in corosync 3.1.7)', () => {
       const group = new TextEncoder().encode('victims')
       const process = { group, pid: 77, reason: 1 }
       const messages: [number, (buf: Uint8Array) => number][] = [
@@ -285,7 +285,7 @@ for (const little of ORDERS) {
       for (const seen of victim.members) assert.deepEqual(seen.map(String).sort(), members)
     })
 
-    it('3.1.7 (the table of services is indexed unchecked): for services and functions that there are not', () => {
+    it('survives unknown service and function ids (unchecked in corosync 3.1.7)', () => {
       const victim = survive(() =>
         [
           messageId(64, 0),
@@ -305,7 +305,7 @@ for (const little of ORDERS) {
       assert.ok(stats.unknownFunction >= 2 && stats.unknownService >= 1 && stats.malformed >= 2)
     })
 
-    it('3.1.7 (lengths in messages are believed): with names, data and lists longer than the message', () => {
+    it('survives names, data and lists longer than their message (unchecked in corosync 3.1.7)', () => {
       const group = new TextEncoder().encode('victims')
       const lengths = [169, 1000, 0x7fffffff, 0x80000000, 0xffffffff]
       const victim = survive(() =>
@@ -331,7 +331,7 @@ for (const little of ORDERS) {
       for (const seen of victim.members) assert.deepEqual(seen.slice().sort(), [100, 101, 102])
     })
 
-    it('3.1.7 (the barrier converts and checks nothing): with service lists that are too long', () => {
+    it('survives oversized service lists during synchronisation (unchecked in corosync 3.1.7)', () => {
       const build = message(SERVICE_BUILD_LENGTH)
       const ring = { rep: 1, seq: 1 }
       writeServiceBuild({ ring, services: [0, 2, 3], longLists: true }, build, 0, little)
@@ -344,8 +344,8 @@ for (const little of ORDERS) {
   })
 }
 
-describe('a member that dies while it is synchronised', () => {
-  it('#828: leaves no process behind, whenever that is', () => {
+describe('a node that dies during the synchronisation of a new ring', () => {
+  it('leaves no stale CPG member behind, whenever it dies (corosync#828)', () => {
     for (let afterMs = 0; afterMs < 30; afterMs += 0.7) {
       const victim = new Victim()
       victim.ring.carryOut({ kind: 'partition', sides: [[2], [0, 1]], forMs: 3000 })

@@ -8,13 +8,13 @@ import { formatFailure } from '../../src/sim/trace.js'
 
 const SEEDS = 2000
 
-describe('a campaign', () => {
+describe('a simulation campaign', () => {
   const scenarios = Array.from({ length: SEEDS }, (_, seed) => generateScenario(seed))
   const nodes = scenarios.filter(({ engine }) => engine === 'node')
   const share = (has: (workload: Scenario['workload']) => boolean) =>
     nodes.filter(({ workload }) => has(workload)).length / nodes.length
 
-  it('has replicas and slow programs in a fifth of its runs of whole nodes each, and in no others', () => {
+  it('adds replicas and slow clients each to a fifth of its full-node runs, and to no ring-only run', () => {
     const replicas = share(workload => workload.replicas !== undefined)
     const slow = share(workload => workload.slow !== undefined)
     for (const found of [replicas, slow]) assert.ok(found > 0.17 && found < 0.23, `${found}`)
@@ -22,7 +22,7 @@ describe('a campaign', () => {
     assert.ok(rings.every(({ workload }) => workload.replicas === undefined && workload.slow === undefined))
   })
 
-  it('has bursts, churn and big messages', () => {
+  it('includes workloads with bursts, group churn and large messages', () => {
     assert.ok(share(({ burst }) => burst > 0) > 0.5)
     assert.ok(share(({ churn }) => churn > 0) > 0.5)
     assert.ok(share(({ bigMessages }) => bigMessages > 0) > 0.05)
@@ -51,16 +51,16 @@ function cutOff(slow: SlowPlan): number {
   return count
 }
 
-describe('slow programs', () => {
+describe('slow CPG clients in the simulator', () => {
   const roomy = { takeMs: 1000, takeEvents: 5, ringBytes: 1024, maxQueuedBytes: 64 << 20 }
 
-  it('lose nothing while there is room for what waits', () => assert.equal(cutOff(roomy), 0))
+  it('lose no event while their backlog is within the limit', () => assert.equal(cutOff(roomy), 0))
 
-  it('are cut off beyond that, and the others go on', () => {
+  it('are disconnected when their backlog exceeds the limit, while other clients continue', () => {
     assert.ok(cutOff({ ...roomy, maxQueuedBytes: 20_000 }) > 2)
   })
 
-  it('hold up nobody even if they take nothing at all', () => {
+  it('do not delay other clients even if they never read', () => {
     assert.equal(cutOff({ ...roomy, takeMs: 86_400_000 }), 0)
   })
 })

@@ -23,7 +23,7 @@ import { fileURLToPath } from 'node:url'
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const OPTIONS = { lib: ['es5'], types: [], module: 'nodenext', rootDir: '.', outDir: 'dist', sourceMap: true }
 
-describe('the build', () => {
+describe('the build script', () => {
   let folder: string
   const path = (name: string): string => join(folder, name)
   const write = (name: string, text: string): void => writeFileSync(path(name), text)
@@ -88,7 +88,7 @@ describe('the build', () => {
     assert.match(read('dist/src/kept.js'), /kept = 2/)
   })
 
-  it('does not trust the output of a killed build', () => {
+  it('does not reuse the output of a build that was killed', () => {
     write('dist/src/kept.js', 'half of a fi')
     write('dist/.unfinished', '')
     rmSync(path('dist/.built'))
@@ -96,7 +96,7 @@ describe('the build', () => {
     assert.match(read('dist/src/kept.js'), /kept = 2/)
   })
 
-  it('fails until an error is corrected', () => {
+  it('keeps failing until a compile error is corrected', () => {
     write('src/kept.ts', 'export const kept: string = 3\n')
     for (const attempt of [build(), build()]) {
       assert.notEqual(attempt.status, 0)
@@ -112,7 +112,7 @@ describe('the build', () => {
     assert.ok(!existsSync(path('dist/package.deb')))
   })
 
-  it('is not changed by `npm pack`, nor by the script that `npm ci` runs', () => {
+  it('keeps its output unchanged during `npm pack` and the script that `npm ci` runs', () => {
     write('src/commented.ts', '// A marker.\nexport const text = 1\n')
     compiles()
     const state = () =>

@@ -23,7 +23,7 @@ async function exportsIn(folder: string) {
   )
 }
 
-describe('private members in the bundles', async () => {
+describe('private class members in the JavaScript bundles', async () => {
   const { withPlainMembers } = await import(`${DIST}../scripts/private-members.mjs`)
 
   it('become properties with the same values, on the same lines', () => {
@@ -44,12 +44,12 @@ describe('private members in the bundles', async () => {
     assert.equal(plain.split('\n').length, text.split('\n').length)
   })
 
-  it('fail the build where a property would behave differently', () => {
+  it('fail the build if a plain property would behave differently', () => {
     for (const value of ['#a in this.#a', 'class { b = this.#a }'])
       assert.throws(() => withPlainMembers(`class A { #a = ${value} }`), /internal class/)
   })
 
-  it('stay hidden in the objects that applications get', async t => {
+  it('stay hidden in the objects that the public API returns', async t => {
     const { replicate } = await import(`${DIST}exports/index.js`)
     const test = await (await import(`${DIST}exports/testing.js`)).createTestCluster({ nodes: 1 })
     t.after(() => test.close())
@@ -73,7 +73,7 @@ describe('the bundled entry points', () => {
       await assert.doesNotReject(import(`${DIST}exports/${file}`), file)
   })
 
-  it('share each module with the programs, and export no variable that may change', () => {
+  it('share each module with the command-line programs, and export no mutable variable', () => {
     const modules = CHUNKS.flatMap(name => [...new Set(read(`exports/${name}`).match(/(?<=^\/\/ )src\/.*\.js$/gm))])
     assert.ok(modules.includes('src/cli/standalone.js'))
     assert.deepEqual(modules, [...new Set(modules)])
@@ -94,7 +94,7 @@ describe('the bundled entry points', () => {
     }
   })
 
-  it('throw errors of the main entry point from a test cluster', async t => {
+  it("throw the main entry point's error classes from a test cluster", async t => {
     const { ClosedError } = await import('corosync-ts')
     const cluster = await (await import('corosync-ts/testing')).createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())

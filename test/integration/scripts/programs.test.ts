@@ -20,7 +20,7 @@ function run(file: string, ...args: string[]) {
   return { status, stdout, stderr }
 }
 
-describe('the programs', () => {
+describe('the command-line programs', () => {
   let folder: string
   before(() => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-programs-'))
@@ -37,7 +37,7 @@ describe('the programs', () => {
     return root
   }
 
-  it('have a code cache that this Node.js accepts, and that only its owner can write', () => {
+  it('have a V8 code cache that this Node.js accepts, and that only its owner can write', () => {
     const root = installation('compiled')
     const names = ['cli-corosync.cjs', 'runtime-executive-worker.cjs']
     for (const name of names) cpSync(join(CHUNKS, name), join(root, 'dist/exports', name))
@@ -50,7 +50,7 @@ describe('the programs', () => {
     }
   })
 
-  it('run when an application that has installed them measures its coverage', () => {
+  it('run when NODE_V8_COVERAGE is set by an application that has installed them', () => {
     const root = installation('covered')
     symlinkSync(CHUNKS, join(root, 'dist/exports'))
     const options = { env: { NODE_V8_COVERAGE: root }, encoding: 'utf8' } as const

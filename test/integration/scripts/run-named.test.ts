@@ -18,14 +18,14 @@ for (const [script, typo, meant, defaultOption] of [
   ['campaign', 'replica', 'replicas', '--seeds'],
 ] as const) {
   describe(`npm run ${script}`, () => {
-    it('lists its names, and the options of its default', () => {
+    it('lists the available programs, and the options of the default program', () => {
       const { status, stdout } = run(script, '--help')
       assert.equal(status, 0)
       assert.match(stdout, new RegExp(`^  ${meant} `, 'm'))
       assert.ok(stdout.includes(defaultOption))
     })
 
-    it('suggests similar names for an unknown one', () => {
+    it('suggests similar names for an unknown program name', () => {
       const { status, stderr } = run(script, typo)
       assert.equal(status, 2)
       assert.match(stderr, new RegExp(`unknown name '${typo}'; similar: ${meant}\\b`))
@@ -34,7 +34,7 @@ for (const [script, typo, meant, defaultOption] of [
 }
 
 describe('npm run campaign without a name', () => {
-  it('takes a file as the state to resume', t => {
+  it('treats a file argument as the saved state to resume from', t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-campaign-'))
     t.after(() => rmSync(folder, { recursive: true }))
     const state = join(folder, 'state.json')
@@ -44,20 +44,20 @@ describe('npm run campaign without a name', () => {
   })
 })
 
-describe('a named program', () => {
-  it('gets the options', () => {
+describe('a program started by `npm run bench NAME` or `npm run campaign NAME`', () => {
+  it('receives the command-line options', () => {
     const { status, stdout } = run('campaign', 'fuzz-knet', '--packets', '10000')
     assert.equal(status, 0)
     assert.match(stdout, /^10000 packets/m)
   })
 
-  it('sets the exit status', () => {
+  it('determines the exit status of the npm script', () => {
     const { status, stderr } = run('bench', 'alarms', '--huors', '1')
     assert.equal(status, 1)
     assert.match(stderr, /'--huors'.*--hours VALUE \(default: 24\)/s)
   })
 
-  it('prints its usage instead of running if it has only positional arguments', () => {
+  it('prints its usage for --help even if it takes only positional arguments', () => {
     assert.match(run('campaign', 'amf', '--help').stdout, /^usage: npm run campaign amf -- .*story SEED\n$/)
   })
 })

@@ -25,7 +25,7 @@ interface Scripts {
 }
 const scripts: Scripts = await import(`${ROOT}scripts/test-files.mjs`)
 
-describe('the names of tests', () => {
+describe("test selectors on the test runner's command line", () => {
   let folder: string
 
   function write(file: string, text: string): void {
@@ -50,7 +50,7 @@ describe('the names of tests', () => {
     assert.deepEqual(found('dist/test/sim/seeds.test.js'), ['sim/seeds'])
   })
 
-  it('may be parts of paths, of which a folder of test/ comes first', () => {
+  it('may be parts of paths, where a folder of test/ takes precedence', () => {
     assert.deepEqual(found('totem'), ['unit/totem/absent', 'unit/totem/rules'])
     assert.deepEqual(found('abs'), ['unit/totem/absent'])
     assert.deepEqual(found('sim'), ['sim/seeds'])
@@ -61,23 +61,23 @@ describe('the names of tests', () => {
       assert.deepEqual(found(name), ['integration/log/rotation', 'isolated/log/file'])
   })
 
-  it('may be tiers, which contain each test exactly once', () => {
+  it('may be tier names, which together cover each test exactly once', () => {
     assert.deepEqual(found('slow'), ['integration/log/rotation', 'sim/seeds'])
     assert.deepEqual(['fast', 'slow', 'interop'].flatMap(found).sort(), TESTS.toSorted())
   })
 
-  it('are refused while a test is in no tier', t => {
+  it('are rejected while a test file belongs to no tier', t => {
     write('dist/test/other/lost.test.js', '')
     t.after(() => rmSync(join(folder, 'dist/test/other'), { recursive: true }))
     assert.throws(() => found('fast'), /test\/other\/lost.test.ts is in no tier/)
   })
 
-  it('match interoperation tests only if no other test matches', () => {
+  it('match interoperability tests only if no other test matches', () => {
     assert.deepEqual(found('client'), ['unit/client/start'])
     assert.deepEqual(found('interop/client'), ['interop/client'])
   })
 
-  it('may be sources: tests of that name and tests that import them, else those of the folder', () => {
+  it("may be source files, which select same-named and importing tests, or else the folder's tests", () => {
     assert.deepEqual(found('src/totem/absent.ts'), ['unit/totem/absent', 'unit/totem/rules'])
     assert.deepEqual(found('src/sim/prng.ts'), ['unit/sim/clock'])
   })
@@ -88,8 +88,8 @@ describe('the names of tests', () => {
   })
 })
 
-describe('a name pattern that matches no test', () => {
-  it('is an error', () => {
+describe('a --test-name-pattern that matches no test', () => {
+  it('makes the test runner fail', () => {
     // The runner refuses to run within itself, which it knows by this variable.
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
     const args = [`${ROOT}scripts/test.mjs`, 'engine/totem/membership/absent', '--test-name-pattern', 'no such name']
@@ -99,7 +99,7 @@ describe('a name pattern that matches no test', () => {
   })
 })
 
-describe('the runner', () => {
+describe('the test runner', () => {
   let folder: string
 
   before(() => {
@@ -129,7 +129,7 @@ describe('the runner', () => {
     return spawnSync(process.execPath, [join(folder, 'scripts/test.mjs'), ...args], { encoding: 'utf8', env })
   }
 
-  it('runs the fast tier, in which the unit tests of an area share a process but no hooks or failures', () => {
+  it('runs the unit tests of an area in one process, but isolates their hooks and failures', () => {
     const { status, stdout } = run()
     assert.match(stdout, /✖ a in (\d+) .*✖ test\/unit\/area\/b.*✔ c in \1 .*✔ d in (?!\1 )(\d+) .*✔ e in (?!\2 )/s)
     assert.match(stdout, /✖ test\/unit\/area\/a.test.ts > a in .*in a hook.*while loading/s)
@@ -137,7 +137,7 @@ describe('the runner', () => {
     assert.equal(status, 1)
   })
 
-  it('adds the slow tier with --all, and prints the cost of each', () => {
+  it('adds the slow tier with --all, and prints the time that each tier takes', () => {
     const { status, stdout } = run('--all')
     assert.deepEqual(stdout.match(/(?<=✔ )\w(?= in)/g), [...'cdef'])
     const cost = process.platform === 'linux' ? /^\w+(?= tier: \d+ s, \d+ CPU s)/gm : /^\w+(?= tier: \d+ s;)/gm
@@ -150,7 +150,7 @@ describe('the runner', () => {
   })
 })
 
-describe('a run of many files', () => {
+describe('the test runner with many files', () => {
   let folder: string
 
   function write(name: string, text: string): void {
@@ -177,7 +177,7 @@ describe('a run of many files', () => {
   /** Makes the runner see this user id. */
   const asUser = (uid: number) => `--import=data:text/javascript,process.getuid=()=>${uid}`
 
-  it('prints only a summary, which names what to install', () => {
+  it('prints only a summary, which names the packages that skipped tests need', () => {
     const { status, stdout } = run()
     const lines = stdout.split('\n').filter(line => !/^( +\d+ s|fast tier): /.test(line))
     assert.deepEqual(lines, [
@@ -206,7 +206,7 @@ describe('a run of many files', () => {
     assert.equal(status, 1)
   })
 
-  it('may skip tests where CI=true, except as root', () => {
+  it('allows skipped tests with CI=true, except when it runs as root', () => {
     assert.equal(run([], { CI: 'true', NODE_OPTIONS: asUser(1000) }).status, 0)
     const { status, stderr } = run([], { CI: 'true', NODE_OPTIONS: asUser(0) })
     assert.match(stderr, /^CI=true: a skipped test is a failure: needs b .*; needs root\n$/)
@@ -214,7 +214,7 @@ describe('a run of many files', () => {
   })
 })
 
-describe('a skipped interoperation test where CI=true', () => {
+describe('a skipped interoperability test with CI=true', () => {
   let folder: string
 
   before(() => {
@@ -236,25 +236,25 @@ describe('a skipped interoperation test where CI=true', () => {
     return { status, summary: stdout.match(/^skipped: .*/gm), stderr }
   }
 
-  it('is a failure', () => {
+  it('fails the test run', () => {
     const { status, stderr } = run('no root')
     assert.equal(status, 1)
     assert.equal(stderr, 'CI=true: a skipped test is a failure: no root\n')
   })
 
-  it('is counted and accepted when it lacks a peer that no package has', () => {
+  it('is counted and accepted if it needs a legacy corosync that no package provides', () => {
     const reason = 'COROSYNC_LEGACY_14 is not set'
     assert.deepEqual(run(reason), { status: 0, summary: [`skipped: 2 # ${reason}`], stderr: '' })
   })
 
-  it('is a failure if that peer is installed, or if a variable names something else', () => {
+  it('fails the run if the legacy corosync is installed, or if another variable is missing', () => {
     assert.equal(run('COROSYNC_LEGACY_14 is not set', { COROSYNC_LEGACY_14: '/opt/corosync' }).status, 1)
     assert.equal(run('COROSYNC_PACKAGED is not set').status, 1)
   })
 })
 
-describe('interoperation tests', () => {
-  it('run in parallel as far as their CPU use fits the cores', async () => {
+describe('the scheduler of interoperability tests', () => {
+  it('runs as many files in parallel as fit the CPU cores', async () => {
     const { runPooled } = await import(`${ROOT}scripts/interop-schedule.mjs`)
     const mostAtOnce = async (cores: number) => {
       let [running, most] = [0, 0]
@@ -270,7 +270,7 @@ describe('interoperation tests', () => {
     assert.deepEqual(await Promise.all([0.5, 2, 3].map(mostAtOnce)), [1, 2, 3])
   })
 
-  it('start long files first, all run, and repeat their errors at the end', t => {
+  it('starts long files first, runs all files despite failures, and repeats errors at the end', t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-batches-'))
     t.after(() => rmSync(folder, { recursive: true }))
     cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })

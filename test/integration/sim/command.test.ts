@@ -128,7 +128,7 @@ describe('corosync-sim run', () => {
 })
 
 describe('corosync-sim fuzz', () => {
-  it('attacks a ring and counts by message type', async () => {
+  it('sends forged packets to a ring, and counts them by message type', async () => {
     const { status, stdout, stderr } = await simulate('fuzz', '--packets', '500', '--seed', '5', '--nodes', '3')
     assert.equal(status, 0, stdout + stderr)
     assert.match(stdout, /^datagrams +sent +refused +dropped +unmoved +acted$/m)
@@ -137,7 +137,7 @@ describe('corosync-sim fuzz', () => {
     assert.match(stdout, /packets in 1 sessions and 5 rounds, .* 0 failures\n$/)
   })
 
-  it('runs only the rounds that are named', async () => {
+  it('runs only the rounds that the command line selects', async () => {
     const { status, stdout } = await simulate('fuzz', '--packets', '500', '--rounds', 'garbage')
     assert.equal(status, 0, stdout)
     assert.match(stdout, /packets in 1 sessions and 1 rounds/)
@@ -189,7 +189,7 @@ describe('corosync-sim replay', () => {
   })
 })
 
-describe('a campaign', () => {
+describe('a simulation campaign over many seeds', () => {
   const worker = new URL('../../support/sim/campaign-worker.js', import.meta.url)
   const options: CampaignOptions = {
     firstSeed: 1,
@@ -211,7 +211,7 @@ describe('a campaign', () => {
     assert.equal(lines.length, 1)
   })
 
-  it('reports a worker that dies', async () => {
+  it('reports a worker process that dies', async () => {
     const lines: string[] = []
     const status = await runCampaign({ ...options, firstSeed: 661, lastSeed: 670, resume: undefined }, line =>
       lines.push(line),

@@ -25,8 +25,8 @@ import { wireOfHost } from '../../../src/sim/wire.js'
 
 const PACKETS = 25_000
 
-describe(`${PACKETS} forged packets`, () => {
-  it('of every type leave the members in agreement, and leak nothing', () => {
+describe(`fuzzing a simulated ring with up to ${PACKETS} forged packets`, () => {
+  it('leaves the members in agreement and leaks no memory, for every packet type', () => {
     const options = { seed: 1, packets: PACKETS, nodes: 3, minutes: 10 }
     const { summary, failures } = fuzz(
       options,
@@ -52,7 +52,7 @@ describe(`${PACKETS} forged packets`, () => {
     for (const [layer, count] of Object.entries(summary.services)) assert.ok(count > 0, `${layer} refused nothing`)
   })
 
-  it('in a shorter run leave the members of a ring with the fast path in agreement', () => {
+  it('leaves the members in agreement when the fast path is on', () => {
     const { failure, summary } = new FuzzSession({ seed: 2, packets: 10_000, nodes: 3 }).run()
     assert.equal(failure, undefined)
     const { refused, unmoved, acted } = summary.tallies.get('fast path probe')!
@@ -60,7 +60,7 @@ describe(`${PACKETS} forged packets`, () => {
   })
 
   for (const generation of LEGACY_NAMES) {
-    it(`in a shorter run leave the members of a ${generation} ring in agreement`, () => {
+    it(`leaves the members of a ${generation} ring in agreement`, () => {
       const packets = 5000
       const { failure, summary } = new FuzzSession({ seed: 2, packets, generation }).run()
       assert.equal(failure, undefined)
@@ -70,7 +70,7 @@ describe(`${PACKETS} forged packets`, () => {
     })
   }
 
-  it('are identical for the same seed', () => {
+  it('produces identical results for the same seed', () => {
     const run = () => new FuzzSession({ seed: 7, packets: 500 }).run().summary
     const first = run()
     assert.ok(first.events > 1000)
@@ -145,9 +145,9 @@ function traceOf(
   return { hash: trace.digest(), fired }
 }
 
-describe('garbage', () => {
+describe('malformed datagrams injected into a simulated ring', () => {
   for (const generation of [undefined, ...LEGACY_NAMES]) {
-    it(`does not change any datagram that a ring of version ${generation ?? 3} sends`, () => {
+    it(`do not change any datagram that a ring of version ${generation ?? 3} sends`, () => {
       const calm = traceOf(false, generation)
       const attacked = traceOf(true, generation)
       assert.ok(attacked.fired > 7000, `${attacked.fired}`)
@@ -231,7 +231,7 @@ describe('the fuzzer detects a node that', () => {
     assert.match(firstFailure(wire, ['outsider']), /^L1 not settled/)
   })
 
-  it('leaks the data that it receives', () => {
+  it('leaks memory for the data that it receives', () => {
     const kept: Uint8Array[] = []
     let opened = 0
     const wire = broken(real => ({

@@ -95,7 +95,7 @@ function play(script: (scene: Scene) => Promise<void>, maxBlockedMs?: number): P
   })
 }
 
-describe('a session without a connection', () => {
+describe("a queue worker's session that has lost its connection", () => {
   for (const isServerKilled of [false, true]) {
     it(`gets no job after ${isServerKilled ? 'its server has died with it' : 'its worker has exited'}`, () =>
       play(async scene => {
@@ -107,7 +107,7 @@ describe('a session without a connection', () => {
       }))
   }
 
-  it('uses no attempt of a job that is granted before the disconnect is known', () =>
+  it('does not consume an attempt of a job that is assigned before the disconnect is detected', () =>
     play(async scene => {
       await scene.work()
       const { process } = scene.server.keeper!
@@ -121,7 +121,7 @@ describe('a session without a connection', () => {
       assert.equal(await scene.stateOf(id), 'pending after 0')
     }))
 
-  it('keeps a job that was sent, whose attempt counts', () =>
+  it('keeps a job that was already delivered until the lease expires, and consumes its attempt', () =>
     play(async scene => {
       const id = await scene.put()
       await scene.work()
@@ -153,7 +153,7 @@ describe('a session without a connection', () => {
     }))
 })
 
-it('a worker that stops while its server dies postpones its job through the next one', () =>
+it('a queue worker that stops while its server dies postpones its job through another server', () =>
   play(async scene => {
     const id = await scene.put()
     const worker = await scene.work()
@@ -167,7 +167,7 @@ it('a worker that stops while its server dies postpones its job through the next
     assert.equal(await scene.stateOf(id), 'pending after 0')
   }))
 
-describe('a worker whose event loop is blocked', () => {
+describe('a queue worker whose event loop is blocked', () => {
   it('loses its job, and is notified of the cause and the remedy', () =>
     play(async scene => {
       const job = await scene.block()
@@ -175,7 +175,7 @@ describe('a worker whose event loop is blocked', () => {
       assert.match(await scene.finish(job), /OwnershipLostError.*blocks the event loop.*maxBlockedMs/)
     }))
 
-  it('keeps its job with a renewal thread, while each server restarts', () =>
+  it('keeps its job if a thread renews the lease, even while each server restarts', () =>
     play(async scene => {
       const job = await scene.block()
       for (const host of scene.deployment.hosts) {

@@ -54,7 +54,7 @@ describe('a client that loses its lock in an outage', () => {
       }))
   }
 
-  it('does not repeat a write whose lock has expired before the outage was noticed', () =>
+  it('does not retry a write whose lock expired before the outage was detected', () =>
     play(async ({ client, cut }) => {
       await client.lock('a', { ttlMs: 500 })
       cut(8000)
@@ -83,8 +83,8 @@ it('a client on a slow link keeps its lock through transfers that outlast the le
     assert.ok(lock.isHeld)
   }))
 
-describe('a client without a server', () => {
-  it('keeps its writes if it holds nothing, but never sends one that was aborted', () =>
+describe('a client that is disconnected from all servers', () => {
+  it('sends its pending writes later if it holds no lock, but never an aborted write', () =>
     play(async ({ client, cut, sleep }) => {
       const [map, controller] = [client.map('m'), new AbortController()]
       const { signal } = controller
@@ -98,7 +98,7 @@ describe('a client without a server', () => {
     }))
 
   for (const keyLength of [1000, 4000]) {
-    it(`gets the results of repeated transactions with 100 keys of ${keyLength} bytes`, () =>
+    it(`gets the results of retried transactions with 100 keys of ${keyLength} bytes`, () =>
       play(async ({ client, cut }) => {
         const writes = Array.from({ length: 100 }, (_, i) => ({ key: `${i}`.padEnd(keyLength), value: 1 }))
         cut(3000, true)
@@ -111,8 +111,8 @@ describe('a client without a server', () => {
   }
 })
 
-describe('transfers under a lock', () => {
-  it('are lost with client.map(), and not with lock.map()', async () => {
+describe('account transfers under a lock, with simulated faults,', () => {
+  it('can be lost with the unfenced client.map(), but not with the fenced lock.map()', async () => {
     await assert.rejects(async () => {
       for (let seed = 1; seed <= 100; seed++)
         await new SessionHistory(seed, undefined, { ...TRANSFERS, transfers: 'plain' }).run()

@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import { SessionHistory } from '../../support/sessions/history.js'
 import { Site, type Worker } from '../../support/sessions/site.js'
 
-describe('clients with sessions, in virtual time', () => {
-  it('keep their guarantees under faults', async () => {
+describe('simulated clients with sessions', () => {
+  it('keep the guarantees of locks, maps and queues under faults', async () => {
     const seen = new Set<string>()
     for (let seed = 1; seed <= 8; seed++) {
       const history = new SessionHistory(seed)
@@ -17,7 +17,7 @@ describe('clients with sessions, in virtual time', () => {
       assert.ok(seen.has(name), `no history has ${name}`)
   })
 
-  it('have the same history for the same seed', async () => {
+  it('produce the same history for the same seed', async () => {
     const stories: string[][] = [[], []]
     for (const story of stories) await new SessionHistory(2, line => story.push(line)).run()
     assert.deepEqual(stories[0], stories[1])

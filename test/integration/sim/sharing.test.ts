@@ -20,8 +20,8 @@ const EVENTS = [
   ...['remaining times', 'expired entries', 'redeliveries', 'backoffs', 'repeated puts', 'dead letters'],
 ]
 
-describe('clients of the coordination services', () => {
-  it('keep their guarantees during node crashes and partitions', async () => {
+describe('simulated clients of locks, maps and queues', () => {
+  it('keep the documented guarantees during node crashes and partitions', async () => {
     // In a campaign worker, because the test runner's hooks make promises several times slower.
     const worker = fork(CAMPAIGN, ['work', `${FIRST_SEED}`, `${FIRST_SEED + HISTORIES - 1}`, '1'], { execArgv: [] })
     const results: { counts: Record<string, number>; fault?: string }[] = []

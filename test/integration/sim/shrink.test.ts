@@ -33,7 +33,7 @@ function forgetful(scenario: Scenario): string | undefined {
   return result.violations[0]?.property
 }
 
-describe('a cluster of nodes that forget their ring sequence numbers', () => {
+describe('a failing scenario whose nodes forget their ring sequence numbers', () => {
   it('is shrunk from many nodes and faults to one node that restarts', () => {
     const scenario = generateScenario(BROKEN_SEED, { nodes: [3, 6], engine: 'node' })
     assert.ok(scenario.faults.length >= 6, `${scenario.faults.length} faults`)
@@ -110,7 +110,7 @@ describe('corosync-sim shrink', () => {
     assert.match(again.stderr, /out of time after \d+ tries/)
   })
 
-  it('reports that there is nothing to shrink', async () => {
+  it('reports that there is nothing to shrink if the seed passes', async () => {
     const { status, stdout } = await simulate('shrink', '3', '--nodes', '2', '--faults', 'crash')
     assert.deepEqual([status, stdout], [0, 'seed 3 passed: nothing to shrink\n'])
   })

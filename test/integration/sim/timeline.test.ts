@@ -55,9 +55,9 @@ function stands(phase: Pick<Phase, 'kind'> | undefined): boolean {
   return phase?.kind === 'operational' || phase?.kind === 'synchronising'
 }
 
-describe('the phases of a lane', () => {
+describe("the phases of a node on the simulator's timeline", () => {
   for (const seed of SEEDS) {
-    it(`cover the whole run without gap and overlap (seed ${seed})`, () => {
+    it(`cover the whole run without gaps or overlaps (seed ${seed})`, () => {
       const { data, result } = drawn(seed)
       assert.equal(data.endMs, result.virtualMs)
       for (const phases of data.phases) {
@@ -89,7 +89,7 @@ describe('the phases of a lane', () => {
     })
   }
 
-  it('distinguish the states, and a forming ring from an installed ring', () => {
+  it('distinguish the Totem states, and a forming ring from an installed ring', () => {
     const formed = { nodeId: 1, seq: 8 }
     const data = collected([
       [1, 1, STARTED],
@@ -133,7 +133,7 @@ describe('the phases of a lane', () => {
   })
 })
 
-describe('colours', () => {
+describe("ring colours on the simulator's timeline", () => {
   it('are the same for the same run', () => {
     assert.deepEqual(draw(5).data, drawn(5).data)
   })
@@ -162,7 +162,7 @@ describe('colours', () => {
   })
 })
 
-describe('faults', () => {
+describe("faults on the simulator's timeline", () => {
   const partition = { kind: 'partition', sides: [[1], [0]], forMs: 50 } as const
 
   it('last until they are reverted', () => {
@@ -182,7 +182,7 @@ describe('faults', () => {
     assert.match(data.faults[0]!.label, /^partition \{2\} \| \{1\}/)
   })
 
-  it('of every kind name the affected nodes', () => {
+  it('name the affected nodes, for every kind of fault', () => {
     const faults: [Fault, FaultSpan['lanes'], number][] = [
       [{ kind: 'latency', from: 0, to: 1, extraMs: 5, forMs: 20 }, [0, 1], 20],
       [{ kind: 'bandwidth', hosts: [1], bytesPerMs: 100, queueBytes: 1000, forMs: 20 }, [1], 20],
@@ -198,7 +198,7 @@ describe('faults', () => {
     )
   })
 
-  it('of the disk show where the node crashes', () => {
+  it("include disk damage in the marker of the node's crash", () => {
     const data = collected([
       [1, 1, STARTED],
       [2, 0, { kind: 'fault', fault: { kind: 'crash', host: 0, forMs: 5, disk: { kind: 'lost' } } }],
@@ -209,7 +209,7 @@ describe('faults', () => {
     assert.match(data.marks[1]!.detail, /its ring-id file is lost/)
   })
 
-  it('end with the run', () => {
+  it('end when the run ends, if they are still active', () => {
     const data = collected([
       [10, 0, { kind: 'fault', fault: partition }],
       [12, 1, STARTED],
@@ -225,7 +225,7 @@ describe('faults', () => {
     )
   })
 
-  it('show a stopped node for the actual duration of its stall', () => {
+  it('show a paused node for the actual duration of its pause', () => {
     const data = collected([
       [1, 1, STARTED],
       [2, 0, { kind: 'fault', fault: { kind: 'pause', host: 0, forMs: 100, inputFirst: true } }],
@@ -245,7 +245,7 @@ describe('faults', () => {
   })
 })
 
-describe('a long run', () => {
+describe('the timeline of a long simulator run', () => {
   it('limits its lines, phases, notes and faults, and reports what is omitted', () => {
     const events: [number, number, SimEventBody][] = [[0, 1, STARTED]]
     const formed = { nodeId: 1, seq: 8 }
@@ -300,7 +300,7 @@ describe('a long run', () => {
   })
 })
 
-describe('the HTML file', () => {
+describe("the HTML file of the simulator's timeline", () => {
   const evil = '</script><script>alert(1)</script><!-- <img src=x onerror=alert(2)> " \' & \u2028'
 
   it('embeds any text as data', () => {

@@ -10,12 +10,12 @@ import { loadRelease, RELEASED_VERSIONS, THIS_BUILD } from '../../support/releas
 import { checkSaContent } from '../../support/releases/sa-content.js'
 
 for (const version of RELEASED_VERSIONS) {
-  describe(`a node with the files of ${version}`, { timeout: 300_000 }, () => {
+  describe(`this release, with state files written by ${version},`, { timeout: 300_000 }, () => {
     const folder = filesOf(version)
 
     testStoredBackup(folder, () => loadRelease(THIS_BUILD))
 
-    it('restores a backup of the directory of one killed node', async t => {
+    it('backs up and restores the state directory of one killed node', async t => {
       const nodes = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, {})
       const { backupStoppedNode, restoreBackup } = nodes.release.library
       const [path, stateDir] = [join(folder, 'stopped.backup'), join(folder, 'killed')]

@@ -7,7 +7,10 @@ import { filesOf } from '../../support/releases/read-state.js'
 import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 import { unless } from '../../support/requirements.js'
 
-describe('a node with the files of 0.3.0', { skip: unless('binding', 'loopback network'), timeout: 300_000 }, () => {
+describe('a node started on state files written by 0.3.0', {
+  skip: unless('binding', 'loopback network'),
+  timeout: 300_000,
+}, () => {
   const folder = filesOf('0.3.0')
 
   testStoredPrimary(folder, () => THIS_BUILD)

@@ -20,8 +20,8 @@ async function start(t: TestContext, options?: TestClusterOptions): Promise<Test
 
 const ringsOf = (cluster: TestCluster): string[] => cluster.nodes.map(node => node.members.join(''))
 
-describe('a test cluster', () => {
-  it('splits into the given groups and the rest, and heals', async t => {
+describe('a simulated cluster from createTestCluster', () => {
+  it('partitions into the given groups and the remaining nodes, and heals', async t => {
     const cluster = await start(t)
     await cluster.partition([1], [2])
     assert.deepEqual(ringsOf(cluster), ['1', '2', '3'])
@@ -34,7 +34,7 @@ describe('a test cluster', () => {
     assert.equal(await cluster.node(1).map('m').get('key', { local: true }), 'written by the majority')
   })
 
-  it('has moved a lock when a fault resolves, and a restarted node has caught up', async t => {
+  it('resolves a fault call only after locks have moved and a restarted node has caught up', async t => {
     const lines: string[] = []
     const cluster = await start(t, { log: ({ message }, nodeId) => lines.push(`${nodeId}: ${message}`) })
     const first = await cluster.node(1).lock('a')
@@ -59,7 +59,7 @@ describe('a test cluster', () => {
     assert.ok(lines.some(line => /^3: A new membership/.test(line)))
   })
 
-  it('lets a node stop cleanly, which frees its lock without a lease', async t => {
+  it('frees the lock of a node that stops cleanly, without waiting for its lease', async t => {
     const cluster = await start(t)
     await cluster.node(1).lock('a')
     const before = cluster.now()
@@ -69,7 +69,7 @@ describe('a test cluster', () => {
     assert.ok(cluster.now() - before < 1000)
   })
 
-  it('starts another service on all nodes when one node uses it', async t => {
+  it('starts an SA Forum service on all nodes when one node uses it', async t => {
     const cluster = await start(t)
     sa.saUseCluster(cluster.node(1))
     t.after(() => sa.saUseCluster(undefined))
@@ -79,7 +79,7 @@ describe('a test cluster', () => {
     assert.equal(statuses.find(({ service }) => service === 'sa locks')?.isReady, true)
   })
 
-  it('kills a node while another is closing', async t => {
+  it('can kill a node while another node is closing', async t => {
     const cluster = await start(t, { nodes: 3 })
     await Promise.all([cluster.node(2).close(), cluster.kill(1)])
     assert.deepEqual(cluster.nodes, [cluster.node(3)])
@@ -97,7 +97,7 @@ describe('a test cluster', () => {
   })
 })
 
-describe('the clock of a test cluster', () => {
+describe('the virtual clock of a test cluster', () => {
   it('ignores real time, and expires locks, waits and entries when it is advanced', async t => {
     const cluster = await start(t)
     const [began, ring] = [cluster.now(), cluster.node(1).ring]
@@ -129,7 +129,7 @@ describe('the clock of a test cluster', () => {
     }
   })
 
-  it('advances even if the application is never idle, and within a promise that it waits for', async t => {
+  it('advances even if the application is never idle, or calls advance() inside advanceUntil()', async t => {
     const cluster = await start(t, { nodes: 1 })
     const until = cluster.now() + 2000
     const load = async (): Promise<number> => {
@@ -141,7 +141,7 @@ describe('the clock of a test cluster', () => {
     assert.equal(await cluster.advanceUntil(load()), 500)
   })
 
-  it('is not bypassed by the code of the services', () => {
+  it('is not bypassed by real timers in the coordination and replication code', () => {
     const real = /performance\.now|Date\.now|(?<![\w.])set(Timeout|Interval)\b|startTimer\(|(?<!#)\bclock\(\)/
     // Timers for real disks, backups and the coordination server keep real time.
     const withIo = /storage|backup-|server|served-clients|moved-folder|primary-file/
@@ -158,14 +158,14 @@ describe('the clock of a test cluster', () => {
 })
 
 describe('misuse of a test cluster', () => {
-  it('in its options is reported', async () => {
+  it('is reported for invalid options', async () => {
     const create = (options: unknown): Promise<unknown> => createTestCluster(options as TestClusterOptions)
     await assert.rejects(create(3), /must be an object, not 3/)
     await assert.rejects(create({ nodes: 17 }), /nodes must be a whole number from 1 to 16, not 17/)
     await assert.rejects(create({ node: 3 }), { name: 'TypeError', message: /'node'.*'nodes'/ })
   })
 
-  it('in a call is reported, and changes nothing', async t => {
+  it('is reported for invalid call arguments, and changes nothing', async t => {
     const cluster = await start(t)
     const began = cluster.now()
     const mistakes: [Promise<unknown>, RegExp][] = [
@@ -196,8 +196,8 @@ describe('misuse of a test cluster', () => {
   })
 })
 
-describe('a program with a test cluster', () => {
-  it('passes the test of the manual without the right to write, start threads or load native code', async () => {
+describe('an application test that uses a test cluster', () => {
+  it("runs the manual's example without permission to write, start threads or load native code", async () => {
     const permission = process.allowedNodeEnvironmentFlags.has('--permission') ? '' : 'experimental-'
     const program = `${exampleOf('docs/how-to/test-applications.md', 'first-test')}
       import { createHook } from 'node:async_hooks'
@@ -212,7 +212,7 @@ describe('a program with a test cluster', () => {
     assert.doesNotMatch(child.stderr, /still open/)
   })
 
-  it('awaits a timeout as the manual does', async t => {
+  it('can await a timeout as the manual shows', async t => {
     const cluster = await createTestCluster({ nodes: 3 })
     t.after(() => cluster.close())
     const source = `export default async (assert, cluster, order) => {

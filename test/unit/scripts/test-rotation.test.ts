@@ -12,7 +12,7 @@ const SHARES = Array.from({ length: rotation.SHARES }, (_, i) => i + 1)
 const jobsOfRun: (tests: string[], share: number, changed: string[]) => string[] = rotation.jobsOfRun
 const secondsOf = (jobs: string[]) => jobs.reduce((sum, job) => sum + ROTATING.get(job)!, 0)
 
-describe('the rotating jobs of CI', () => {
+describe('the test jobs that rotate between CI runs', () => {
   it('are test files and scripts that exist', () => {
     const { scripts } = JSON.parse(readFileSync(new URL('package.json', ROOT), 'utf8'))
     const exists = (job: string) => job in scripts || existsSync(new URL(`${job}.test.ts`, ROOT))
@@ -22,12 +22,12 @@ describe('the rotating jobs of CI', () => {
     )
   })
 
-  it('are each in exactly one share', () => {
+  it('are each in exactly one shard', () => {
     const jobs = [...ROTATING.keys()]
     assert.deepEqual(SHARES.flatMap(share => jobsOfRun(jobs, share, [])).sort(), jobs.sort())
   })
 
-  it('make shares that differ by less than 5 %, unless one job fills a share', () => {
+  it('form shards whose durations differ by less than 5 %, unless one job fills a shard', () => {
     const seconds = SHARES.map(share => jobsOfRun([], share, []))
       .filter(jobs => jobs.length > 1)
       .map(secondsOf)
@@ -35,22 +35,22 @@ describe('the rotating jobs of CI', () => {
   })
 })
 
-describe('every run of CI', () => {
+describe('every CI run', () => {
   const runsEachTime = (tests: string[]) => {
     for (const share of SHARES) assert.deepEqual(jobsOfRun(tests, share, []).slice(0, tests.length), tests)
   }
 
-  it('has a new test file of any tier', () => {
+  it('includes a newly added test file of any tier', () => {
     runsEachTime(['unit', 'isolated', 'sim', 'integration', 'mutations', 'interop'].map(tier => `test/${tier}/new`))
   })
 
-  it('has an upgrade, and the core of interoperation with the C daemon', () => {
+  it('includes the upgrade tests and the core interoperability tests with the C daemon', () => {
     const upgrades = ['upgrade', 'worker-upgrade']
     const core = ['daemon', 'knet', 'udp', 'udpu', 'votequorum', 'ipc', 'libraries', 'pacemaker']
     runsEachTime([...upgrades, ...core].map(name => `test/interop/${name}`))
   })
 
-  it('adds changed tests of other shares, the latest first, within a limit', () => {
+  it('adds changed tests from other shards, newest first, up to a time limit', () => {
     const share = jobsOfRun([], 1, [])
     const changed = [...ROTATING.keys()].filter(job => !share.includes(job)).reverse()
     const added = jobsOfRun([], 1, ['test/interop/deleted', ...changed]).slice(share.length)

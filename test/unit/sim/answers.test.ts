@@ -44,8 +44,8 @@ const swap = (key: string, expected: string | null, value: string): ObjectComman
   value,
 })
 
-describe('the answers of replicas', () => {
-  it('are right where each follows from the commands before it, key by key', () => {
+describe("the simulator's linearizability check of replica results", () => {
+  it('accepts results that follow from the preceding commands on each key', () => {
     const trace = new Trace()
     trace.submit('a', put('x', '1'), 'put', '').submit('b', swap('y', null, '1'), 'set', 'a')
     trace.submit('c', swap('x', '1', '2'), 'set', 'ab')
@@ -53,13 +53,13 @@ describe('the answers of replicas', () => {
     assert.deepEqual([trace.checker.checked, trace.checker.undecided], [2, 0])
   })
 
-  it('are wrong where one comes from a stale copy (R3)', () => {
+  it('rejects a result from a stale replica (R3)', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     trace.submit('b', swap('x', '0', '2'), 'found null', 'a')
     assert.equal(trace.found('ab'), "R3 node 1 b on x returned 'found null', which no order of the commands explains")
   })
 
-  it('are wrong where one comes before its command is applied, and another command is first (R3)', () => {
+  it('rejects a result that was returned early and contradicts the final command order (R3)', () => {
     const trace = new Trace()
     const early = trace.call('a', swap('x', null, '1'), 1)
     trace.answers.answered(early, 'set', '')
@@ -68,7 +68,7 @@ describe('the answers of replicas', () => {
     assert.match(trace.found('ba'), /^R3 .* 'set', which no order of the commands explains$/)
   })
 
-  it('do not count from a state that gave way when nodes had parted', () => {
+  it('ignores results from the losing side of a partition', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     // Two sides go on from there. The one with b loses.
     trace.submit('b', swap('x', '1', '2'), 'set', 'a').submit('c', swap('x', '1', '3'), 'set', 'a')
@@ -77,14 +77,14 @@ describe('the answers of replicas', () => {
     assert.equal(trace.found('acd'), '')
   })
 
-  it('count from a state that gave way for no reason (R3)', () => {
+  it('rejects the loss of an acknowledged command when there was no partition (R3)', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     trace.answers.mayLose()
     trace.submit('b', put('x', '2'), 'put', 'a').submit('c', put('x', '3'), 'put', 'a')
     assert.match(trace.found('ac'), /^R3 node 1 b was acknowledged and is lost, although no node was partitioned/)
   })
 
-  it('may be lost with the last replica that has the state, and no earlier', () => {
+  it('allows acknowledged commands to be lost only with the last replica that holds the state', () => {
     for (const last of [true, false]) {
       const trace = new Trace().submit('a', put('x', '1'), 'put', '').submit('b', put('x', '2'), 'put', 'a')
       trace.answers.holds(1, () => 'ab')
@@ -99,7 +99,7 @@ describe('the answers of replicas', () => {
     }
   })
 
-  it('may be lost where the only other holder is behind and cut off', () => {
+  it('allows a lost command if the only other replica is lagging and partitioned', () => {
     for (const isCutOff of [true, false]) {
       const trace = new Trace().submit('a', put('x', '1'), 'put', '').submit('b', put('x', '2'), 'put', 'a')
       trace.answers.holds(1, () => 'ab')
@@ -109,7 +109,7 @@ describe('the answers of replicas', () => {
     }
   })
 
-  it('may be missing; the command has happened where it shows', () => {
+  it('accepts a command without a result, whether or not it was applied', () => {
     const trace = new Trace()
     trace.call('a', put('x', '1'), 2)
     trace.call('lost', put('x', '9'), 3)
@@ -118,14 +118,14 @@ describe('the answers of replicas', () => {
     assert.equal(trace.found('ab'), '')
   })
 
-  it('are wrong where they show a command that no state has (R3)', () => {
+  it('rejects a result that reflects a command that no replica has applied (R3)', () => {
     const trace = new Trace()
     trace.call('lost', put('x', '9'), 3)
     trace.submit('a', swap('x', '9', '2'), 'set', '')
     assert.match(trace.found('a'), /^R3 node 1 a on x returned 'set'/)
   })
 
-  it('are counted as undecided where too many commands are open', () => {
+  it('counts a key as undecided if too many of its commands are concurrent', () => {
     const trace = new Trace()
     const calls = Array.from({ length: MAX_OPEN_OPERATIONS + 1 }, (_, i) => trace.call(`${i}`, put('x', `${i}`), i))
     for (const call of calls) trace.answers.answered(call, 'put', '')
@@ -133,7 +133,7 @@ describe('the answers of replicas', () => {
     assert.deepEqual([trace.checker.checked, trace.checker.undecided], [0, 1])
   })
 
-  it('do not count when no replica has a state in the end', () => {
+  it('ignores all results if no replica has a state at the end', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     trace.answers.mayLose()
     assert.equal(trace.found(undefined), '')

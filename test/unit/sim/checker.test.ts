@@ -79,8 +79,8 @@ function excused(trace: Trace): string[] {
   return trace.checker.model.excused.map(({ property }) => property)
 }
 
-describe('a trace of a correct ring', () => {
-  it('violates nothing through sends, a partition, holes, a crash, a restart and a merge', () => {
+describe('the virtual synchrony checker on a correct trace', () => {
+  it('reports no violation across sends, a partition, gaps, a crash, a restart and a merge', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p1, A, 1)
@@ -110,7 +110,7 @@ describe('a trace of a correct ring', () => {
     assert.deepEqual(found, [])
   })
 
-  it('may count across the wrap of the sequence numbers', () => {
+  it('accepts sequence numbers that wrap around', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       for (const seq of [0xfffffffe, 0xffffffff, 0, 1]) {
@@ -124,8 +124,8 @@ describe('a trace of a correct ring', () => {
   })
 })
 
-describe('the checker finds', () => {
-  it('B1: a packet that nobody numbered', () => {
+describe('the virtual synchrony checker detects', () => {
+  it('a delivered packet that no node has sent (B1)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -135,7 +135,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B1'])
   })
 
-  it('B1: a packet under the name of another member', () => {
+  it('a packet that is attributed to the wrong sender (B1)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -144,7 +144,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B1'])
   })
 
-  it('B2: a packet delivered twice', () => {
+  it('a packet that is delivered twice (B2)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -154,7 +154,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B2'])
   })
 
-  it('B3: a packet of the ring before, delivered after the next one is installed', () => {
+  it('a packet of the previous ring that is delivered after the next ring is installed (B3)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p2, A, 1)
@@ -165,7 +165,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B3'])
   })
 
-  it('B3: a packet numbered in a transitional configuration', () => {
+  it('a packet that is sent in a transitional configuration (B3)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.transitional(p1, B, [1])
@@ -174,7 +174,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B3'])
   })
 
-  it('B4: a sender that is not a member', () => {
+  it('a packet whose sender is not a member (B4)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p2, A, 1)
@@ -183,7 +183,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B4'])
   })
 
-  it('B4: a delivery before the first configuration, and one after a crash', () => {
+  it('a delivery before the first configuration, or after a crash (B4)', () => {
     for (const prepare of [(trace: Trace) => trace.start(3), (trace: Trace) => crashed(trace)]) {
       const found = violated(trace => {
         const [p1] = trace.together(2) as [number, number]
@@ -198,7 +198,7 @@ describe('the checker finds', () => {
     }
   })
 
-  it('B5: a packet whose bytes have changed', () => {
+  it('a packet whose bytes have changed (B5)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p1, A, 1, 77)
@@ -207,7 +207,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B5'])
   })
 
-  it('B6: packets of one sender out of order', () => {
+  it('packets of one sender that are delivered out of order (B6)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -219,7 +219,7 @@ describe('the checker finds', () => {
     assert.ok(found.includes('B6'), found.join())
   })
 
-  it('C1: a configuration without the process itself', () => {
+  it('a regular configuration that omits the local process (C1)', () => {
     const found = violated(trace => {
       const p1 = trace.start(1)
       trace.install(p1, A, [2, 3])
@@ -227,7 +227,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C1'])
   })
 
-  it('C1: a transitional configuration without the process itself', () => {
+  it('a transitional configuration that omits the local process (C1)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.transitional(p1, B, [2])
@@ -235,7 +235,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C1'])
   })
 
-  it('C2: two memberships under one ring id', () => {
+  it('two different memberships under one ring id (C2)', () => {
     const found = violated(trace => {
       const p1 = trace.start(1)
       const p2 = trace.start(2)
@@ -245,7 +245,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C2'])
   })
 
-  it('C2: two transitional memberships of one move', () => {
+  it('two different transitional memberships for the same ring change (C2)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(3) as [number, number, number]
       trace.transitional(p1, B, [1, 2])
@@ -254,7 +254,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C2'])
   })
 
-  it('C3: a ring sequence that does not grow, across a restart too', () => {
+  it('a ring sequence number that does not increase across a restart (C3)', () => {
     const found = violated(trace => {
       const p1 = trace.start(1)
       trace.install(p1, B, [1])
@@ -264,7 +264,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C3'])
   })
 
-  it('C4: a regular configuration without a transitional one', () => {
+  it('a regular configuration without a preceding transitional configuration (C4)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.regular(p1, B, [1, 2])
@@ -272,7 +272,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C4'])
   })
 
-  it('C4: two transitional configurations in a row', () => {
+  it('two transitional configurations in a row (C4)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.transitional(p1, B, [1])
@@ -281,7 +281,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C4'])
   })
 
-  it('C4: a transitional member that was not in the ring before', () => {
+  it('a transitional member that was not in the previous ring (C4)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.transitional(p1, B, [1, 3])
@@ -289,7 +289,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C4'])
   })
 
-  it('C4: one that moved along and is missing among the transitional members', () => {
+  it('a transitional configuration that omits a node that moved between the same two rings (C4)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.install(p1, B, [1, 2], [1])
@@ -299,7 +299,7 @@ describe('the checker finds', () => {
     assert.ok(found.includes('C4'), found.join())
   })
 
-  it('C4: another previous ring than the process was in', () => {
+  it('a configuration change that names the wrong previous ring (C4)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.transitional(p1, D, [1], B)
@@ -307,7 +307,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C4'])
   })
 
-  it('C5: a transitional member that came to the ring from elsewhere', () => {
+  it('a transitional member that came from a different ring (C5)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.install(p2, C, [2], [2])
@@ -317,7 +317,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C5'])
   })
 
-  it('C5: a transitional member that never installs the ring and is not excluded later', () => {
+  it('a transitional member that never installs the ring and is not excluded later (C5)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.install(p1, B, [1, 2], [1, 2])
@@ -326,7 +326,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C5'])
   })
 
-  it('C5: the same when nothing follows', () => {
+  it('a transitional member that has not installed the ring when the trace ends (C5)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.install(p1, B, [1, 2], [1, 2])
@@ -335,7 +335,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C5'])
   })
 
-  it('C6: a member that never installs the ring', () => {
+  it('a member that never installs the ring (C6)', () => {
     const found = violated(trace => {
       const p1 = trace.start(1)
       trace.start(2)
@@ -345,7 +345,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C6'])
   })
 
-  it('C7: a packet numbered on a ring that is not installed', () => {
+  it('a packet that is sent on a ring that its sender has not installed (C7)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.send(p1, B, 1)
@@ -353,7 +353,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C7'])
   })
 
-  it('C7: a packet numbered before all members have installed the ring', () => {
+  it('a packet that is sent before all members have installed the ring (C7)', () => {
     const found = violated(trace => {
       const p1 = trace.start(1)
       trace.start(2)
@@ -363,7 +363,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C7'])
   })
 
-  it('C7: a delivery of a ring that is not installed', () => {
+  it('a delivery from a ring that the receiver has not installed (C7)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       for (const p of [p1, p2]) trace.install(p, B, [1, 2], [1, 2])
@@ -375,7 +375,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['C7'])
   })
 
-  it('D1: an own packet that does not come back', () => {
+  it('a packet that is not delivered to its own sender before the next ring (D1)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -384,7 +384,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D1'])
   })
 
-  it('D1: the same when nothing follows', () => {
+  it('a packet that is not delivered to its own sender when the trace ends (D1)', () => {
     const found = violated(trace => {
       const p1 = trace.start(1)
       trace.install(p1, A, [1])
@@ -394,7 +394,7 @@ describe('the checker finds', () => {
     assert.ok(found.includes('D1'), found.join())
   })
 
-  it('D2: two that moved together with different deliveries', () => {
+  it('two nodes that move to the same ring after delivering different packets (D2)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p3, A, 1)
@@ -408,7 +408,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D2'])
   })
 
-  it('D3: a packet without one that its sender had seen', () => {
+  it('a packet that is delivered without a packet that causally precedes it (D3)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p1, A, 1)
@@ -421,7 +421,7 @@ describe('the checker finds', () => {
     assert.equal(found[0], 'D3')
   })
 
-  it('D4: two packets under one number', () => {
+  it('two packets that are sent with the same sequence number (D4)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -430,7 +430,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D4'])
   })
 
-  it('D4: a number that is skipped', () => {
+  it('a sequence number that is skipped (D4)', () => {
     const found = violated(trace => {
       const [p1] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -439,7 +439,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D4'])
   })
 
-  it('D4: a transitional configuration at another place of the order', () => {
+  it('a transitional configuration that nodes deliver at different points in the total order (D4)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p3, A, 1)
@@ -452,7 +452,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D4'])
   })
 
-  it('D4: different packets under one number, where the sender is not to be asked', () => {
+  it('two receivers that deliver different content for one sequence number (D4)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p1, A, 1, 5)
@@ -462,7 +462,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['B5', 'D4'])
   })
 
-  it('D5: a hole in a regular configuration', () => {
+  it('a gap in the deliveries of a regular configuration (D5)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(2) as [number, number]
       trace.send(p1, A, 1)
@@ -472,7 +472,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D5'])
   })
 
-  it('D6: a hole at a packet whose sender came along', () => {
+  it('a delivery gap at a packet whose sender is in the transitional configuration (D6)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(3) as [number, number, number]
       trace.send(p1, A, 1)
@@ -483,7 +483,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D6'])
   })
 
-  it('D6: a hole at a packet that another one who came along has', () => {
+  it('a delivery gap at a packet that another transitional member has (D6)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p3, A, 1)
@@ -496,7 +496,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D6'])
   })
 
-  it('D6: behind a hole, a packet of one who did not come along', () => {
+  it('a packet of a departed node that is delivered after a gap (D6)', () => {
     const found = violated(trace => {
       const [, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p3, A, 1)
@@ -508,7 +508,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D6'])
   })
 
-  it('D7: a lower number after a higher one', () => {
+  it('a lower sequence number that is delivered after a higher one (D7)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p3, A, 1)
@@ -522,7 +522,7 @@ describe('the checker finds', () => {
   })
 })
 
-describe('after the disk of a node was damaged', () => {
+describe('the virtual synchrony checker, after a node has lost its stored ring id,', () => {
   /**
    * Nodes 1 and 2 in ring A; 1 crashes and forgets, and forms A again, alone, while 2 is still in it, or after 2 has
    * left. Returns the processes of both.
@@ -540,7 +540,7 @@ describe('after the disk of a node was damaged', () => {
     return [again, p2]
   }
 
-  it('it may form a ring under an id that it used before, with other members and packets', () => {
+  it('lets that node reuse a ring id with other members and packets', () => {
     const found = violated(trace => {
       const [again, p2] = reuse(trace, true)
       trace.send(again, A, 1, 200)
@@ -552,7 +552,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, [])
   })
 
-  it('others stay in the ring that they were in', () => {
+  it('lets the other nodes continue in the old ring with the reused id', () => {
     const found = violated(trace => {
       const [, p2] = reuse(trace)
       trace.send(p2, A, 2, 300)
@@ -561,7 +561,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, [])
   })
 
-  it('a member may install the ring of before after its creator has crashed, and another the new one', () => {
+  it('lets a member install the old ring after its creator has crashed and reused the id', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = [trace.start(1), trace.start(2), trace.start(3)]
       trace.install(p1, A, [1, 2])
@@ -574,7 +574,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, [])
   })
 
-  it('a ring that its creator has not installed itself is still the one of before', () => {
+  it('treats a ring that its creator never installed as the old ring with that id', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = [trace.start(1), trace.start(2), trace.start(3)]
       trace.install(p1, { nodeId: 1, seq: 1 }, [1])
@@ -588,7 +588,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, [])
   })
 
-  it('C2 still holds in the second ring of an id', () => {
+  it('still detects conflicting memberships in the new ring with a reused id (C2)', () => {
     const found = violated(trace => {
       const p3 = trace.start(3)
       trace.install(p3, { nodeId: 3, seq: 1 }, [3])
@@ -602,7 +602,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, ['C2'])
   })
 
-  it('C2 still holds between those who are in the first ring of an id', () => {
+  it('still detects conflicting memberships in the old ring with a reused id (C2)', () => {
     const found = violated(trace => {
       const p3 = trace.start(3)
       const [p1, p2] = [trace.start(1), trace.start(2)]
@@ -616,7 +616,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, ['C2'])
   })
 
-  it('C2 still holds for the ids of other nodes, and for those that the disk still knows', () => {
+  it('still detects conflicting memberships for ring ids that were not lost (C2)', () => {
     for (const [damaged, remains] of [
       [3, 0],
       [1, A.seq],
@@ -632,7 +632,7 @@ describe('after the disk of a node was damaged', () => {
     }
   })
 
-  it('C3 still holds for everybody else, and above what the disk still knows', () => {
+  it('still requires increasing ring sequence numbers where they were not lost (C3)', () => {
     for (const [nodeId, damaged, remains] of [
       [2, 1, 0],
       [1, 1, A.seq],
@@ -648,7 +648,7 @@ describe('after the disk of a node was damaged', () => {
     }
   })
 
-  it('C3 holds for it again from where it begins', () => {
+  it("requires increasing ring sequence numbers again from that node's restart on (C3)", () => {
     const found = violated(trace => {
       const [again] = reuse(trace)
       trace.crash(again)
@@ -657,7 +657,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(found, ['C3'])
   })
 
-  it('packets of the two rings of an id are told apart (B1, D4)', () => {
+  it('distinguishes the packets of two rings with the same id (B1, D4)', () => {
     const foreign = violated(trace => {
       const [again] = reuse(trace, true)
       trace.deliver(again, A, 1, 1, 100)
@@ -671,7 +671,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(twice, ['D4'])
   })
 
-  it('nothing is demanded of those who were in two rings of one id at the same time, nor of whom they meet later', () => {
+  it('excuses nodes in two concurrent rings with the same id, and nodes that they merge with later', () => {
     const trace = new Trace()
     const [p3, p4] = [trace.start(3), trace.start(4)]
     trace.install(p3, { nodeId: 3, seq: 4 }, [3])
@@ -689,7 +689,7 @@ describe('after the disk of a node was damaged', () => {
     assert.deepEqual(trace.found, ['B1'], 'of node 4, which has met none of them, everything is')
   })
 
-  it('the trace knows whether two rings of one id are lived in', () => {
+  it('tracks whether two rings with the same id are active at once', () => {
     const trace = new Trace()
     const [again] = reuse(trace)
     assert.equal(trace.checker.model.sharesId, true)

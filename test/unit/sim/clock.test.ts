@@ -9,8 +9,8 @@ const offset = fc.integer({ min: 0, max: 1_000_000 })
 const rate = fc.double({ min: 0.9, max: 1.1, noNaN: true })
 const moment = fc.double({ min: 0, max: LONGEST_MS, noNaN: true })
 
-describe('the clock of a host', () => {
-  it('shows a deadline as past, and by nothing that matters, at the virtual time that it gives for it', () => {
+describe('the clock of a simulated host', () => {
+  it('converts a local deadline to a virtual time at which the deadline has just passed', () => {
     fc.assert(
       fc.property(offset, rate, moment, (offsetMs, perMs, local) => {
         const clock = new HostClock(offsetMs, perMs)
@@ -21,7 +21,7 @@ describe('the clock of a host', () => {
     )
   })
 
-  it('gives a virtual time back that was converted, as closely as numbers go', () => {
+  it('round-trips a virtual time within floating-point precision', () => {
     fc.assert(
       fc.property(offset, rate, moment, (offsetMs, perMs, virtual) => {
         const clock = new HostClock(offsetMs, perMs)
@@ -39,19 +39,19 @@ describe('the clock of a host', () => {
     )
   })
 
-  it('has no time for what never comes, and one long past for what is wanted at once', () => {
+  it('preserves infinite deadlines, and converts a past deadline to a past virtual time', () => {
     const clock = new HostClock(1000, 1.1)
     assert.equal(clock.virtual(Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY)
     assert.equal(clock.virtual(Number.NEGATIVE_INFINITY), Number.NEGATIVE_INFINITY)
     assert.ok(clock.virtual(0) < 0)
   })
 
-  it('runs forward only', () => {
+  it('rejects a rate of zero or NaN', () => {
     assert.throws(() => new HostClock(0, 0), RangeError)
     assert.throws(() => new HostClock(0, Number.NaN), RangeError)
   })
 
-  it('is described by how far off it is', () => {
+  it('formats its drift in ppm', () => {
     assert.equal(describeRate(1.00025), '+250 ppm')
     assert.equal(describeRate(0.95), '-50000 ppm')
   })

@@ -45,8 +45,8 @@ function trace() {
   return { stage, committed: stage.committed, one, two, three }
 }
 
-describe('a committed history', () => {
-  it('is right where all copies have beginnings of it, and a late one gets the state', () => {
+describe("the simulator's checker of committed logs", () => {
+  it('accepts replicas that each hold a prefix of the log, and a state transfer to a late replica', () => {
     const { stage, committed, one, two, three } = trace()
     const call = stage.call(one, 'a')
     stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -61,20 +61,20 @@ describe('a committed history', () => {
     assert.deepEqual([committed.committed, committed.answered, committed.reads], [2, 1, 1])
   })
 
-  it('has one entry at each place (R4)', () => {
+  it('detects two different entries at one log position (R4)', () => {
     const { stage, one, two } = trace()
     stage.told(one, 'begin', 'a').told(two, 'begin', 'b')
     assert.equal(stage.found, "R4 replica 2 has 'b' at 2, where others have 'a'")
   })
 
-  it('never goes back at a copy (R4)', () => {
+  it('detects a replica whose log position goes backwards (R4)', () => {
     const { stage, committed, one } = trace()
     stage.told(one, 'begin', 'a')
     committed.takesOver(one, { origin: 'begin', count: 1 }, 7)
     assert.equal(stage.found, 'R4 replica 1 goes back from 2 to 1')
   })
 
-  it('leads to one state at each place (R4)', () => {
+  it('detects different states at the same log position (R4)', () => {
     const { stage, committed, one, two } = trace()
     stage.told(one, 'begin').told(two, 'begin')
     committed.looked(one, one.place, 7)
@@ -82,7 +82,7 @@ describe('a committed history', () => {
     assert.equal(stage.found, 'R4 replica 2 has another state after 1 entries than others had')
   })
 
-  it('is followed by another one only when no copy has it (R4)', () => {
+  it('allows a new log only when no replica has the previous log (R4)', () => {
     for (const isLost of [true, false]) {
       const { stage, committed, one, two, three } = trace()
       stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -94,7 +94,7 @@ describe('a committed history', () => {
     }
   })
 
-  it('is never followed by another one when it is on disk (R4)', () => {
+  it('never allows a new log if the previous log is on disk (R4)', () => {
     const { stage, committed, one, two } = trace()
     committed.isDurable = true
     stage.told(one, 'begin')
@@ -103,7 +103,7 @@ describe('a committed history', () => {
     assert.equal(stage.found, 'R4 replica 2 starts a new history, although disks have the previous one')
   })
 
-  it('is everywhere in the end, unless all wait (R4)', () => {
+  it('requires the whole log on every replica at the end, unless all replicas are blocked (R4)', () => {
     for (const isWaiting of [true, false]) {
       const { stage, committed, one, two } = trace()
       stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -112,7 +112,7 @@ describe('a committed history', () => {
     }
   })
 
-  it('has nothing of what was refused, in either order (R2)', () => {
+  it('detects a command that is both refused and applied, in either order (R2)', () => {
     const before = trace()
     before.committed.wasRefused(before.two, 'a')
     before.stage.told(before.one, 'begin', 'a')
@@ -123,19 +123,19 @@ describe('a committed history', () => {
     assert.equal(after.stage.found, 'R2 replica 2 refuses a, which is applied')
   })
 
-  it('has what was said to be applied (R2)', () => {
+  it('detects a command that is reported as applied but is not in the log (R2)', () => {
     const { stage, committed, one } = trace()
     committed.wasClaimed(one, 'a')
     assert.equal(stage.found, 'R2 replica 1 reports a as applied, but it is not')
   })
 
-  it('has what was answered (R3)', () => {
+  it('detects an acknowledged command that no replica has (R3)', () => {
     const { stage, committed, one } = trace()
     committed.answeredCommand(one, stage.call(one, 'a'), 'put')
     assert.equal(stage.found, 'R3 a was acknowledged, and no replica has it')
   })
 
-  it('shows in a read after a sync as far as it was answered (R3)', () => {
+  it('detects a read after sync that misses an acknowledged command (R3)', () => {
     const { stage, committed, one, two } = trace()
     const call = stage.call(one, 'a')
     stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -144,7 +144,7 @@ describe('a committed history', () => {
     assert.equal(stage.found, 'R3 replica 2 answers read after 1 entries, and 2 show in earlier answers')
   })
 
-  it('explains each answer (R3)', () => {
+  it('detects a result that no order of the commands explains (R3)', () => {
     const { stage, committed, one } = trace()
     const call = stage.call(one, 'a', { op: 'delete', key: 'x' })
     stage.told(one, 'begin', 'a')
@@ -154,15 +154,15 @@ describe('a committed history', () => {
   })
 })
 
-describe('memory', () => {
-  it('is not expected of a replica that joined between the creation of the state and its first entry', () => {
+describe("the simulator's tracking of which replicas hold the state", () => {
+  it('excludes a replica that joined between the creation of the state and its first entry', () => {
     const { stage, committed, one } = trace()
     committed.sawState(['1', '2'])
     stage.told(one, 'begin', 'a')
     assert.equal(committed.remembering.map(({ name }) => name).join(' '), '1 2')
   })
 
-  it('is lost with a copy, and comes back with the state', () => {
+  it('drops a replica that exits, and counts it again after a state transfer', () => {
     const { stage, committed, one, two, three } = trace()
     const remembering = () => committed.remembering.map(({ name }) => name).join(' ')
     assert.equal(remembering(), '1 2 3')

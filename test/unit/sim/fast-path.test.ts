@@ -14,8 +14,8 @@ import { RING, Rotation } from '../../support/sim/rotation.js'
 
 const HOLD_MS = 100
 
-describe('scenarios with the fast path', () => {
-  it('keep all properties, and use shortcuts and fallbacks', () => {
+describe('simulator scenarios with the Totem fast path', () => {
+  it('satisfy all checked properties, and exercise both the fast path and its fallbacks', () => {
     const counts = new Counts()
     for (let seed = 1; seed <= 8; seed++) {
       const result = runScenario(generateScenario(seed, { fastPath: true, nodes: 3, transport: 'udpu' }))
@@ -36,12 +36,12 @@ describe('scenarios with the fast path', () => {
     }
   })
 
-  it('are refused on a legacy wire', () => {
+  it('are rejected with a legacy wire protocol', () => {
     const scenario = { ...generateScenario(1, { fastPath: true, transport: 'udpu' }), wire: '2.4' }
     assert.throws(() => readScenario(scenario), /wire: a legacy wire generation has no fast path/)
   })
 
-  it('are not what an older file describes', () => {
+  it('load with the fast path off from an older file that lacks the setting', () => {
     const { totem, ...rest } = generateScenario(1)
     const { usesFastPath: _, ...older } = totem
     assert.equal(readScenario({ ...rest, totem: older }).totem.usesFastPath, false)

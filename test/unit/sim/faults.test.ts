@@ -16,14 +16,14 @@ import { formatFailure } from '../../../src/sim/trace.js'
 const SEEDS = 500
 const hosts = [{ nodeId: 11 }, { nodeId: 22 }, { nodeId: 33 }]
 
-describe('faults by name', () => {
-  it('are chosen by names and sets', () => {
+describe("the simulator's fault types", () => {
+  it('can be selected by name or by named set', () => {
     assert.deepEqual(parseFaultNames('mtu, clog'), ['mtu', 'clog'])
     assert.deepEqual(parseFaultNames('all'), [...FAULT_NAMES])
     assert.equal(parseFaultNames('gravity'), undefined)
   })
 
-  it('are each in a set besides that of all', () => {
+  it("each belong to a named set other than 'all', with two known exceptions", () => {
     const { all: _, ...others } = FAULT_SETS
     const named = new Set(Object.values(others).flat())
     assert.deepEqual(
@@ -32,7 +32,7 @@ describe('faults by name', () => {
     )
   })
 
-  it('all come up in the seeds of the tests', () => {
+  it('all occur in the seeds that the tests run', () => {
     const kinds = new Set<FaultKind>()
     let [damaged, drifting, misconfigured] = [0, 0, 0]
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -61,7 +61,7 @@ describe('faults by name', () => {
     assert.ok(misconfigured > 5 && misconfigured < 40, `${misconfigured} runs without liveness are few`)
   })
 
-  it('of single links belong to knet, where they come up beside the others', () => {
+  it('include single-link faults only with the knet transport', () => {
     assert.equal(parseFaultNames('link'), undefined)
     assert.deepEqual(parseFaultNames('link,loss', LINK_FAULT_NAMES), ['loss', 'link'])
     assert.deepEqual(parseFaultNames('all', LINK_FAULT_NAMES), [...LINK_FAULT_NAMES])
@@ -72,7 +72,7 @@ describe('faults by name', () => {
     assert.deepEqual([...kinds, 'packets', 'fastpath'].sort(), [...FAULT_KINDS].sort())
   })
 
-  it('named alone are in every scenario', () => {
+  it('occur in every generated scenario when selected alone', () => {
     for (const name of FAULT_NAMES) {
       for (let seed = 1; seed <= 20; seed++) {
         const { conditions, clockRates, misconfigured, faults } = generateScenario(seed, { nodes: 4, faults: [name] })
@@ -84,8 +84,8 @@ describe('faults by name', () => {
   })
 })
 
-describe('a slow clock', () => {
-  it('prolongs the time in which the cluster has to settle, and a fast one does not shorten it', () => {
+describe('a slow clock in a simulated scenario', () => {
+  it('extends the time allowed for the cluster to settle, while a fast clock does not shorten it', () => {
     for (let seed = 1; seed <= 100; seed++) {
       const { clockRates, totem, settleMs } = generateScenario(seed, { nodes: 3, faults: ['clock'] })
       const rounds = settleMs / (totem.tokenTimeoutMs + totem.consensusMs)
@@ -95,16 +95,16 @@ describe('a slow clock', () => {
   })
 })
 
-describe('the line about a run', () => {
-  it('says when a run that passed had no end to look at', () => {
+describe('the summary line of a simulator run', () => {
+  it('notes when a run passed without the cluster having settled', () => {
     const line = (settled: boolean) => formatFailure({ seed: 7, violations: [], settled })
     assert.equal(line(true), 'seed 7 passed')
     assert.equal(line(false), 'seed 7 passed, but did not settle, which the scenario does not require')
   })
 })
 
-describe('a misconfigured node', () => {
-  it('has its own timeouts or window, or a list without another node; nobody else has', () => {
+describe('a misconfigured node in a simulated scenario', () => {
+  it('is the only node with different timeouts, window size or member list', () => {
     const kinds = new Set<string>()
     for (let seed = 1; seed <= 100; seed++) {
       const scenario = { ...generateScenario(seed, { nodes: 4, faults: ['misconfigured'] }), passive: [] }
@@ -132,8 +132,8 @@ describe('a misconfigured node', () => {
   })
 })
 
-describe('the description of a fault', () => {
-  it('says what happens, to whom, and for how long', () => {
+describe('the description of a simulated fault', () => {
+  it('states its effect, the affected nodes and its duration', () => {
     const describe = (fault: Parameters<typeof describeFault>[1]) => describeFault(hosts, fault)
     assert.equal(
       describe({ kind: 'bandwidth', hosts: [0, 2], bytesPerMs: 125, queueBytes: 4096, forMs: 10 }),

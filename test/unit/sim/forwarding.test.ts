@@ -5,14 +5,14 @@ import { runScenario } from '../../../src/sim/run.js'
 import { generateScenario } from '../../../src/sim/scenario.js'
 import { readScenario } from '../../../src/sim/scenario-file.js'
 
-describe('a scenario with forwarding', () => {
+describe('a simulator scenario in which nodes relay messages along the ring', () => {
   for (const [transport, engine] of [
     ['udpu', 'node'],
     ['knet', 'ring'],
   ] as const) {
     const scenario = generateScenario(1, { forwarding: true, nodes: 4, faults: ['crash'], transport, engine })
 
-    it(`has faults while the ring forwards over ${transport}`, () => {
+    it(`injects faults while messages are relayed over ${transport}`, () => {
       const { violations, faultsWhileForwarding } = runScenario(scenario)
       assert.deepEqual(violations, [])
       assert.ok(faultsWhileForwarding > 0)
@@ -23,7 +23,7 @@ describe('a scenario with forwarding', () => {
     })
   }
 
-  it('keeps its link rates and queues after the faults', () => {
+  it('keeps its link rates and queue limits after all faults end', () => {
     const links = new Links(1)
     links.setPermanent([{ bytesPerMs: 100, queueBytes: 2000 }])
     links.begin(0, 1, 1)

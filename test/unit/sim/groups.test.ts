@@ -96,8 +96,8 @@ class Stage {
   }
 }
 
-describe('the checker of groups', () => {
-  it('finds nothing in a correct history', () => {
+describe("the simulator's CPG checker", () => {
+  it('reports no violation in a correct history', () => {
     const stage = new Stage().joined()
     const { one, two, groups } = stage
     for (const length of [40, 0, 5, 2000]) {
@@ -112,7 +112,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, [])
   })
 
-  it('finds a message from nobody (B1)', () => {
+  it('finds a delivered message that no process has sent (B1)', () => {
     const stage = new Stage().joined()
     stage.groups.delivered(stage.one, 2, 99, new Uint8Array(4), 0, 4)
     assert.deepEqual(stage.found, ['B1'])
@@ -159,7 +159,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['D2'])
   })
 
-  it('finds a message that never comes back (D1)', () => {
+  it('finds a message that is never delivered to its own sender (D1)', () => {
     const stage = new Stage().joined()
     stage.accept(stage.one)
     stage.groups.finish()
@@ -180,7 +180,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['D2'])
   })
 
-  it('finds a delivery before the end of the synchronisation (S1)', () => {
+  it('finds a delivery before the synchronisation of a new ring has ended (S1)', () => {
     const stage = new Stage().joined()
     const bytes = stage.accept(stage.one)
     for (const process of [0, 1]) stage.install(process, NEXT, [1, 2])
@@ -188,7 +188,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['S1'])
   })
 
-  it('accepts the same delivery once the group service is synchronised', () => {
+  it('accepts a delivery on a new ring once the CPG service is synchronised', () => {
     const stage = new Stage().joined()
     const bytes = stage.accept(stage.one)
     for (const process of [0, 1]) stage.install(process, NEXT, [1, 2])
@@ -197,7 +197,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, [])
   })
 
-  it('finds a member list that does not follow from the events (S2)', () => {
+  it('finds a member list that contradicts the join and leave events (S2)', () => {
     const stage = new Stage().joined()
     stage.groups.ending(stage.two, 'leave')
     stage.change(
@@ -212,14 +212,14 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['S2'])
   })
 
-  it('finds a leave of one that was not a member (S2)', () => {
+  it('finds a leave event for a process that was not a member (S2)', () => {
     const stage = new Stage()
     stage.change(stage.one, [[1, 10]], [], [[1, 10, CpgReason.JOIN]])
     stage.change(stage.one, [[1, 10]], [[2, 20, CpgReason.NODEDOWN]], [])
     assert.deepEqual(stage.found, ['S2'])
   })
 
-  it('finds a join of one that is a member already (S2)', () => {
+  it('finds a join event for a process that is already a member (S2)', () => {
     const stage = new Stage().joined()
     stage.change(
       stage.one,
@@ -233,14 +233,14 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['S2'])
   })
 
-  it('finds members that disagree about the members at the end (S2)', () => {
+  it('finds members that disagree about the final membership (S2)', () => {
     const stage = new Stage().joined()
     stage.change(stage.one, [[1, 10]], [[2, 20, CpgReason.NODEDOWN]], [])
     stage.groups.finish()
     assert.deepEqual(stage.found, ['S2'])
   })
 
-  it('finds a message completed by different packets (S3)', () => {
+  it('finds a message that members deliver at different packets of the total order (S3)', () => {
     const stage = new Stage().joined()
     const bytes = stage.accept(stage.one)
     stage.packet([stage.one, stage.two])
@@ -250,7 +250,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['S3'])
   })
 
-  it('finds different membership events behind the same rings (S3)', () => {
+  it('finds members that get different membership events after the same ring changes (S3)', () => {
     const stage = new Stage().joined()
     for (const process of [0, 1]) stage.install(process, NEXT, [1, 2])
     for (const session of [stage.one, stage.two]) stage.groups.ringChanged(session, NEXT)
@@ -274,7 +274,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(stage.found, ['S3'])
   })
 
-  it('finds a message to one that has not joined, or has left (S4)', () => {
+  it('finds a message delivered to a process that has not joined, or has left (S4)', () => {
     const before = new Stage()
     const bytes = before.accept(before.one)
     before.deliver(before.one, before.one, bytes)
@@ -288,7 +288,7 @@ describe('the checker of groups', () => {
     assert.deepEqual(after.found, ['S4'])
   })
 
-  it('finds reasons that do not match what happened (S5)', () => {
+  it('finds join and leave reasons that do not match what happened (S5)', () => {
     const cases: ((stage: Stage) => void)[] = [
       stage => stage.change(stage.one, [[1, 10]], [[2, 20, CpgReason.LEAVE]], []),
       stage => stage.change(stage.one, [[1, 10]], [[2, 20, CpgReason.PROCDOWN]], []),

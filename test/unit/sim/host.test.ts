@@ -81,8 +81,8 @@ class Bench {
   }
 }
 
-describe('a host whose socket overflows', () => {
-  it('reads one datagram after the other, and loses what does not fit meanwhile', () => {
+describe('a simulated host with a receive buffer overflow fault', () => {
+  it('reads datagrams slowly, and drops those that do not fit its buffer', () => {
     const bench = new Bench()
     bench.host.beginOverflow(2, 300)
     for (let mark = 1; mark <= 4; mark++) bench.arrive(10, mark)
@@ -100,7 +100,7 @@ describe('a host whose socket overflows', () => {
     assert.equal(bench.network.dropped, 2)
   })
 
-  it('reads the rest at once when it is over, in order', () => {
+  it('reads the buffered datagrams at once, in order, when the fault ends', () => {
     const bench = new Bench()
     bench.host.beginOverflow(2, 1000)
     for (let mark = 1; mark <= 3; mark++) bench.arrive(10, mark)
@@ -110,7 +110,7 @@ describe('a host whose socket overflows', () => {
     assert.equal(bench.host.deadline, Number.POSITIVE_INFINITY)
   })
 
-  it('keeps its timers', () => {
+  it('still fires its timers on time', () => {
     const bench = new Bench()
     bench.host.beginOverflow(20, 1000)
     bench.wanted = bench.host.clock.local(15)
@@ -121,7 +121,7 @@ describe('a host whose socket overflows', () => {
     assert.deepEqual(bench.marks, [])
   })
 
-  it('loses its input with its process, and what the process throws away', () => {
+  it('loses buffered datagrams when its process crashes or discards its input', () => {
     const bench = new Bench()
     bench.host.beginOverflow(2, 200)
     bench.arrive(10, 1)
@@ -135,7 +135,7 @@ describe('a host whose socket overflows', () => {
     assert.deepEqual(bench.marks, [4])
   })
 
-  it('holds as much while it is stopped, and reads it all when it goes on', () => {
+  it('buffers up to the same limit while paused, and reads everything when it resumes', () => {
     const bench = new Bench()
     bench.host.beginOverflow(2, 200)
     bench.host.pause()
@@ -145,9 +145,9 @@ describe('a host whose socket overflows', () => {
   })
 })
 
-describe('a host whose clock is fast or slow', () => {
+describe('a simulated host whose clock is fast or slow', () => {
   for (const rate of [0.9, 0.9997, 1, 1.1]) {
-    it(`calls its node when the deadline has come by that clock, and once (rate ${rate})`, () => {
+    it(`fires its node's timer once, when its own clock reaches the deadline (rate ${rate})`, () => {
       const bench = new Bench(rate)
       const began = bench.host.clock.local(0)
       for (let due = 0.1; due < 500; due = due * 1.7 + 0.013) {
@@ -164,8 +164,8 @@ describe('a host whose clock is fast or slow', () => {
   }
 })
 
-describe('a host whose member list lacks another', () => {
-  it('hears nothing of it and sends it nothing', () => {
+describe('a simulated host whose member list omits a node', () => {
+  it('neither receives from that node nor sends to it', () => {
     const bench = new Bench(1, [1])
     bench.arrive(1, 1)
     assert.deepEqual(bench.marks, [])
@@ -176,8 +176,8 @@ describe('a host whose member list lacks another', () => {
   })
 })
 
-describe('a configuration that changes', () => {
-  it('is learnt at once by a node that runs, and by a stopped one when it goes on', () => {
+describe('a configuration change on a simulated host', () => {
+  it('reaches a running node at once, and a paused node when it resumes', () => {
     const { host, told } = new Bench()
     const { configuration } = host
     configuration.changeKey(7)
@@ -194,7 +194,7 @@ describe('a configuration that changes', () => {
     assert.deepEqual(told.slice(1), ['activate 7', 'cleanUp 7', 'link 0 is gone'])
   })
 
-  it('is as it was in the end, and known to a node that starts', () => {
+  it('is reverted when all faults end, and is known to a node that restarts', () => {
     const { host, told, services } = new Bench()
     host.configuration.changeKey(7)
     host.configuration.removeLink(0)
@@ -211,8 +211,8 @@ describe('a configuration that changes', () => {
   })
 })
 
-describe('the disk of a host', () => {
-  it('is what its node wrote, over a crash, unless it is damaged', () => {
+describe('the disk of a simulated host', () => {
+  it('keeps the ring sequence number across a crash, unless the disk is damaged', () => {
     const bench = new Bench()
     assert.equal(bench.startedWith, 0)
     bench.services?.output.persistRingSequence(40)

@@ -61,10 +61,10 @@ class Wire {
 /** Delays lie between 0.7 and 1.3 times the ordinary one. */
 const LONGEST_DELAY_MS = 1.3 * QUIET_NETWORK.delayMs
 
-describe('a narrow link', () => {
+describe('a simulated link with limited bandwidth', () => {
   const narrow: Fault = { kind: 'bandwidth', hosts: [0], bytesPerMs: 100, queueBytes: 1000, forMs: 50 }
 
-  it('sends one datagram after the other, to whomever they go', () => {
+  it('sends datagrams one at a time, whatever their destination', () => {
     const wire = new Wire()
     wire.fault(0, narrow)
     wire.send(0, 0, 1, 1, 400)
@@ -76,7 +76,7 @@ describe('a narrow link', () => {
     }
   })
 
-  it('drops what finds the queue full, and takes the next when there is room again', () => {
+  it('drops datagrams while its queue is full, and accepts them again when there is room', () => {
     const wire = new Wire()
     wire.fault(0, narrow)
     for (let mark = 1; mark <= 5; mark++) wire.send(0, 0, 1, mark, 300)
@@ -85,7 +85,7 @@ describe('a narrow link', () => {
     assert.deepEqual(wire.runUntil(50).marks, [1, 2, 3, 6])
   })
 
-  it('that is idle takes a datagram longer than its queue', () => {
+  it('accepts a datagram larger than its queue when it is idle', () => {
     const wire = new Wire()
     wire.fault(0, { ...narrow, queueBytes: 10 })
     wire.send(0, 0, 1, 1, 300)
@@ -93,7 +93,7 @@ describe('a narrow link', () => {
     assert.deepEqual(wire.runUntil(50).marks, [1])
   })
 
-  it('delays nobody else, and is wide again afterwards', () => {
+  it('does not delay other senders, and regains its bandwidth when the fault ends', () => {
     const wire = new Wire()
     wire.fault(0, narrow)
     wire.send(0, 1, 0, 1, 1000)
@@ -105,8 +105,8 @@ describe('a narrow link', () => {
   })
 })
 
-describe('a path with a small MTU', () => {
-  it('lets nothing longer through, in both directions, as long as it lasts', () => {
+describe('a simulated path with a small MTU', () => {
+  it('drops larger datagrams in both directions while the fault lasts', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'mtu', hosts: [0, 1], bytes: 500, forMs: 10 })
     wire.send(0, 0, 1, 1, 500)
@@ -119,7 +119,7 @@ describe('a path with a small MTU', () => {
     assert.equal(wire.network.dropped, 2)
   })
 
-  it('has the smallest of several', () => {
+  it('applies the smallest MTU when several faults overlap', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'mtu', hosts: [0, 1], bytes: 500, forMs: 10 })
     wire.fault(0, { kind: 'mtu', hosts: [1, 0], bytes: 1000, forMs: 20 })
@@ -131,8 +131,8 @@ describe('a path with a small MTU', () => {
   })
 })
 
-describe('a clogged path', () => {
-  it('delivers nothing, what was under way included, until it is unclogged', () => {
+describe('a simulated path that is clogged', () => {
+  it('holds back all datagrams, including those in flight, until it is unclogged', () => {
     const wire = new Wire()
     wire.send(0, 0, 1, 1)
     wire.fault(0, { kind: 'clog', from: 0, to: 1, forMs: 10 })
@@ -147,7 +147,7 @@ describe('a clogged path', () => {
     for (const { at } of late) assert.ok(at > 10 && at <= 10 + LONGEST_DELAY_MS)
   })
 
-  it('is open again when all faults end', () => {
+  it('delivers again when all faults end', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'clog', from: 0, to: 1, forMs: 1000 })
     wire.send(0, 0, 1, 1)
@@ -157,8 +157,8 @@ describe('a clogged path', () => {
   })
 })
 
-describe('a swizzle', () => {
-  it('clogs hosts in one order and unclogs them in another', () => {
+describe("the simulator's swizzle fault", () => {
+  it('suspends the traffic of hosts in one order, and resumes it in another', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'swizzle', hosts: [0, 1], back: [1, 0], everyMs: 10, forMs: 20 })
     // From 0: clogged from 0 to 40. From 1: clogged from 10 to 30. What goes between them waits for both.
@@ -181,8 +181,8 @@ describe('a swizzle', () => {
   })
 })
 
-describe('a latency spike', () => {
-  it('delays one direction, and keeps its order when it ends', () => {
+describe('a simulated latency spike', () => {
+  it('delays one direction, and does not reorder datagrams when it ends', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'latency', from: 0, to: 1, extraMs: 20, forMs: 10 })
     wire.send(9, 0, 1, 1)
@@ -195,12 +195,12 @@ describe('a latency spike', () => {
   })
 })
 
-describe('several links between two hosts', () => {
+describe('redundant links between two simulated hosts', () => {
   const sendOn = (wire: Wire, now: number, link: number, mark: number, length = 100) => {
     wire.network.unicast(now, 0, 1, Uint8Array.of(mark, ...Array(length - 1).fill(0)), 0, length, link)
   }
 
-  it('fail one by one, one way, and together with the path', () => {
+  it('can fail individually, in one direction, or all together', () => {
     const wire = new Wire(2)
     wire.fault(0, { kind: 'link', link: 1, senders: [0], receivers: [0, 1, 2], loss: 1, extraMs: 0, forMs: 10 })
     sendOn(wire, 1, 0, 1)
@@ -216,7 +216,7 @@ describe('several links between two hosts', () => {
     assert.deepEqual(wire.runUntil(30).marks.slice(2), [6])
   })
 
-  it('are slower each for itself, and lose a share', () => {
+  it('can each have their own delay and loss rate', () => {
     const wire = new Wire(2)
     wire.fault(0, { kind: 'link', link: 0, senders: [0], receivers: [1], loss: 0.5, extraMs: 20, forMs: 500 })
     for (let i = 0; i < 100; i++) {
@@ -230,7 +230,7 @@ describe('several links between two hosts', () => {
     assert.ok(slow![0]!.at > 20 && fast![0]!.at < 1)
   })
 
-  it('shrink each for itself, and the kernel may know', () => {
+  it('can each have their own MTU, known or unknown to the kernel', () => {
     const wire = new Wire(2)
     wire.fault(0, { kind: 'linkmtu', link: 1, hosts: [0, 1], bytes: 500, told: true, forMs: 10 })
     wire.fault(0, { kind: 'linkmtu', link: 0, hosts: [0, 1], bytes: 800, told: false, forMs: 10 })
@@ -244,8 +244,8 @@ describe('several links between two hosts', () => {
   })
 })
 
-describe('a datagram for nobody', () => {
-  it('comes back without content, on its link, where that is wanted', () => {
+describe('a simulated datagram to a host without a running node', () => {
+  it('triggers an empty error reply on the same link, if such replies are enabled', () => {
     const wire = new Wire(2)
     const datagram = { buf: new Uint8Array(10), len: 10, from: 0, link: 1, holders: 1 }
     wire.network.refuse(0, 1, datagram)

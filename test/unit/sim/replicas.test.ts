@@ -55,8 +55,8 @@ class Stage {
   }
 }
 
-describe('the checker of replicas', () => {
-  it('finds nothing wrong with copies that are equal', () => {
+describe("the simulator's replica checker", () => {
+  it('reports no violation for identical replicas', () => {
     const stage = new Stage().packet()
     const { one, two } = stage
     stage.applied(one, 'a', 5).message(one, 5).applied(two, 'a', 5).message(two, 5)
@@ -72,14 +72,14 @@ describe('the checker of replicas', () => {
     assert.deepEqual([stage.replicas.applied, stage.replicas.refused], [3, 1])
   })
 
-  it('notices copies that differ at one place of the order, whatever their histories say (R1)', () => {
+  it('detects replicas that differ at the same point of the total order, whatever their logs (R1)', () => {
     const stage = new Stage().packet()
     const { one, two } = stage
     stage.applied(one, 'a', 5, 'h1').message(one, 5).applied(two, 'b', 6, 'h2').message(two, 6)
     assert.match(stage.found, /^R1 replica 2:20 has another state than 1:10 had at packet 1\.4\/0$/)
   })
 
-  it('notices copies that differ after the second message of one packet (R1)', () => {
+  it('detects replicas that differ after the second message of one packet (R1)', () => {
     const stage = new Stage().packet()
     const { one, two } = stage
     stage.message(one, 5).message(one, 6).message(two, 5)
@@ -88,14 +88,14 @@ describe('the checker of replicas', () => {
     assert.match(stage.found, /^R1 /)
   })
 
-  it('notices copies that differ after one history, wherever they are (R1)', () => {
+  it('detects replicas that differ after applying the same commands (R1)', () => {
     const stage = new Stage()
     stage.applied(stage.one, 'a', 5)
     stage.packet().applied(stage.two, 'a', 6)
     assert.match(stage.found, /^R1 replica 2:20 has another state than 1:10 had after history a$/)
   })
 
-  it('notices copies that differ in the end, or do not see each other (R1)', () => {
+  it('detects replicas that differ at the end, or do not see each other (R1)', () => {
     const stage = new Stage()
     const { one, two } = stage
     stage.replicas.finish([
@@ -108,19 +108,19 @@ describe('the checker of replicas', () => {
     )
   })
 
-  it('notices a command applied twice (R2)', () => {
+  it('detects a command that is applied twice (R2)', () => {
     const stage = new Stage()
     stage.applied(stage.one, 'a', 5, 'h1', { repeated: true })
     assert.match(stage.found, /^R2 replica 1:10 applied a again/)
   })
 
-  it('notices a command applied by too few nodes (R2)', () => {
+  it('detects a command that is applied while too few nodes are present (R2)', () => {
     const stage = new Stage()
     stage.applied(stage.one, 'a', 5, 'h1', { missingNodes: 1 })
     assert.match(stage.found, /^R2 replica 1:10 applied a although 1 nodes are missing$/)
   })
 
-  it('notices a command that was refused and is applied, in either order (R2)', () => {
+  it('detects a command that is both refused and applied, in either order (R2)', () => {
     const before = new Stage()
     before.replicas.commandRefused(before.one, 'a')
     before.applied(before.two, 'a', 5)
@@ -132,8 +132,8 @@ describe('the checker of replicas', () => {
   })
 })
 
-describe('the machines of simulated replicas', () => {
-  it('keep values, and set them only where they are as expected', () => {
+describe('the state machines of simulated replicas', () => {
+  it('implement a key-value store with compare-and-set', () => {
     const store = new KeyValueStore()
     const results = [
       store.apply({ op: 'compareAndSet', key: 'k', expected: null, value: 'one' }),
@@ -145,7 +145,7 @@ describe('the machines of simulated replicas', () => {
     assert.deepEqual(results, ['set', 'found one', 'put', 'deleted', 'absent'])
   })
 
-  it('queue items, up to a length', () => {
+  it('implement a bounded FIFO queue', () => {
     const queue = new Queue()
     assert.equal(queue.apply({ op: 'pop' }), 'empty')
     for (let i = 0; i < 100; i++) queue.apply({ op: 'push', item: `${i}` })
@@ -154,7 +154,7 @@ describe('the machines of simulated replicas', () => {
   })
 
   for (const name of MACHINE_NAMES) {
-    it(`have equal digests exactly when they are equal, also by way of a snapshot: ${name}`, () => {
+    it(`have equal digests exactly when their states are equal, even after a snapshot: ${name}`, () => {
       const prng = new Prng(3, name)
       const [one, two] = [new AuditedMachine(name), new AuditedMachine(name)]
       for (let n = 0; n < 200; n++) {

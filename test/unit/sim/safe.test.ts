@@ -20,8 +20,8 @@ function violated(write: (rotation: SafeRotation, first: Process, second: Proces
   return rotation.checker.violations.map(violation => violation.property)
 }
 
-describe('a safe message', () => {
-  it('is received and delivered by every member', () => {
+describe("the simulator's safe delivery checker", () => {
+  it('accepts a safe message that every member has received and delivered', () => {
     const found = violated((rotation, first, second, seq) => {
       rotation.visit(second)
       rotation.deliver(second, seq)
@@ -31,7 +31,7 @@ describe('a safe message', () => {
     assert.deepEqual(found, [])
   })
 
-  it('need not be delivered by a member that has crashed', () => {
+  it('does not require delivery by a member that has crashed', () => {
     const found = violated((rotation, first, second, seq) => {
       rotation.visit(second)
       rotation.checker.end(second.index)
@@ -41,8 +41,8 @@ describe('a safe message', () => {
   })
 })
 
-describe('the checker finds', () => {
-  it('D8: a message that a member did not have when the token left it', () => {
+describe("the simulator's safe delivery checker detects", () => {
+  it('a message declared safe although a member lacked it when it forwarded the token (D8)', () => {
     const found = violated((rotation, first, second, seq) => {
       rotation.visit(second, 0)
       rotation.deliver(second, seq)
@@ -51,12 +51,12 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D8'])
   })
 
-  it('D8: a message that does not exist', () => {
+  it('a message declared safe that was never sent (D8)', () => {
     const found = violated((rotation, first, _second, seq) => rotation.safe.reached(first, seq + 1))
     assert.deepEqual(found, ['D8'])
   })
 
-  it('D9: a message that a member has not delivered', () => {
+  it('a message declared safe that a member has not delivered (D9)', () => {
     const found = violated((rotation, first, second, seq) => {
       rotation.visit(second)
       rotation.safe.reached(first, seq)
@@ -64,7 +64,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['D9'])
   })
 
-  it('D10: a message on a ring that a member has not installed', () => {
+  it('a message declared safe on a ring that a member has not installed (D10)', () => {
     const rotation = new SafeRotation()
     const ring = { nodeId: 3, seq: 12 }
     const index = rotation.checker.start(3)
@@ -80,7 +80,7 @@ describe('the checker finds', () => {
     )
   })
 
-  it('S7: a message that does not become safe on a ring at rest', () => {
+  it('a message that never becomes safe on an idle ring (S7)', () => {
     const found = violated((rotation, first, second, seq) => {
       rotation.visit(second)
       rotation.deliver(second, seq)

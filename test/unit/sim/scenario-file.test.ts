@@ -38,8 +38,8 @@ function complaint(spoil: (scenario: Wrong) => void): string {
   return 'none'
 }
 
-describe('a scenario in a file', () => {
-  it('is the same in every encoding in which editors save it', () => {
+describe('a simulator scenario file', () => {
+  it('loads identically from every text encoding that editors use', () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-scenario-'))
     try {
       const file = join(folder, 'case.json')
@@ -59,7 +59,7 @@ describe('a scenario in a file', () => {
     }
   })
 
-  it('is what was written', () => {
+  it('round-trips every generated scenario', () => {
     for (let seed = 0; seed < 500; seed++) {
       for (const transport of TRANSPORTS) {
         const scenario = generateScenario(seed, { transport })
@@ -68,7 +68,7 @@ describe('a scenario in a file', () => {
     }
   })
 
-  it('names an older wire, and else has none', () => {
+  it('may name a legacy wire protocol, and has none by default', () => {
     for (const wire of LEGACY_NAMES) assert.equal(readScenario({ ...stored(), wire }).wire, wire)
     assert.equal('wire' in readScenario(stored()), false)
     assert.throws(
@@ -77,7 +77,7 @@ describe('a scenario in a file', () => {
     )
   })
 
-  it('may leave out what is as in a quiet run', () => {
+  it('may omit settings, which default to those of a fault-free run', () => {
     const scenario = stored()
     scenario.conditions = { loss: 0.5 }
     scenario.totem = { tokenTimeoutMs: 1000 }
@@ -272,16 +272,16 @@ describe('a scenario in a file', () => {
     ],
   ]
   for (const [name, spoil, message] of cases) {
-    it(`is refused with ${name}`, () => assert.match(complaint(spoil), message))
+    it(`is rejected if it has ${name}`, () => assert.match(complaint(spoil), message))
   }
 
-  it('is refused when it is something else altogether', () => {
+  it('is rejected if its JSON is not a scenario at all', () => {
     for (const value of [null, undefined, 3, 'scenario', [], true, { seed: 1 }]) {
       assert.throws(() => readScenario(value), DataError, JSON.stringify(value))
     }
   })
 
-  it('makes no error but the one, whatever stands in one place', () => {
+  it('causes no error other than DataError, whatever value replaces a field', () => {
     const places = (value: Wrong): [Wrong, string][] =>
       typeof value !== 'object' || value === null
         ? []

@@ -60,8 +60,8 @@ function kinds({ scenario }: ShrinkResult): string[] {
   return scenario.faults.map(({ fault }) => fault.kind)
 }
 
-describe('shrinking a scenario that', () => {
-  it('fails whatever it is, leaves one idle host', () => {
+describe('shrinking a failing simulator scenario', () => {
+  it('leaves one idle host if every scenario fails', () => {
     const { scenario, complete } = shrink(largeScenario(), () => true)
     assert.equal(complete, true)
     const { clockRates: _rates, misconfigured: _hosts, ...ordinary } = largeScenario()
@@ -91,7 +91,7 @@ describe('shrinking a scenario that', () => {
     })
   })
 
-  it('needs two of twelve faults, keeps those, the hosts they are about, and their numbers right', () => {
+  it('keeps the two of twelve faults that the failure needs, and renumbers their hosts correctly', () => {
     const cutSeen = (scenario: Scenario) =>
       scenario.faults.some(({ fault }) => {
         if (fault.kind !== 'cut' || fault.forMs <= 99) return false
@@ -109,7 +109,7 @@ describe('shrinking a scenario that', () => {
     ])
   })
 
-  it('needs a whole partition, keeps its sides', () => {
+  it('keeps both sides of a partition that the failure needs', () => {
     const result = shrink(largeScenario(), ({ faults, nodeIds }) =>
       faults.some(({ fault }) => fault.kind === 'partition' && fault.sides.flat().length === nodeIds.length),
     )
@@ -119,12 +119,12 @@ describe('shrinking a scenario that', () => {
     assert.deepEqual(fault, { kind: 'partition', sides: [[0], [1]], forMs: 0 })
   })
 
-  it('needs a host by its index, keeps it', () => {
+  it('keeps a host that the failure depends on, and updates its index', () => {
     const { scenario } = shrink(largeScenario(), ({ stayDown, nodeIds }) => nodeIds[stayDown[0] ?? -1] === 9)
     assert.deepEqual([scenario.nodeIds, scenario.stayDown], [[9], [0]])
   })
 
-  it('needs a number to be great enough, stops at it', () => {
+  it('reduces a number only as far as the failure persists', () => {
     const { scenario } = shrink(
       largeScenario(),
       ({ faultEndMs, workload, conditions, totem }) =>
@@ -137,7 +137,7 @@ describe('shrinking a scenario that', () => {
     assert.deepEqual(scenario.conditions, { ...QUIET_NETWORK, loss: 0.05 })
   })
 
-  it('fails with another seed only, finds it', () => {
+  it('finds a smaller scenario that fails only with another seed', () => {
     const { scenario } = shrink(largeScenario(), ({ seed, faults }) => faults.length === 12 || seed === 79, {
       otherSeeds: 3,
     })
@@ -147,11 +147,11 @@ describe('shrinking a scenario that', () => {
   })
 })
 
-describe('shrinking', () => {
+describe("the simulator's scenario shrinker", () => {
   /** An irregular predicate: whether a scenario fails depends on the length of its text. */
   const crooked = (scenario: Scenario) => JSON.stringify(scenario).length % 3 !== 1
 
-  it('comes to the same end every time, asks about nothing twice, and ends with what still fails', () => {
+  it('is deterministic, tries no scenario twice, and returns a scenario that still fails', () => {
     const asked: string[] = []
     const first = shrink(largeScenario(), scenario => {
       asked.push(JSON.stringify(scenario))
@@ -163,7 +163,7 @@ describe('shrinking', () => {
     assert.deepEqual(shrink(largeScenario(), crooked), first)
   })
 
-  it('stops when the time is up, with the best so far', () => {
+  it('returns the best result so far when its time limit expires', () => {
     let left = 3
     const found: number[] = []
     const result = shrink(largeScenario(), ({ faults }) => faults.length > 2, {
@@ -175,7 +175,7 @@ describe('shrinking', () => {
     assert.equal(result.scenario.faults.length, 3)
   })
 
-  it('returns the scenario itself when nothing smaller fails', () => {
+  it('returns the original scenario when no smaller one fails', () => {
     const scenario = largeScenario()
     const result = shrink(scenario, () => false)
     assert.equal(result.scenario, scenario)
@@ -183,8 +183,8 @@ describe('shrinking', () => {
   })
 })
 
-describe('a scenario that needs its replicas', () => {
-  it('keeps them, without what else there is to do', () => {
+describe('shrinking a scenario whose failure needs replicas', () => {
+  it('keeps the replicas, and removes the rest of the workload', () => {
     const { scenario } = shrink(largeScenario(), ({ workload }) => workload.replicas !== undefined)
     assert.ok(scenario.workload.replicas !== undefined)
     assert.ok(!('slow' in scenario.workload))
@@ -192,8 +192,8 @@ describe('a scenario that needs its replicas', () => {
   })
 })
 
-describe('a host that is taken away', () => {
-  it('takes with it what happens to it, and lets triggers count less far, if need be', () => {
+describe('removing a host while shrinking a scenario', () => {
+  it('removes the faults of that host, and lowers trigger counts where necessary', () => {
     const [first, second, third, ...more] = withoutHosts(largeScenario(), 3, 4)
     assert.equal(more.length, 0)
     assert.deepEqual(first!.nodeIds, [31, 7, 500, 9])
@@ -218,7 +218,7 @@ describe('a host that is taken away', () => {
     )
   })
 
-  it('leaves no fault behind that has too few hosts', () => {
+  it('drops faults that are left with too few hosts', () => {
     const faults: Fault[] = [
       { kind: 'swizzle', hosts: [3, 0], back: [0, 3], everyMs: 5, forMs: 10 },
       { kind: 'swizzle', hosts: [3], back: [3], everyMs: 5, forMs: 10 },
@@ -237,13 +237,13 @@ describe('a host that is taken away', () => {
     )
   })
 
-  it('is never the last one', () => {
+  it('never removes the last host', () => {
     assert.deepEqual([...withoutHosts(largeScenario(), 0, 5)], [])
   })
 })
 
-describe('smaller numbers', () => {
-  it('are whole, below the number, not below the least, the boldest first', () => {
+describe("the shrinker's candidates for a smaller number", () => {
+  it('are integers from the minimum to below the current value, smallest first', () => {
     assert.deepEqual(smallerNumbers(523.7, 0), [0, 261, 392, 471, 500, 520, 523])
     assert.deepEqual(smallerNumbers(3, 1), [1, 2])
     assert.deepEqual(smallerNumbers(1, 1), [])

@@ -7,7 +7,7 @@ import { runSeed } from '../../../src/sim/run.js'
 import { generateScenario } from '../../../src/sim/scenario.js'
 import { readScenario } from '../../../src/sim/scenario-file.js'
 
-describe('scenarios with sick nodes', () => {
+describe('simulator scenarios with unhealthy nodes', () => {
   it('can be stored in a file', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const scenario = generateScenario(seed, { sick: true, removesSlowNodes: true })
@@ -15,7 +15,7 @@ describe('scenarios with sick nodes', () => {
     }
   })
 
-  it('pass, and have early removals only with the setting', () => {
+  it('pass, and remove nodes early only with remove_slow_nodes', () => {
     for (const removesSlowNodes of [false, true]) {
       const kinds = new Set<string>()
       const watch = { event: ({ kind }: { kind: string }) => void kinds.add(kind) }
@@ -26,7 +26,7 @@ describe('scenarios with sick nodes', () => {
     }
   })
 
-  it('refuse options that they would ignore', async () => {
+  it('reject command-line options that would have no effect', async () => {
     for (const [args, message] of [
       ['--remove-slow-nodes', /needs --sick/],
       ['--sick --wire 2.4', /needs the wire of 3/],
@@ -37,7 +37,7 @@ describe('scenarios with sick nodes', () => {
   })
 })
 
-describe('the check of an early removal (L7)', () => {
+describe("the simulator's check of a slow node's early removal (L7)", () => {
   const nodeIds = [1, 2, 3, 4]
   const trace = new Checker()
   trace.resume(trace.start(1), { nodeId: 1, seq: 4 }, nodeIds)
@@ -46,7 +46,7 @@ describe('the check of an early removal (L7)', () => {
   const checker = (...keepSlowNodes: number[]) =>
     new SlowRemovalChecker({ ...scenario, nodeIds, passive: [], keepSlowNodes })
 
-  it('needs more than half of the nodes to be running', () => {
+  it('requires more than half of the nodes to be running', () => {
     const removals = checker()
     assert.equal(removals.check(0, first, [4]), undefined)
     assert.match(removals.check(0, first, [3, 4])!, /without a majority/)
@@ -54,7 +54,7 @@ describe('the check of an early removal (L7)', () => {
     assert.match(removals.check(5000, first, [4])!, /without a majority/)
   })
 
-  it('needs the setting on all members', () => {
+  it('requires remove_slow_nodes on all members', () => {
     assert.match(checker(3).check(0, first, [4])!, /node 4 lacks the setting/)
   })
 })

@@ -76,8 +76,8 @@ function delivering(deliver: (channel: CpgListener, ...message: Parameters<CpgLi
   })
 }
 
-describe('a slow program', () => {
-  it('gets everything in order, however late it comes', () => {
+describe("the simulator's slow CPG client", () => {
+  it('receives every event in order, however late it reads', () => {
     const { failures, program, tell, take, takeAll } = stage()
     tell(20)
     take(1)
@@ -90,7 +90,7 @@ describe('a slow program', () => {
     assert.equal(program.over, false)
   })
 
-  it('is told when it was cut off, after what fitted', () => {
+  it('receives the events that fitted its backlog, and then a disconnect', () => {
     const { failures, program, tell, takeAll } = stage()
     tell(200)
     takeAll()
@@ -128,7 +128,7 @@ describe('a slow program', () => {
     ],
   ]
   for (const [name, change, message] of broken) {
-    it(`notices ${name} (S6)`, () => {
+    it(`detects ${name} (S6)`, () => {
       const { failures, tell, takeAll } = stage(change)
       tell(20)
       takeAll()
@@ -137,14 +137,14 @@ describe('a slow program', () => {
     })
   }
 
-  it('notices that it was disconnected although its backlog was within the limit (S6)', () => {
+  it('detects that it was disconnected although its backlog was within the limit (S6)', () => {
     const { failures, tell, takeAll } = stage(undefined, 500)
     tell(20)
     takeAll()
     assert.match(failures[0] ?? 'none', /^S6 .* was disconnected although its backlog was within the limit/)
   })
 
-  it('notices that it is never cut off (S6)', () => {
+  it('detects that it stays connected although its backlog exceeds the limit (S6)', () => {
     const { failures, tell, takeAll } = stage(undefined, 1 << 30)
     tell(200)
     takeAll()

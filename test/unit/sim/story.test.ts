@@ -19,8 +19,8 @@ const totem = (event: TotemEvent): SimEventBody => ({ kind: 'totem', event })
 const delivered = (seq: number, origin: number, ring = RING): SimEventBody => ({ kind: 'delivered', ring, seq, origin })
 const GATHER = totem({ kind: 'gatherEntered', reason: 'tokenLostInOperational' })
 
-describe('packets', () => {
-  it('are summed up per node, until its state changes', () => {
+describe("packets in the simulator's event log", () => {
+  it("are summarised per node, until the node's state changes", () => {
     const lines = told([
       [10, 1, { kind: 'numbered', ring: RING, seq: 10 }],
       [11, 1, delivered(10, 1)],
@@ -37,7 +37,7 @@ describe('packets', () => {
     ])
   })
 
-  it('are summed up per ring, and per stretch between pauses', () => {
+  it('are summarised separately for each ring and each period of activity', () => {
     const lines = told([
       [10, 1, delivered(1, 1)],
       [11, 1, delivered(1, 1, { nodeId: 1, seq: 0x18 })],
@@ -52,7 +52,7 @@ describe('packets', () => {
     ])
   })
 
-  it('are told one by one on request', () => {
+  it('are listed individually on request', () => {
     const events: [number, number, SimEventBody][] = [
       [10, 1, { kind: 'numbered', ring: RING, seq: 10 }],
       [11, 2, delivered(10, 1)],
@@ -61,8 +61,8 @@ describe('packets', () => {
   })
 })
 
-describe('the token', () => {
-  it('is told of when it is lost, otherwise in sums', () => {
+describe("token events in the simulator's event log", () => {
+  it('are summarised, except for a token loss', () => {
     const lines = told([
       [1, 1, totem({ kind: 'tokenHeld' })],
       [2, 1, totem({ kind: 'tokenHeld' })],
@@ -79,7 +79,7 @@ describe('the token', () => {
   })
 })
 
-describe('who declares whom failed', () => {
+describe("a failure declaration in the simulator's event log", () => {
   const cases: [TotemEvent, string][] = [
     [
       { kind: 'silentProcessors', nodeIds: [2, 3] },
@@ -97,24 +97,24 @@ describe('who declares whom failed', () => {
     [{ kind: 'failedToReceive' }, 'declares itself failed: it misses messages that the others have received'],
   ]
   for (const [event, text] of cases) {
-    it(`comes with its reason: ${event.kind}${event.kind === 'heldForFailed' ? ` ${event.because}` : ''}`, () => {
+    it(`includes its reason: ${event.kind}${event.kind === 'heldForFailed' ? ` ${event.because}` : ''}`, () => {
       assert.deepEqual(told([[7, 1, totem(event)]]), [`7 1 ${text}`])
     })
   }
 
-  it('is not said of nobody', () => {
+  it('is omitted if it names no node', () => {
     assert.deepEqual(told([[7, 1, totem({ kind: 'silentProcessors', nodeIds: [] })]]), [])
   })
 })
 
-describe('log lines', () => {
+describe("daemon log lines in the simulator's event log", () => {
   const events: [number, number, SimEventBody][] = [
     [1, 1, { kind: 'log', level: 'debug', subsystem: 'TOTEM', message: 'entering' }],
     [2, 1, { kind: 'log', level: 'notice', subsystem: 'QUORUM', message: 'Sync' }],
     [3, 1, { kind: 'log', level: 'warning', subsystem: 'TOTEM', message: 'pause' }],
     [4, 1, { kind: 'log', level: 'error', subsystem: 'CPG', message: 'bad' }],
   ]
-  it('are told as far as asked for', () => {
+  it('are filtered by the requested level of detail', () => {
     const times = (detail: StoryDetail) => told(events, detail).map(line => Number(line.split(' ')[0]))
     assert.deepEqual(times({}), [4])
     assert.deepEqual(times({ log: 'notices' }), [2, 3, 4])

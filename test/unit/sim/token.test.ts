@@ -15,8 +15,8 @@ function violated(write: (rotation: Rotation, first: Process, second: Process) =
   )
 }
 
-describe('the rules of the token', () => {
-  it('hold when messages are sent, received, requested and released', () => {
+describe("the simulator's token checker", () => {
+  it('accepts a run in which messages are sent, received, retransmitted and released', () => {
     const found = violated((rotation, first, second) => {
       const seq = rotation.multicast(first)
       for (let visits = 1; visits < SHORT_TIMERS.missCountConst; visits++) {
@@ -36,7 +36,7 @@ describe('the rules of the token', () => {
     assert.deepEqual(found, [])
   })
 
-  it('are reset for a ring whose id is reused after all members have left it', () => {
+  it('resets its state for a ring id that is reused after all members have left', () => {
     const found = violated((rotation, first, second) => {
       rotation.multicast(first)
       rotation.visit(second)
@@ -50,8 +50,8 @@ describe('the rules of the token', () => {
   })
 })
 
-describe('the checker finds', () => {
-  it('T1: a token accepted by two nodes', () => {
+describe("the simulator's token checker detects", () => {
+  it('a token that is accepted by two nodes (T1)', () => {
     const found = violated((rotation, first, second) => {
       rotation.visit(first)
       rotation.accept(second)
@@ -60,7 +60,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T1'])
   })
 
-  it('T1: a token that is forwarded with an unchanged token sequence number', () => {
+  it('a token that is forwarded with an unchanged token sequence number (T1)', () => {
     const found = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, { tokenSeq: 0 })
@@ -68,7 +68,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T1'])
   })
 
-  it('T2: a token whose message sequence number decreases', () => {
+  it('a token whose message sequence number decreases (T2)', () => {
     const came = violated((rotation, first, second) => {
       rotation.multicast(first)
       rotation.accept(second, { seq: 0 })
@@ -82,7 +82,7 @@ describe('the checker finds', () => {
     assert.deepEqual(left, ['T2'])
   })
 
-  it('T3: an aru above the highest sequence number', () => {
+  it('an aru above the highest sequence number (T3)', () => {
     const found = violated((rotation, first) => {
       rotation.accept(first, { seq: 5 })
       rotation.send(first, 5, 4)
@@ -90,7 +90,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T3'])
   })
 
-  it('T4: messages released before tokens confirm them, before local delivery, or while a member lacks them', () => {
+  it('messages freed before tokens confirm them, before local delivery, or while a member lacks them (T4)', () => {
     const early = violated((rotation, first, second) => {
       const seq = rotation.multicast(first)
       rotation.visit(second)
@@ -117,7 +117,7 @@ describe('the checker finds', () => {
     assert.deepEqual(missing, ['T4'])
   })
 
-  it('T5: too many messages in a visit, or in a rotation', () => {
+  it('too many messages in one token visit, or in one rotation (T5)', () => {
     const visit = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, {}, SHORT_TIMERS.maxMessages + 1)
@@ -130,7 +130,7 @@ describe('the checker finds', () => {
     assert.deepEqual(rotation, ['T5'])
   })
 
-  it('T6: too many retransmit requests, and a request for another ring', () => {
+  it('too many retransmit requests, and a request for another ring (T6)', () => {
     const many = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, { retransmitCount: 31 })
@@ -147,7 +147,7 @@ describe('the checker finds', () => {
     assert.deepEqual(foreign, ['T6'])
   })
 
-  it('T6 and T7: a request for a message that has not been numbered', () => {
+  it('a retransmit request for a message that was never sent (T6, T7)', () => {
     const found = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, rotation.request(1))
@@ -155,7 +155,7 @@ describe('the checker finds', () => {
     assert.deepEqual(found, ['T6', 'T7'])
   })
 
-  it('T7: a request after too few visits', () => {
+  it('a retransmit request after too few token visits (T7)', () => {
     const found = violated((rotation, first) => {
       for (let visits = 2; visits < SHORT_TIMERS.missCountConst; visits++) {
         rotation.accept(first, { seq: 1 })
@@ -168,22 +168,22 @@ describe('the checker finds', () => {
   })
 })
 
-describe('an idle ring', () => {
+describe("the simulator's traffic limit for an idle ring", () => {
   const totem = { ...SHORT_TIMERS, holdMs: 50, mergeMs: 100, tokenRetransmitMs: 70 }
   const cluster = { hosts: 3, members: 3, fastest: 1 }
 
-  it('may send one rotation per hold time, and merge detects', () => {
+  it('allows one token rotation per hold time, plus merge detect messages', () => {
     const quiet = quietOf(totem, QUIET_NETWORK, cluster)
     assert.equal(quiet.watchMs, 500)
     assert.equal(quiet.datagramsMax, 11 * 3 + 6 * 2)
   })
 
-  it('may retransmit the token if a rotation outlasts the retransmit timeout', () => {
+  it('allows token retransmissions if a rotation outlasts the retransmit timeout', () => {
     const quiet = quietOf(totem, { ...QUIET_NETWORK, delayMs: 10 }, cluster)
     assert.equal(quiet.datagramsMax, (11 + 9) * 3 + 6 * 2)
   })
 
-  it('may probe for absent nodes', () => {
+  it('allows probes for absent nodes', () => {
     const quiet = quietOf({ ...totem, tokenTimeoutMs: 100, consensusMs: 100 }, QUIET_NETWORK, {
       ...cluster,
       members: 2,

@@ -12,7 +12,7 @@ const JOURNAL: readonly JournalLine[] = [
   ['lock', 11, 100, 200], ['lock', 10, 150, 250],
 ]
 
-describe('the journal of the deploy campaign', () => {
+describe('the data loss checker of the rolling deployment tests', () => {
   it('accepts a state with all acknowledged writes', () => assert.deepEqual(violationsOf(JOURNAL, STATE, 5), []))
 
   const faults: readonly [JournalLine, RegExp][] = [
@@ -25,11 +25,12 @@ describe('the journal of the deploy campaign', () => {
     [['lock', 11, 100, 300], /^1 fencing tokens/],
   ]
   for (const [line, violation] of faults) {
-    it(`objects to ${line.join(' ')}`, () => assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
+    it(`reports a violation for the journal entry ${line.join(' ')}`, () =>
+      assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
   }
 
-  it('objects to an increment that was applied twice', () =>
+  it('reports an increment that was applied twice', () =>
     assert.match(violationsOf(JOURNAL, { ...STATE, counter: 2 }, 5).join(), /^the counter is 2 after 1/))
 
-  it('objects to missing initial entries', () => assert.match(violationsOf(JOURNAL, STATE, 6).join(), /^1 of 6/))
+  it('reports missing initial entries', () => assert.match(violationsOf(JOURNAL, STATE, 6).join(), /^1 of 6/))
 })

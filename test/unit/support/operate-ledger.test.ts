@@ -15,26 +15,26 @@ function check(ledger: Ledger, ...keys: number[]): string {
   return ledger.check(new Set(keys.map(String)), 100).join()
 }
 
-describe('the ledger of the campaign operate', () => {
+describe('the history checker of the corosync-node operations tests', () => {
   it('finds a lost write, unless it was acknowledged after the read', () => {
     assert.equal(check(ledgerWith(10, 110), 10), '')
     assert.match(check(ledgerWith(10, 20), 10), /lost, such as 20$/)
   })
 
-  it('excuses only the writes between a backup and the end of its cluster', () => {
+  it('excuses only lost writes that were made between a backup and the loss of the cluster', () => {
     const ledger = ledgerWith(10, 30, 50)
     ledger.fallBackTo(ledger.copy(20), 40)
     assert.match(check(ledger), /lost, such as 10,50$/)
   })
 
-  it('expects a write that has survived a recovery from then on', () => {
+  it('requires a write that has survived a recovery to stay present', () => {
     const ledger = ledgerWith(30, 35)
     ledger.fallBackTo(ledger.copy(20), 40)
     assert.equal(check(ledger, 30), '')
     assert.match(check(ledger), /lost, such as 30$/)
   })
 
-  it('finds two holders, and a fencing token that falls', () => {
+  it('finds two concurrent lock holders, and a fencing token that decreases', () => {
     const holdings = (...events: [client: string, fence: number, at: number][]): string => {
       const ledger = new Ledger()
       for (const [client, fence, at] of events) ledger.record(client, { kind: 'held', lock: 'x', fence, at })

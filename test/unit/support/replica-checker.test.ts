@@ -60,7 +60,7 @@ function replaced(records: readonly ReplicaRecord[], index: number, ...by: Repli
   return records.toSpliced(index, 1, ...by)
 }
 
-describe('the checker of programs under faults', () => {
+describe('the checker of recorded replica histories', () => {
   it('accepts a correct run', () => {
     const checkResult = checkRecords([FIRST, SECOND])
     assert.deepEqual(checkResult.violations, [])
@@ -71,7 +71,7 @@ describe('the checker of programs under faults', () => {
     )
   })
 
-  it('finds an answered command that is lost', () => {
+  it('finds an acknowledged command that is lost', () => {
     const entries = ['members {}', '1: b']
     const others = entries.map((text, i) => entry(i + 1, text))
     const second: ReplicaRecord[] = [{ is: 'replica', node: 2 }, ...others, end(entries)]
@@ -79,7 +79,7 @@ describe('the checker of programs under faults', () => {
     assert.equal(found, 'a was answered at place 1, and is lost')
   })
 
-  it('finds two histories', () => {
+  it('finds replicas that applied different commands at the same position', () => {
     const found = violations(replaced(FIRST, 5, entry(3, '2: c')))
     assert.equal(found[0], "node 2 applied '2: b' at place 3, where another replica has '2: c'")
   })
@@ -90,22 +90,22 @@ describe('the checker of programs under faults', () => {
     assert.equal(found[0], 'a was applied at places 1 and 4')
   })
 
-  it('finds a read that goes back', () => {
+  it('finds a read that returns an older state than an earlier read', () => {
     const found = violations(replaced(FIRST, 6, read(50, 3, '8'), read(60, 1, '7', false)))
     assert.deepEqual(found, ['node 1 read the state of place 1 after that of place 3'])
   })
 
-  it('finds a read after sync that is out of date', () => {
+  it('finds a stale read after sync', () => {
     const [found] = violations(replaced(FIRST, 6, read(50, 1, '7')))
     assert.match(found!, /^no order of the calls on x explains the answer/)
   })
 
-  it('finds a read of what was never there', () => {
+  it('finds a read of a value that was never written', () => {
     const [found] = violations(replaced(FIRST, 6, read(50, 3, '9', false)))
     assert.equal(found, "a read at place 3 found '9' in x, which has '8'")
   })
 
-  it('finds errors that say the wrong thing of a command', () => {
+  it('finds an error that misreports whether its command was applied', () => {
     const error = (applied: 'no' | 'yes' | 'unknown' | undefined): ReplicaRecord => ({
       is: 'error',
       name: 'a',
@@ -118,7 +118,7 @@ describe('the checker of programs under faults', () => {
     assert.deepEqual(violations(replaced(FIRST, 3, error(undefined))), ["'Some: words' does not say what became of a"])
   })
 
-  it('finds a replica that ends with another history', () => {
+  it('finds a replica whose final history differs from the others', () => {
     assert.deepEqual(violations(replaced(FIRST, 7, { is: 'end', place: 3, digest: 'x' })), [
       'a replica ended at place 3 with another history',
     ])

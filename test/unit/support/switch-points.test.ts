@@ -37,7 +37,7 @@ function textOfSuite(file: string): string {
   return [text, ...parts.map(part => readFileSync(part, 'utf8'))].join('\n')
 }
 
-describe('the switch points in src/', () => {
+describe('the mutation testing markers in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
@@ -57,7 +57,7 @@ describe('the switch points in src/', () => {
     ].flatMap(table => table.map(({ change }) => change)),
   ]
 
-  it('are those that the mutations use, once each', () => {
+  it('are exactly those that the mutations use, and each occurs once', () => {
     const used = changes
       .flat()
       .flatMap(({ rule, code }) => [rule, ...[...code.matchAll(/\$\(([\w-]+)\)/g)].map(match => match[1])])
@@ -65,12 +65,12 @@ describe('the switch points in src/', () => {
     assert.deepEqual(marked.sort(), [...new Set(used)].sort())
   })
 
-  it('fit their mutations', () => {
+  it('yield code that parses when their mutations are applied', () => {
     // The parser also rejects a private name that the class no longer has.
     for (const change of changes) assert.doesNotThrow(() => parseModule(mutate(change).source), JSON.stringify(change))
   })
 
-  it('name tests that exist', () => {
+  it('belong to mutations that name existing tests', () => {
     // The regression tests take their titles from the scenario files.
     const scenarios = readdirSync(new URL('../../../../test/data/scenarios/', import.meta.url))
       .join()
@@ -82,8 +82,8 @@ describe('the switch points in src/', () => {
   })
 })
 
-describe('the mutation campaign', () => {
-  it('has each mutation in exactly one share', () => {
+describe('the mutation test runner', () => {
+  it('assigns each mutation to exactly one shard', () => {
     const all = [...TIMED_RULES, ...TESTED_MUTATIONS]
     const shares = [1, 2, 3, 4, 5].flatMap(share => selectMutations(['--share', `${share}/5`]))
     assert.deepEqual(selectMutations([]), all)
@@ -97,7 +97,7 @@ describe('the mutation campaign', () => {
   })
 })
 
-describe('a mutation', () => {
+describe('a source code mutation', () => {
   const SOURCE = `
     const out = [];
     // rule: list

@@ -110,7 +110,7 @@ async function echoServer(options: Partial<Parameters<typeof EchoProcess.start>[
 }
 
 for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTransport[]) {
-  describe(`a client connection over ${transport}`, () => {
+  describe(`an IPC client connection over ${transport}`, () => {
     const sharedService = uniqueService()
     let shared: EchoProcess
     before(async () => {
@@ -154,7 +154,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       await echoes(client, 10, 1)
     })
 
-    it('delivers events in order, even if they exceed the buffer', async () => {
+    it('delivers events in order, even if they overflow the ring buffer', async () => {
       const { client, listener } = await sharedClient()
       await client.request(message(Ask.EVENTS, 5000, 1000))
       await eventually('all events', () => listener.events.length >= 5000)
@@ -196,7 +196,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.ok(turns > 3, `${turns} turns`)
     })
 
-    it('keeps batched posts ahead of a later request', async t => {
+    it('sends batched one-way messages ahead of a later request', async t => {
       const { client } = await pair()
       IpcClient.batchesPosts = true
       t.after(() => {
@@ -207,7 +207,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       await Promise.all(posts)
     })
 
-    it('waits while the flow control level applies to the request', async () => {
+    it("delays a request while the server's flow control blocks it", async () => {
       const { server, client } = await pair()
       await client.request(message(Ask.COUNT))
       server.say('rate off2')
@@ -229,7 +229,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.equal(word(await client.request(message(Ask.COUNT)), 24), posted)
     })
 
-    it('waits while the buffer is full, and keeps the order', async () => {
+    it('delays sends while the ring buffer is full, and keeps their order', async () => {
       const { server, client, listener } = await pair()
       await client.request(message(Ask.COUNT))
       server.say('busy')
@@ -307,8 +307,8 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
   })
 }
 
-describe('connecting to a server', () => {
-  it('supports a prefix and a socket directory', async () => {
+describe('an IPC client that connects to a server', () => {
+  it('supports a socket name prefix and a socket directory', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))
     try {
       const { service } = { service: uniqueService() }
@@ -336,7 +336,7 @@ describe('connecting to a server', () => {
   }
 })
 
-describe('the handshake with a misbehaving server', () => {
+describe('the IPC handshake with a misbehaving server', () => {
   const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))
   let server: Server
   let answer: (socket: Socket) => void = () => {}
@@ -437,7 +437,7 @@ describe('the handshake with a misbehaving server', () => {
   })
 })
 
-describe('a corrupt ring buffer', () => {
+describe('an IPC client whose ring buffer is corrupt', () => {
   it('closes the connection', async () => {
     const loop = new ServerLoop()
     const service = uniqueService()

@@ -7,7 +7,7 @@ function bytes(length: number, seed: number): Uint8Array {
   return Uint8Array.from({ length }, (_, i) => i + seed)
 }
 
-describe('a queue of events', () => {
+describe('the event queue of an IPC connection', () => {
   it('returns events of any size in order', () => {
     const lengths = fc.oneof(fc.nat(100), fc.nat(200_000))
     const step = fc.oneof(fc.constant('take' as const), lengths, fc.tuple(lengths, lengths))
@@ -80,7 +80,7 @@ describe('a queue of events', () => {
     }
   })
 
-  it('keeps shared events as they are, and counts them until they are read', () => {
+  it('holds shared event buffers without copying, and counts their bytes until they are read', () => {
     const queue = new EventQueue()
     const event = bytes(50_000, 0)
     for (let i = 0; i < 100; i++) queue.pushShared(event)

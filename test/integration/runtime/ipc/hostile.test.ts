@@ -244,14 +244,14 @@ describe('the IPC server', () => {
     })
   })
 
-  it('grants the maximum message size', async () => {
+  it("grants a client's request for the maximum message size", async () => {
     const client = await RawClient.connect(ADDRESS, MAX_IPC_MESSAGE_BYTES)
     clients.push(client)
     assert.equal(client.handshake.maxMessage, MAX_IPC_MESSAGE_BYTES)
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')
   })
 
-  it('grants at least the message size of its handshake response', async () => {
+  it('grants a message size that is at least the size of its handshake response', async () => {
     const client = await RawClient.connect(ADDRESS, 0)
     clients.push(client)
     assert.equal(client.handshake.maxMessage, 12328)

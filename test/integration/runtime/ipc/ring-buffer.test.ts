@@ -27,7 +27,7 @@ function taken(reader: RingReader): Uint8Array {
   return bytes
 }
 
-describe('a ring buffer', () => {
+describe('an IPC ring buffer', () => {
   it('carries the kind, header words and payload of a message', () => {
     const { writer, reader } = ring()
     assert.equal(reader.peek(), false)
@@ -74,7 +74,7 @@ describe('a ring buffer', () => {
     assert.equal(writer.write(1, written, 0, 0, bytes, 0, 200, 0), -1)
   })
 
-  it('carries a message above its capacity while the reader consumes chunks', () => {
+  it('carries a message larger than its capacity if the reader consumes it in chunks', () => {
     const { writer, reader } = ring()
     const bytes = pattern(10_000, 5)
     let from = 0
@@ -107,7 +107,7 @@ describe('a ring buffer', () => {
   })
 })
 
-describe('a ring buffer under any order of writes and reads', () => {
+describe('an IPC ring buffer under any order of writes and reads', () => {
   const message = fc.record({
     kind: fc.integer({ min: 1, max: 255 }),
     length: fc.oneof(

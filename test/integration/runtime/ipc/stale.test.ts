@@ -13,7 +13,7 @@ import { abstractName, RawClient } from '../../../support/runtime/ipc-raw-client
 
 let sequence = 0
 
-describe('the directories of connections', () => {
+describe('the shared memory directories of IPC connections', () => {
   let directory: string
   let server: EchoProcess
   let client: RawClient
@@ -42,7 +42,7 @@ describe('the directories of connections', () => {
     return `${client.handshake.request}-header`
   }
 
-  it('stay while their daemon runs', () => {
+  it('are kept while their daemon runs', () => {
     assert.equal(removeStaleDirectories(directory), 0)
     assert.equal(readdirSync(dirname(header())).length, 6)
   })
@@ -54,7 +54,7 @@ describe('the directories of connections', () => {
     assert.deepEqual(readdirSync(directory), [])
   })
 
-  it('are removed by the next daemon, which logs that', async () => {
+  it('are removed by the next daemon after a crash, with a log message', async () => {
     await kill()
     const next = await EchoProcess.start({ service: `ipc-stale-${process.pid}-${++sequence}`, directory })
     assert.deepEqual(readdirSync(directory), [])
@@ -77,7 +77,7 @@ describe('the directories of connections', () => {
     assert.equal(readdirSync(dirname(path)).length, 6)
   })
 
-  it('are kept if the header was replaced, or if they contain other files', async () => {
+  it('are kept if their header file was replaced, or if they contain unrelated files', async () => {
     await kill()
     const path = header()
     const foreign = join(dirname(path), 'precious')
@@ -103,7 +103,7 @@ describe('the directories of connections', () => {
     assert.deepEqual(readdirSync(directory), [])
   })
 
-  it('of other servers are kept', async () => {
+  it('are kept if they belong to another libqb server', async () => {
     const other = join(directory, 'qb-999999-1-10-abcdef')
     mkdirSync(other)
     writeFileSync(join(other, 'qb-request-cmap-header'), Buffer.alloc(RingHeader.bytes))

@@ -182,7 +182,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
     })
   })
 
-  describe('at each rate', () => {
+  describe('with a request rate limit', () => {
     const QUOTAS: readonly (readonly [IpcRate, number])[] = [
       ['fast', 50],
       ['normal', 5],
@@ -235,7 +235,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(owner.connections[1]?.statistics.flowControl, 2)
     })
 
-    it('stops mid-turn when a request lowers the rate', async () => {
+    it('stops processing requests in mid-turn when a request lowers the rate', async () => {
       const client = await connect()
       server.setRate(service, 'fast')
       owner.onRequest = () => {
@@ -290,7 +290,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       return performance.now() - began > 30
     }
 
-    it('sleeps while the rate allows no requests', async () => {
+    it('does not poll for requests while the rate limit allows none', async () => {
       server.setRate(service, 'off2')
       await drive(client.post(head, new Uint8Array(0), 0))
       assert.ok(sleeps())
@@ -301,7 +301,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       await until(() => owner.count('request') === 2)
     })
 
-    it('sleeps while the owner cannot accept requests', async () => {
+    it('does not poll for requests while the daemon cannot accept them', async () => {
       owner.onRequest = () => false
       await drive(client.post(head, new Uint8Array(0), 0))
       await until(() => owner.count('later') === 1)
@@ -318,7 +318,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
   })
 
   describe('sending events', () => {
-    it('sends one notification byte per event, batched per turn', async () => {
+    it('sends one notification byte per event, batched per event loop turn', async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       for (let i = 0; i < 30; i++) connection.notify(event(40), 0, 24, event(40), 24, 16)
@@ -383,7 +383,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
 
       const sent = () => owner.connections.map(({ statistics }) => statistics.sent)
 
-      it('writes a bounded number per turn, in order, and skips disconnected clients', async () => {
+      it('writes a bounded number of events per turn, in order, and skips disconnected clients', async () => {
         assert.deepEqual(sent(), [2, 2, 2, 2])
         assert.equal(server.nextDeadline(), Number.NEGATIVE_INFINITY)
         programs[3]!.close()
@@ -397,7 +397,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
         }
       })
 
-      it('writes the rest before the service closes', () => {
+      it('writes the remaining events before the service closes', () => {
         server.close(service)
         assert.deepEqual(sent(), [4, 4, 4, 4])
       })
@@ -409,7 +409,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       return Math.max(0, discardNotifications(fd))
     }
 
-    it('signals them before the next response, even on other connections', async () => {
+    it('signals pending events before the next response, even on other connections', async () => {
       const asking = await connect()
       const tracking = await connect()
       const seen: number[] = []
@@ -629,7 +629,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
   })
 
   describe('when a connection closes', () => {
-    it('reports it once, whichever side closes, and ignores further input', async () => {
+    it('reports the close once, whichever side closes, and ignores further input', async () => {
       await connect()
       const connection = owner.connections[0]!
       connection.drop('is not liked')
@@ -645,7 +645,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.deepEqual([server.activeCount, server.closedCount], [0, 1])
     })
 
-    it('lets a request handler close it', async () => {
+    it('supports a close from within a request handler', async () => {
       const client = await connect()
       owner.onRequest = connection => {
         connection.drop('asked for it')
@@ -681,7 +681,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       await assert.rejects(RawStream.connect(abstractName(service)), { code: 'ECONNREFUSED' })
     })
 
-    it('does not respond to a client that does not read its responses', async () => {
+    it('disconnects a client that does not read its responses', async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       for (let i = 0; i < 100; i++) connection.respond(event(1000), 0, 1000)

@@ -20,12 +20,12 @@ function make(letter: string, bytes: number): string {
   return path
 }
 
-describe('a zero-copy file', { skip: unless('binding') }, () => {
+describe("a client's shared memory file for zero-copy CPG messages", { skip: unless('binding') }, () => {
   afterEach(() => {
     for (const path of made.splice(0)) rmSync(path, { force: true })
   })
 
-  it('is removed, and its memory stays shared until it is released', () => {
+  it('is unlinked when the daemon opens it, and stays mapped until it is released', () => {
     const path = make('a', 5000)
     const own = openSync(path, 'r+')
     const file = openSharedFile(path, 5000, program)
@@ -37,7 +37,7 @@ describe('a zero-copy file', { skip: unless('binding') }, () => {
     assert.equal(bytes[0], 0)
   })
 
-  it('may be truncated by its client', () => {
+  it('can be truncated by the client without crashing the daemon', () => {
     const path = make('b', 9000)
     const own = openSync(path, 'r+')
     const file = openSharedFile(path, 9000, program)
@@ -77,7 +77,7 @@ describe('a zero-copy file', { skip: unless('binding') }, () => {
     assert.equal(existsSync(path), false)
   })
 
-  it('can be shared any number of times, one after the other', () => {
+  it('can be opened and released repeatedly without leaving files behind', () => {
     for (let i = 0; i < 20_000; i += 1000) {
       const files = Array.from({ length: 10 }, (_, k) => openSharedFile(make('i', 100 + k), 100, program))
       for (const file of files) file.release()

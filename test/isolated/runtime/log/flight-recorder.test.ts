@@ -57,7 +57,7 @@ describe('the flight recorder', () => {
     }
   })
 
-  it('writes copies that later records do not change', () => {
+  it('saves a snapshot file that later records do not change', () => {
     say('one')
     recorder.save(path)
     say('two')
@@ -179,7 +179,7 @@ describe('the flight recorder', () => {
   })
 })
 
-describe('records as text', () => {
+describe('flight recorder records printed as text', () => {
   for (const name of ['corosync-3.1.7', 'formats'] as const) {
     it(`match the output of qb-blackbox (${name})`, () => {
       const { file, printed } = flightSample(name)

@@ -56,7 +56,7 @@ describe('the logger', () => {
     assert.match(datagrams[0] ?? '', /corosync\[42\]: {2}\[MAIN {2}\] two$/)
   })
 
-  it('names the caller of a rate-limited line, not the rate limit or an adapter', () => {
+  it('attributes a rate-limited line to its caller, not to the rate limiter or an adapter', () => {
     logger.configure({ ...base, fileLine: true, functionName: true })
     function complain() {
       new RateLimitedLog((...line) => logger.log(...line), 'warning', 'MAIN').write(0, 'x')
@@ -65,7 +65,7 @@ describe('the logger', () => {
     assert.match(terminal.join(), /^warning \[MAIN {2}\] logger\.test\.js:complain:\d+ x$/)
   })
 
-  it('captures a stack trace only for lines that show their origin', t => {
+  it('captures a stack trace only for lines that show their source location', t => {
     const stacks = t.mock.method(Error, 'captureStackTrace')
     const counts = [base, { ...base, fileLine: true }].map(settings => {
       logger.configure(settings)
@@ -78,7 +78,7 @@ describe('the logger', () => {
     assert.deepEqual(counts, [0, 2])
   })
 
-  it('writes to the log file, and leaves the terminal out when it is off', () => {
+  it('writes to the log file, and not to the terminal when terminal output is off', () => {
     logger.configure({ ...base, toStderr: false, global: { ...global, toFile: true, logFile: join(folder, 'log') } })
     logger.log('notice', 'CFG', 'x')
     assert.equal(file('log'), '[42] node2 corosyncnotice  [CFG   ] x\n')
@@ -145,7 +145,7 @@ describe('the logger', () => {
   })
 })
 
-describe('a syslog daemon', () => {
+describe('logging to syslog', () => {
   /** A receiver with room for `places` messages; undefined means that it is gone. */
   function receiver(places: number | undefined) {
     const state = { places, got: [] as string[] }
@@ -162,7 +162,7 @@ describe('a syslog daemon', () => {
     return { state, syslog }
   }
 
-  it('that has fallen behind gets every line later, in order', context => {
+  it('delivers every line later, in order, if the syslog daemon has fallen behind', context => {
     context.mock.timers.enable({ apis: ['setTimeout'] })
     const { state, syslog } = receiver(2)
     for (const line of ['a', 'b', 'c', 'd', 'e']) syslog.write(line)
@@ -178,7 +178,7 @@ describe('a syslog daemon', () => {
     assert.equal(syslog.lostLines, 0)
   })
 
-  it('that is down loses only the lines logged before it returns', () => {
+  it('loses only the lines that are logged while the syslog daemon is down', () => {
     const { state, syslog } = receiver(undefined)
     syslog.write('a')
     state.places = 9
@@ -187,7 +187,7 @@ describe('a syslog daemon', () => {
     assert.equal(syslog.lostLines, 1)
   })
 
-  it('that never reads loses the oldest lines beyond the queue limit', () => {
+  it('drops the oldest lines beyond the queue limit if the syslog daemon never reads', () => {
     const { state, syslog } = receiver(0)
     for (let i = 0; i < SYSLOG_LINES_WAITING_MAX + 3; i++) syslog.write(String(i))
     assert.equal(syslog.lostLines, 3)
@@ -197,7 +197,7 @@ describe('a syslog daemon', () => {
     assert.equal(state.got[0], '3')
   })
 
-  it('that never reads does not prevent the process from exiting', t => {
+  it('does not prevent the process from exiting if the syslog daemon never reads', t => {
     const { syslog } = receiver(0)
     syslog.write('a')
     const wait = t.mock.method(Atomics, 'wait', () => 'timed-out')
@@ -209,7 +209,7 @@ describe('a syslog daemon', () => {
   })
 })
 
-describe('the log of the executive', () => {
+describe('the log queue of the protocol thread', () => {
   function remote(fileLevel: 'info' | 'debug', blackbox = false) {
     const waiting = new Int32Array(new SharedArrayBuffer(4))
     const posted: LogRecord[] = []

@@ -22,7 +22,7 @@ class Longest {
   }
 }
 
-it('the main thread delay covers the last one to two minutes, and excludes the timer interval', t => {
+it('the event loop delay metric covers the last one to two minutes, and excludes the timer interval', t => {
   t.mock.timers.enable({ apis: ['setInterval'] })
   const histograms: Longest[] = []
   const delay = new LoopDelay(() => {

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { LINES_PER_SECOND, LogBudget } from '../../../../src/runtime/ipc/log-budget.js'
 
-describe('the log of what programs do', () => {
-  it('gets so many lines a second, and how many were left out', () => {
+describe('the rate limit for log messages about IPC clients', () => {
+  it('passes a fixed number of lines per second, and reports how many were suppressed', () => {
     const lines: string[] = []
     const budget = new LogBudget((level, message) => lines.push(`${level} ${message}`))
     for (let i = 0; i < LINES_PER_SECOND + 7; i++) budget.write(1000, 'error', `${i}`)

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FORCE_FILESYSTEM_FILE, hostSocketDirectory, serviceAddress } from '../../../../src/runtime/ipc/names.js'
 
-describe('the place where programs look for a daemon', () => {
-  it('is the abstract name space unless the host says otherwise', () => {
+describe('the IPC socket address of the daemon', () => {
+  it('is in the abstract namespace unless a marker file forces file system sockets', () => {
     assert.equal(
       hostSocketDirectory(() => false),
       undefined,
@@ -18,7 +18,7 @@ describe('the place where programs look for a daemon', () => {
     )
   })
 
-  it('carries the prefix', () => {
+  it('includes the configured name prefix', () => {
     assert.deepEqual(serviceAddress('cmap', '', undefined), { abstract: true, name: 'cmap' })
     assert.deepEqual(serviceAddress('cmap', 'b-', undefined), { abstract: true, name: 'b-cmap' })
     assert.deepEqual(serviceAddress('cmap', 'b-', '/tmp'), { abstract: false, name: '/tmp/b-cmap' })

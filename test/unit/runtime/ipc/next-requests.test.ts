@@ -33,8 +33,8 @@ function createStage({ isSpare = true, start = 0 } = {}) {
   return { next, look, clock, taken, collect }
 }
 
-describe('the next request of a program that has got an answer', () => {
-  it('is awaited and served', () => {
+describe("busy polling for an IPC client's next request after a response", () => {
+  it('serves a request that arrives within the polling time', () => {
     const { next, look, clock, taken, collect } = createStage()
     const program = new Program(look, AWAIT_MS / 2)
     next.expectAfterAnswer(program)
@@ -43,7 +43,7 @@ describe('the next request of a program that has got an answer', () => {
     assert.equal(program.isExpected, false)
   })
 
-  it('is left to the loop when it does not come in time', () => {
+  it('leaves a late request to the event loop', () => {
     const { next, look, clock, taken, collect } = createStage()
     const program = new Program(look)
     next.expectAfterAnswer(program)
@@ -55,14 +55,14 @@ describe('the next request of a program that has got an answer', () => {
     assert.deepEqual(taken, [])
   })
 
-  it('is not awaited without a spare core', () => {
+  it('is skipped without a spare CPU core', () => {
     const { next, look, clock, collect } = createStage({ isSpare: false })
     next.expectAfterAnswer(new Program(look, 0))
     assert.equal(next.await(clock, collect), false)
     assert.ok(look() < AWAIT_MS)
   })
 
-  it('is awaited less and less often when it never comes', () => {
+  it('backs off when requests never arrive in time', () => {
     const { next, look, clock, collect } = createStage()
     let waits = 0
     for (let i = 0; i < 100; i++) {
@@ -74,13 +74,13 @@ describe('the next request of a program that has got an answer', () => {
     assert.equal(waits, 6)
   })
 
-  it('is not awaited for the whole of a long time, so that the thread sleeps', () => {
+  it('is suspended periodically, so that the thread can sleep', () => {
     const { next, look, clock, collect } = createStage({ start: 99 })
     next.expectAfterAnswer(new Program(look, 0))
     assert.equal(next.await(clock, collect), false)
   })
 
-  it('lets the loop have its turn, however many come', () => {
+  it('yields to the event loop even if requests keep arriving', () => {
     const { next, look, clock } = createStage()
     const program = new Program(look, 0)
     next.expectAfterAnswer(program)
@@ -91,8 +91,8 @@ describe('the next request of a program that has got an answer', () => {
   })
 })
 
-describe('the next request of a program that has got an event', () => {
-  it('is seen before the loop reports it', () => {
+describe("polling for an IPC client's next request after an event", () => {
+  it('finds a request before the event loop reports it', () => {
     const { next, look, taken, collect } = createStage()
     const [quiet, prompt] = [new Program(look), new Program(look, 0)]
     next.expect(quiet)
@@ -104,14 +104,14 @@ describe('the next request of a program that has got an event', () => {
     assert.equal(quiet.isExpected, true)
   })
 
-  it('is not awaited', () => {
+  it('does not spin while it waits for a request', () => {
     const { next, look, clock, collect } = createStage()
     next.expect(new Program(look, 0))
     assert.equal(next.await(clock, collect), false)
     assert.equal(look(), 0)
   })
 
-  it('is looked for in a limited number of programs', () => {
+  it('covers a limited number of clients', () => {
     const { next, look } = createStage()
     const programs = Array.from({ length: EXPECTED_MAX + 1 }, () => new Program(look))
     for (const program of programs) next.expect(program)

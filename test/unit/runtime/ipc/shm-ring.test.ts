@@ -53,12 +53,12 @@ function read(reader: ShmRingReader): Buffer {
   return copy
 }
 
-describe('a ring', { skip: unless('binding') }, () => {
+describe('a libqb ring buffer in shared memory', { skip: unless('binding') }, () => {
   before(() => {
     arena = new Arena(1 << 30)
   })
 
-  it('carries messages of every length over every place of its end', () => {
+  it('carries messages of every length across every wrap-around position', () => {
     const { writer, reader, words, slot } = createRing()
     const starts = new Set<number>()
     let written = 0
@@ -90,7 +90,7 @@ describe('a ring', { skip: unless('binding') }, () => {
     assert.ok(written > 1900 && starts.size > 300, `${starts.size}`)
   })
 
-  it('holds what the rule says and then is full, and empty again', () => {
+  it('fills up at the expected number of messages, and can be emptied and refilled', () => {
     const { writer, reader, words } = createRing()
     for (let round = 0; round < 3; round++) {
       let count = 0
@@ -102,7 +102,7 @@ describe('a ring', { skip: unless('binding') }, () => {
     }
   })
 
-  it('shows a message again that was not read after all', () => {
+  it('returns the same message again after unread()', () => {
     const { writer, reader } = createRing()
     write(writer, message(20, 1))
     write(writer, message(20, 2))
@@ -112,7 +112,7 @@ describe('a ring', { skip: unless('binding') }, () => {
     assert.deepEqual(read(reader), Buffer.from(message(20, 2)))
   })
 
-  it('leaves marks as programs expect them', () => {
+  it('writes the chunk markers and positions that libqb clients expect', () => {
     const { slot, writer, reader, data } = createRing()
     write(writer, message(27, 1))
     write(writer, message(24, 2))

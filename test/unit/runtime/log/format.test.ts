@@ -20,20 +20,20 @@ function record(parts: Partial<LogRecord>): LogRecord {
   return { timeMs, level: 'notice', subsystem: 'MAIN', message: 'Corosync Cluster Engine 3.1.7 starting up', ...parts }
 }
 
-describe('a line for the terminal', () => {
+describe('a log line for the terminal', () => {
   it('has milliseconds, level and subsystem in columns', () => {
     assert.equal(
       terminalLine(record({}), style),
       'Nov 20 11:37:15.541 notice  [MAIN  ] Corosync Cluster Engine 3.1.7 starting up',
     )
   })
-  it('has whole seconds with timestamp on', () => {
+  it('shows whole seconds with `timestamp: on`', () => {
     assert.equal(
       terminalLine(record({ level: 'warning', subsystem: 'TOTEM', message: 'text' }), { ...style, timestamp: 'on' }),
       'Nov 20 11:37:15 warning [TOTEM ] text',
     )
   })
-  it('begins with the level with timestamp off', () => {
+  it('begins with the level with `timestamp: off`', () => {
     assert.equal(
       terminalLine(record({ level: 'error', subsystem: 'QUORUM', message: 'text' }), { ...style, timestamp: 'off' }),
       'error   [QUORUM] text',
@@ -55,14 +55,14 @@ describe('a line for the terminal', () => {
   it('drops one newline at the end of the text', () => {
     assert.equal(terminalLine(record({ message: 'x\n' }), { ...style, timestamp: 'off' }), 'notice  [MAIN  ] x')
   })
-  it('stays one line, whatever the text holds', () => {
+  it('stays on one line, whatever the message contains', () => {
     const message = 'named a\nNov 20 b\r\x1b[2J\0\x7f\u0085\tä\n'
     const line = 'notice  [MAIN  ] named a\\x0aNov 20 b\\x0d\\x1b[2J\\x00\\x7f\\x85\tä'
     assert.equal(terminalLine(record({ message }), { ...style, timestamp: 'off' }), line)
   })
 })
 
-describe('a line for a log file', () => {
+describe('a line in a log file', () => {
   it('names process, host and program', () => {
     const line = fileLine(record({ timeMs: new Date(2025, 10, 20, 11, 56, 17, 677).getTime() }), style, speaker)
     assert.equal(
@@ -70,14 +70,14 @@ describe('a line for a log file', () => {
       'Nov 20 11:56:17.677 [12035] node2 corosync notice  [MAIN  ] Corosync Cluster Engine 3.1.7 starting up',
     )
   })
-  it('without a timestamp has no blank before the level', () => {
+  it('has no space before the level if timestamps are off', () => {
     const line = fileLine(record({ subsystem: 'CFG', message: 'x' }), { ...style, timestamp: 'off' }, speaker)
     assert.equal(line, '[12035] node2 corosyncnotice  [CFG   ] x')
   })
 })
 
-describe('a datagram for syslog', () => {
-  it('keeps the blanks around the time and level that are left out', () => {
+describe('a log datagram for syslog', () => {
+  it('keeps the spaces around the omitted time and level', () => {
     const failure = record({ level: 'error', message: 'Cannot chdir' })
     assert.equal(
       syslogLine(failure, style, 'daemon', 8808),
@@ -97,26 +97,26 @@ describe('a datagram for syslog', () => {
     assert.match(syslogLine(record({ level: 'debug' }), style, 'daemon', 1), /^<30>/)
     assert.match(syslogLine(record({ level: 'trace' }), style, 'daemon', 1), /^<31>/)
   })
-  it('pads the day with a blank', () => {
+  it('pads the day with a space', () => {
     const early = new Date(2025, 0, 2, 3, 4, 5).getTime()
     assert.equal(syslogEnvelope(early, 'error', 'daemon', 7, 'bare'), '<27>Jan  2 03:04:05 corosync[7]: bare')
   })
-  it('is cut without counting the envelope', () => {
+  it('is truncated to a length that excludes the syslog header', () => {
     const datagram = syslogLine(record({ level: 'error', message: 'x'.repeat(600) }), style, 'daemon', 8809)
     assert.equal(datagram.length, LOG_LINE_BYTES_MAX + '<27>Nov 20 11:37:15 corosync[8809]: '.length)
   })
 })
 
-describe('a long line', () => {
-  it('is cut at 511 bytes, prefix included', () => {
+describe('a long log line', () => {
+  it('is truncated to 511 bytes, prefix included', () => {
     assert.equal(Buffer.byteLength(terminalLine(record({ message: 'x'.repeat(600) }), style)), LOG_LINE_BYTES_MAX)
     assert.equal(Buffer.byteLength(fileLine(record({ message: 'x'.repeat(600) }), style, speaker)), LOG_LINE_BYTES_MAX)
   })
-  it('of exactly 511 bytes is left alone, one of 512 loses one', () => {
+  it('is kept whole at 511 bytes, and loses one byte at 512', () => {
     assert.equal(cutLine('x'.repeat(511)).length, 511)
     assert.equal(cutLine('x'.repeat(512)).length, 511)
   })
-  it('is not cut inside a character', () => {
+  it('is not truncated inside a multi-byte character', () => {
     // Two bytes each: 511 is in the middle of the 256th.
     assert.equal(cutLine('ä'.repeat(300)), 'ä'.repeat(255))
     assert.equal(cutLine('😀'.repeat(200)), '😀'.repeat(127))

@@ -9,8 +9,8 @@ function bytes(text: string): string | undefined {
   return parsed === undefined ? undefined : Buffer.from(parsed.bytes).toString('hex')
 }
 
-describe('numeric addresses', () => {
-  it('are read in every usual spelling', () => {
+describe('IP address handling', () => {
+  it('parses every common IPv4 and IPv6 notation', () => {
     assert.equal(bytes('10.77.0.1'), '0a4d0001')
     assert.equal(bytes('::'), '0'.repeat(32))
     assert.equal(bytes('::1'), `${'0'.repeat(31)}1`)
@@ -21,7 +21,7 @@ describe('numeric addresses', () => {
     assert.equal(bytes('FF15::A'), 'ff15000000000000000000000000000a')
   })
 
-  it('are told from everything else', () => {
+  it('rejects text that is not a numeric address', () => {
     for (const text of [
       '',
       '1.2.3',
@@ -48,7 +48,7 @@ describe('numeric addresses', () => {
     }
   })
 
-  it('agree with node:net about what is one', () => {
+  it('agrees with node:net about which strings are addresses', () => {
     const piece = fc.constantFrom('0', '1', 'f', 'ffff', '10', '255', ':', '::', '.', '1.2.3.4', 'g')
     fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), pieces => {
@@ -59,7 +59,7 @@ describe('numeric addresses', () => {
     )
   })
 
-  it('come back as text and bytes the same', () => {
+  it('round-trips addresses between text and bytes', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 16, maxLength: 16 }),
@@ -75,7 +75,7 @@ describe('numeric addresses', () => {
     assert.equal(formatIp(parseIp('1::')!.bytes), '1::')
   })
 
-  it('compare under a netmask', () => {
+  it('compares addresses under a netmask', () => {
     const at = (text: string) => parseIp(text)!.bytes
     assert.equal(sameNetwork(at('10.77.1.5'), at('10.77.0.0'), 24), false)
     assert.equal(sameNetwork(at('10.77.1.5'), at('10.77.0.0'), 23), true)
@@ -85,7 +85,7 @@ describe('numeric addresses', () => {
     assert.equal(sameNetwork(at('fd77::5'), at('10.0.0.1'), 0), false)
   })
 
-  it('are link-local or not', () => {
+  it('recognises IPv6 link-local addresses', () => {
     assert.equal(isLinkLocal(parseIp('fe80::1')!.bytes), true)
     assert.equal(isLinkLocal(parseIp('febf::1')!.bytes), true)
     assert.equal(isLinkLocal(parseIp('ff02::1')!.bytes), true)

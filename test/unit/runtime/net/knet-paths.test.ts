@@ -24,8 +24,8 @@ function sockaddr(address: string, port: number): Uint8Array {
   return bytes
 }
 
-describe('paths to peers', () => {
-  it('are those that both ends have in one family', () => {
+describe('knet paths to peers', () => {
+  it('exist for each link on which both nodes have an address of the same family', () => {
     const peers = paths().arrange(
       [member(2, '10.0.0.2', 'FD00:0::2'), member(3, '', 'fd00::3'), member(4, 'fd00::4'), member(5)],
       LOCAL,
@@ -36,7 +36,7 @@ describe('paths to peers', () => {
     )
   })
 
-  it('keep their number as long as nothing about them changes', () => {
+  it('keep their index as long as their address is unchanged', () => {
     const all = paths()
     const numbers = (address: string) =>
       all.arrange([member(2, address), member(3, '10.0.0.3')], LOCAL).flatMap(peer => peer.paths.map(path => path.path))
@@ -47,7 +47,7 @@ describe('paths to peers', () => {
     assert.deepEqual(numbers('10.0.0.23'), [0, 1])
   })
 
-  it('keep the port that they had; new ones take that of their link', () => {
+  it("keep their port when the link's port changes, while new paths use the new port", () => {
     const all = paths()
     const moved = LOCAL.map(local => ({ ...local, port: local.port + 600 }))
     const ends = () => all.ends(moved).map(({ link, port, paths }) => [link, port, ...paths])
@@ -68,7 +68,7 @@ describe('paths to peers', () => {
     ])
   })
 
-  it('are found by where they lead, over the links in question', () => {
+  it('are looked up by destination address and port among the given links', () => {
     const all = paths()
     all.arrange([member(2, '10.0.0.2', 'fd00::2'), member(3, '10.0.0.3', 'fd00::3')], LOCAL)
     assert.equal(all.leadingTo(sockaddr('10.0.0.3', 5405), [0]), 2)
@@ -79,8 +79,8 @@ describe('paths to peers', () => {
   })
 })
 
-describe('texts of source addresses', () => {
-  it('are right however many there are, and made once for those that come often', () => {
+describe('the cache of formatted source addresses', () => {
+  it('returns the correct text for thousands of different addresses', () => {
     const texts = new SourceTexts()
     for (let i = 0; i < 5000; i++) {
       const address = i % 2 === 0 ? `10.0.${i >> 8}.${i & 255}` : `fd00::${(i + 1).toString(16)}`

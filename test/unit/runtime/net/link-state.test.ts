@@ -25,7 +25,7 @@ function select(
   return chosen === undefined ? undefined : `${chosen.name} ${chosen.address.join('.')}`
 }
 
-describe('the choice of an interface', () => {
+describe('network interface selection', () => {
   it('prefers an exact address to a network match', () => {
     const list = [on('eth1', 3, '10.77.0.9/24'), eth0]
     assert.equal(select('10.77.0.3', false, list), 'eth0 10.77.0.3')
@@ -83,8 +83,8 @@ function linkOf(mayStartDown: boolean, bind = '10.77.0.3', bindExact = true) {
   return { link, world, run, happened }
 }
 
-describe('a link', () => {
-  it('opens and starts the node once', () => {
+describe('the state machine of a network link', () => {
+  it('opens its sockets and starts the node only once', () => {
     const { link, world, happened } = linkOf(false)
     link.update(0, world.list)
     link.update(10, world.list)
@@ -93,7 +93,7 @@ describe('a link', () => {
     assert.equal(link.nextCheck(), Number.POSITIVE_INFINITY)
   })
 
-  it('goes down with its interface, polls at every downcheck, and recovers without breaking the ring', () => {
+  it('goes down with its interface, polls at the downcheck interval, and recovers without a new ring', () => {
     const { link, world, run, happened } = linkOf(false)
     link.update(0, world.list)
     happened()
@@ -109,7 +109,7 @@ describe('a link', () => {
     assert.deepEqual(happened(), ['open 10.77.0.3', 'The network interface [10.77.0.3] is now up.'])
   })
 
-  it('never moves to loopback', () => {
+  it('never falls back to loopback', () => {
     const { link, world, happened } = linkOf(true, '10.77.0.0', false)
     link.update(0, world.list)
     happened()
@@ -142,7 +142,7 @@ describe('a link', () => {
     assert.ok(happened().includes('open 10.77.0.3'))
   })
 
-  it('tries a port in use ten times with backoff, then gives up', () => {
+  it('tries to bind a port in use ten times with backoff, then fails', () => {
     const { link, world, run, happened } = linkOf(false)
     world.problem = 'port taken'
     run(0, 10_000)
@@ -152,7 +152,7 @@ describe('a link', () => {
     assert.equal(link.state, 'failed')
   })
 
-  it('does not use up its attempts on interface change events', () => {
+  it('does not count interface change events as bind attempts', () => {
     const { link, world, happened } = linkOf(false)
     world.problem = 'address still settling'
     for (let now = 0; now < 90; now += 5) link.update(now, world.list)
@@ -161,14 +161,14 @@ describe('a link', () => {
     assert.equal(happened().at(-1), 'started @95')
   })
 
-  it('without its interface does not start udpu', () => {
+  it('fails to start with udpu if the interface is missing', () => {
     const { world, run, happened } = linkOf(false)
     world.list = [lo]
     run(0, 10_000)
     assert.deepEqual(happened(), ['fatal no active network interface has the address 10.77.0.3'])
   })
 
-  it('without its interface starts udp alone', () => {
+  it('starts the node alone with udp multicast if the interface is missing', () => {
     const { world, run, happened } = linkOf(true)
     world.list = [lo]
     run(0, 2000)

@@ -62,8 +62,8 @@ function site(dns: Record<string, string[]>, members: number[], isLive = true) {
   }
 }
 
-describe('a name that does not resolve', () => {
-  it('is logged once, and looked up with backoff until it does', () => {
+describe("a node's host name that does not resolve", () => {
+  it('is logged once, and looked up with backoff until it resolves', () => {
     const dns = { two: [] as string[], three: [B] }
     const s = site(dns, [1, 3])
     s.pass(20_000)
@@ -78,7 +78,7 @@ describe('a name that does not resolve', () => {
     assert.equal(s.names.unresolved.size, 0)
   })
 
-  it('leaves a node its address', () => {
+  it("leaves the node's last known address in place", () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1])
     dns.two = []
@@ -87,7 +87,7 @@ describe('a name that does not resolve', () => {
     assert.match(s.lines.join(), /keeps the address 10.0.0.2/)
   })
 
-  it('includes one that has only addresses of the other family', () => {
+  it('is also reported if DNS returns only addresses of the other IP family', () => {
     const dns = { two: [] as string[], three: [B] }
     const s = site(dns, [1, 3])
     dns.two = ['fd00::2']
@@ -99,8 +99,8 @@ describe('a name that does not resolve', () => {
   })
 })
 
-describe('a member of the ring', () => {
-  it('is not looked up, until it leaves', () => {
+describe('a ring member that is configured by host name', () => {
+  it('is not looked up in DNS until it leaves the ring', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1, 2, 3])
     dns.two = [C]
@@ -111,7 +111,7 @@ describe('a member of the ring', () => {
     assert.deepEqual(s.addresses(), [C, B])
   })
 
-  it('moves at once when it sends from the new address of its name', () => {
+  it('gets its new address at once when DNS and the source of its packets agree', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1, 2, 3])
     dns.two = [C]
@@ -119,7 +119,7 @@ describe('a member of the ring', () => {
     assert.deepEqual(s.addresses(), [C, B])
   })
 
-  it('stays for an answer alone, and for a packet alone', () => {
+  it('keeps its address if only DNS, or only a packet, shows a new one', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1, 2, 3])
     s.packet(2, C)
@@ -130,7 +130,7 @@ describe('a member of the ring', () => {
     assert.deepEqual(s.addresses(), [A, B])
   })
 
-  it('swaps addresses with another member', () => {
+  it('can swap addresses with another member', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1, 2, 3])
     Object.assign(dns, { two: [B], three: [A] })
@@ -138,7 +138,7 @@ describe('a member of the ring', () => {
     assert.deepEqual(s.addresses(), [B, A])
   })
 
-  it('keeps its address when the name of an absent node gets it', () => {
+  it('keeps its address when the name of an absent node resolves to it', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1, 3])
     dns.two = [B]
@@ -147,8 +147,8 @@ describe('a member of the ring', () => {
   })
 })
 
-describe('an absent node', () => {
-  it('loses its address to a node that reuses it, and a stale answer does not bring it back', () => {
+describe('an absent node that is configured by host name', () => {
+  it('loses its address to a node that reuses it, even if a stale DNS answer still has it', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1])
     dns.three = [A]
@@ -157,7 +157,7 @@ describe('an absent node', () => {
     assert.equal(s.lines.length, 2)
   })
 
-  it('gets an address that two names share if its packets come from there', () => {
+  it('gets an address that two names resolve to if its packets come from that address', () => {
     const s = site({ two: [A], three: [A] }, [1])
     assert.deepEqual(s.addresses(), ['', A])
     s.packet(2, A)
@@ -165,7 +165,7 @@ describe('an absent node', () => {
     assert.deepEqual(s.addresses(), [A, ''])
   })
 
-  it('never gets the address of this node, or the numeric address of another', () => {
+  it("never gets the local node's address, or the numeric address of another node", () => {
     const dns = { two: [OWN] }
     const s = site(dns, [1])
     s.setList(OWN, 'two', B)
@@ -175,7 +175,7 @@ describe('an absent node', () => {
     assert.deepEqual(s.addresses(), ['', B])
   })
 
-  it('gets the one of its addresses from which it sends, in whatever order they come', () => {
+  it('uses the address that it sends from, whatever the order of its DNS records', () => {
     const dns = { two: [A, C], three: [B] }
     const s = site(dns, [1])
     s.packet(2, C)
@@ -186,7 +186,7 @@ describe('an absent node', () => {
     assert.deepEqual(s.addresses(), [C, B])
   })
 
-  it('is looked up at once for a packet without a node id, but only about once a second in a flood', () => {
+  it('is looked up at once after a packet without a node id, but about once a second in a flood', () => {
     const s = site({ two: [A], three: [B] }, [1])
     s.pass(20_100)
     const before = s.asked.length
@@ -199,7 +199,7 @@ describe('an absent node', () => {
     assert.equal(s.asked.length, before + 13)
   })
 
-  it('is not looked up again without live names', () => {
+  it('is not looked up again if live name lookup is off', () => {
     const s = site({ two: [A], three: [B] }, [1], false)
     s.packet(2, C)
     s.pass(60_000)
@@ -207,8 +207,8 @@ describe('an absent node', () => {
   })
 })
 
-describe('a hint', () => {
-  it('holds until the answer changes', () => {
+describe('an address hint that overrides DNS for a node', () => {
+  it('stays in effect until the DNS answer changes', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1])
     s.hint(2, C)
@@ -228,7 +228,7 @@ describe('a hint', () => {
     assert.deepEqual(s.addresses(), [C, B])
   })
 
-  it('ends when the absent node sends from the address of its name again', () => {
+  it('is dropped when the absent node sends from its DNS address again', () => {
     const s = site({ two: [A], three: [B] }, [1])
     s.hint(2, C)
     s.pass(PROOF_MS)
@@ -236,7 +236,7 @@ describe('a hint', () => {
     assert.deepEqual(s.addresses(), [A, B])
   })
 
-  it('takes the address from a member that has it', () => {
+  it('takes the address away from another member that has it', () => {
     const s = site({ two: [A], three: [B] }, [1, 2, 3])
     s.hint(2, B)
     s.pass(60_000)
@@ -244,8 +244,8 @@ describe('a hint', () => {
   })
 })
 
-describe('the rate of side datagrams', () => {
-  it('is limited for each source and for all', () => {
+describe('the rate limit for datagrams outside the ring protocol', () => {
+  it('applies to each source address and to the total', () => {
     const limit = new SideLimit()
     const admitted = (now: number, from: (i: number) => string) =>
       Array.from({ length: 1000 }, (_, i) => limit.admits(now, from(i))).filter(Boolean).length

@@ -18,7 +18,7 @@ function at(book: AddressBook, place: number): string {
 }
 
 describe('socket addresses', () => {
-  it('have the layout of the kernel', () => {
+  it("are encoded in the kernel's sockaddr layout", () => {
     const v4 = new Uint8Array(SOCKADDR_SIZE)
     assert.equal(encodeSockaddr(v4, 0, parseIp('10.77.0.3')!.bytes, 5405), 16)
     assert.equal(Buffer.from(v4.subarray(0, 16)).toString('hex'), '0200151d0a4d00030000000000000000')
@@ -29,7 +29,7 @@ describe('socket addresses', () => {
   })
 })
 
-describe('the address book', () => {
+describe('the address book of ring members', () => {
   it('finds members by source address, whatever the port', () => {
     const book = new AddressBook(5405)
     book.set(1, parseIp('10.77.0.1')!)
@@ -40,7 +40,7 @@ describe('the address book', () => {
     assert.equal(book.bySource(new Uint8Array(SOCKADDR_SIZE), 0), undefined)
   })
 
-  it('keeps addresses apart that share a hash', () => {
+  it('distinguishes addresses whose hashes collide', () => {
     // 31 * a + b is the same for both.
     const book = new AddressBook(5405)
     book.set(1, parseIp('10.0.1.0')!)
@@ -52,7 +52,7 @@ describe('the address book', () => {
     assert.equal(book.bySource(sockaddr('10.0.0.31'), 0)?.nodeId, 2)
   })
 
-  it('writes where to send to', () => {
+  it('stores the destination sockaddr of each member and of the multicast group', () => {
     const book = new AddressBook(5405)
     book.set(7, parseIp('10.77.0.7')!)
     book.setGroup(parseIp('239.192.5.3')!)
@@ -79,7 +79,7 @@ describe('the address book', () => {
     assert.equal(at(book, book.get(9)!.place), '0200151d0a4d005a0000000000000000')
   })
 
-  it('has a bound: beyond it the node learned first is forgotten', () => {
+  it('evicts the oldest node when it learns one beyond its limit', () => {
     const book = new AddressBook(5405)
     for (let i = 1; i <= PROCESSOR_COUNT_MAX; i++) {
       assert.equal(book.set(i, parseIp(`10.1.${i >> 8}.${i & 255}`)!), true)
@@ -91,7 +91,7 @@ describe('the address book', () => {
     assert.equal([...book.members()].length, PROCESSOR_COUNT_MAX)
   })
 
-  it('names strangers', () => {
+  it('formats the address of an unknown sender', () => {
     const book = new AddressBook(5405)
     assert.equal(book.unknownSenderText(sockaddr('192.0.2.9'), 0), '192.0.2.9')
     assert.equal(book.unknownSenderText(sockaddr('fd77::9'), 0), 'fd77::9')

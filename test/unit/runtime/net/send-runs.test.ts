@@ -17,8 +17,8 @@ function shape(sizes: readonly number[]): string[] {
   return Array.from({ length: runs.count }, (_, i) => `${runs.frames[i]}x${runs.segments[i]}=${runs.lengths[i]}`)
 }
 
-describe('runs of frames', () => {
-  it('join frames of one size', () => {
+describe('batches of frames for UDP segmentation offload', () => {
+  it('combine frames of equal size', () => {
     assert.deepEqual(shape([1400, 1400, 1400]), ['3x1400=4200'])
   })
 
@@ -26,7 +26,7 @@ describe('runs of frames', () => {
     assert.deepEqual(shape([1400, 1400, 100, 100, 50]), ['3x1400=2900', '2x100=150'])
   })
 
-  it('begin anew with a longer frame', () => {
+  it('are split before a longer frame', () => {
     assert.deepEqual(shape([100, 1400, 1400]), ['1x100=100', '2x1400=2800'])
   })
 
@@ -41,7 +41,7 @@ describe('runs of frames', () => {
     assert.deepEqual(shape([RUN_BYTES_MAX, 1]), ['1x65507=65507', '1x1=1'])
   })
 
-  it('say when no more fits', () => {
+  it('report when the buffer has no room for another frame', () => {
     const runs = runsOf([600, 300], 1000)
     assert.equal(runs.fits(100), true)
     assert.equal(runs.fits(101), false)
@@ -80,20 +80,20 @@ describe('runs of frames', () => {
   })
 })
 
-describe('frames that were put in place', () => {
+describe('a frame that is written directly into the send buffer', () => {
   const runsOfPlaced = (...frames: readonly (readonly [size: number, apart: boolean])[]) => {
     const runs = new SendRuns(new Uint8Array(1 << 20), 4096)
     for (const [size, apart] of frames) runs.append(size, apart)
     return runs
   }
 
-  it('begin a run of their own where they go elsewhere', () => {
+  it('starts a new batch if it has another destination', () => {
     const runs = runsOfPlaced([100, true], [100, false], [100, true], [50, false])
     assert.deepEqual([runs.count, ...runs.lengths.subarray(0, 2)], [2, 200, 150])
     assert.equal(runs.end, 350)
   })
 
-  it('can be sent as the end of the run before if they are single and no longer, and that run is whole', () => {
+  it("can join the previous batch only as a single, final frame within that batch's segment size", () => {
     assert.equal(runsOfPlaced([100, true], [100, false], [70, true]).takesNext(0), true)
     assert.equal(runsOfPlaced([100, true], [70, true]).takesNext(1), false)
     assert.equal(runsOfPlaced([100, true], [101, true]).takesNext(0), false)
@@ -106,8 +106,8 @@ describe('frames that were put in place', () => {
   })
 })
 
-describe('the memory of refused sizes', () => {
-  it('is kept by destination and size', () => {
+describe('the cache of segment sizes that the kernel has refused', () => {
+  it('is keyed by destination and size', () => {
     const memory = new SegmentationMemory()
     memory.refuse(3, 9000)
     assert.equal(memory.allows(3, 9000), false)
@@ -117,7 +117,7 @@ describe('the memory of refused sizes', () => {
     assert.equal(memory.allows(3, 9000), true)
   })
 
-  it('has a bound, beyond which a destination gets single frames', () => {
+  it('disables segmentation for a destination that has too many entries', () => {
     const memory = new SegmentationMemory()
     for (let size = 1; size <= 64; size++) memory.refuse(3, size)
     assert.equal(memory.allows(3, 5000), false)

@@ -32,20 +32,20 @@ function quorum(total: number, more: Partial<VoteFacts> = {}): QuorumFacts {
   }
 }
 
-describe('quorum', () => {
-  it('is explained by votes, and by how many may be lost', () => {
+describe('the explanation of quorum', () => {
+  it('states the vote counts, and how many votes may be lost', () => {
     const { summary, details } = explainQuorum(quorum(4))
     assert.equal(summary, 'This partition is quorate: 4 of 5 expected votes are here, 3 are needed.')
     assert.ok(details.includes('1 more vote may be lost without losing quorum'))
   })
 
-  it('that is missing says whom to start', () => {
+  it('names the nodes to start when quorum is missing', () => {
     const { summary, details } = explainQuorum(quorum(2))
     assert.match(summary, /^This partition is not quorate/)
     assert.ok(details.includes('start or reconnect node 3 (n3), node 4 (n4), node 5 (n5)'))
   })
 
-  it('that is missing on a kept-out node does not blame the others', () => {
+  it('does not blame other nodes when this node is excluded from the ring', () => {
     const { details } = explainQuorum({ ...quorum(1), keptOutAdvice: 'this node is kept out' })
     assert.deepEqual(
       details.filter(line => /kept out|reconnect/.test(line)),
@@ -53,7 +53,7 @@ describe('quorum', () => {
     )
   })
 
-  it('is not to be had by fewer expected votes while the others may be alive', () => {
+  it('advises against lowering expected votes while absent nodes may be alive', () => {
     const facts = quorum(2)
     const advice = (alive: boolean) =>
       explainQuorum({ ...facts, nodes: facts.nodes.map(each => ({ ...each, alive: alive && each.nodeId === 4 })) })
@@ -63,7 +63,7 @@ describe('quorum', () => {
     assert.match(advice(false), /^only if the absent nodes are off.* corosync-quorumtool -e 2/)
   })
 
-  it('that waits for all says so', () => {
+  it('reports when wait_for_all blocks quorum', () => {
     const facts = quorum(4, { features: { ...NO_FEATURES, waitForAll: true }, waiting: true })
     const { summary, details } = explainQuorum({ ...facts, quorate: false })
     assert.match(summary, /4 of 5 expected votes are here, and wait_for_all needs all of them\.$/)
@@ -74,7 +74,7 @@ describe('quorum', () => {
     ])
   })
 
-  it('names a device that does not vote, whether its vote is needed or not', () => {
+  it('names a quorum device that does not vote, whether its vote is needed or not', () => {
     const device = { ...DEVICE, name: 'arbiter', registered: true }
     for (const total of [2, 4]) {
       const { details } = explainQuorum(quorum(total, { device }))
@@ -82,7 +82,7 @@ describe('quorum', () => {
     }
   })
 
-  it('names a device whose daemon is not connected, and what can supply its votes', () => {
+  it('reports a disconnected quorum device, and that corosync-qdevice can supply its votes', () => {
     const lines = (votes: number) => explainQuorum(quorum(2, { device: { ...DEVICE, votes } })).details.join('\n')
     assert.match(
       lines(1),
@@ -94,7 +94,7 @@ describe('quorum', () => {
     assert.doesNotMatch(off, /corosync-qdevice/)
   })
 
-  it('is data for programs, too', () => {
+  it('is also available as structured data', () => {
     const { provider, quorate, expected, total, needed, features, nodes, device } = quorumData(
       quorum(4, { device: DEVICE }),
     ) as QuorumFacts & VoteFacts
@@ -103,12 +103,12 @@ describe('quorum', () => {
     assert.deepEqual(nodes[4], { nodeId: 5, name: 'n5', present: false, votes: 1 })
   })
 
-  it('is no matter without a provider', () => {
+  it('reports when no quorum provider is configured', () => {
     assert.match(explainQuorum({ provider: '', quorate: true, nodes: [] }).summary, /no quorum provider/)
   })
 })
 
-describe('quorum with a tie-breaker', () => {
+describe('the explanation of quorum with auto_tie_breaker', () => {
   const part = (
     here: readonly number[],
     { quorate, expected = 4, ...more }: Partial<VoteFacts> & { readonly quorate: boolean },
@@ -121,7 +121,7 @@ describe('quorum with a tie-breaker', () => {
     return [summary, ...details].join('\n')
   }
 
-  it('may go down to half, with the node that decides', () => {
+  it('states that half of the votes suffice together with the tie-breaker node', () => {
     const whole = part([1, 2, 3, 4], { quorate: true })
     assert.match(whole, /^1 more vote may be lost in any case$/m)
     assert.match(
@@ -132,7 +132,7 @@ describe('quorum with a tie-breaker', () => {
     assert.match(pair, /^no vote may be lost, unless this partition keeps the tie-breaker$/m)
   })
 
-  it('is due to that node where half is here', () => {
+  it('credits the tie-breaker node when exactly half of the votes are present', () => {
     const half = part([1, 2], { quorate: true })
     assert.match(
       half,
@@ -142,33 +142,33 @@ describe('quorum with a tie-breaker', () => {
     assert.doesNotMatch(half, /are needed/)
   })
 
-  it('is missed by the half without that node', () => {
+  it('names the missing tie-breaker node in the half that lacks it', () => {
     const half = part([3, 4], { quorate: false })
     assert.match(half, /half of the expected votes \(2\) is here, but enough only with node 1 \(n1\)$/m)
     const listed = part([3, 4], { quorate: false, deciding: [2, 3] })
     assert.match(listed, /is here, but enough only with node 2 \(n2\)$/m)
   })
 
-  it('takes less than a majority together with that node', () => {
+  it('tells a minority that half of the votes would suffice with the tie-breaker node', () => {
     assert.match(part([4], { quorate: false }), /half of the expected votes \(2\) is enough with node 1 \(n1\)$/m)
     assert.match(part([4], { quorate: false, deciding: [] }), /has no effect until this node has been in a majority/)
   })
 
-  it('is lost when too many go at once', () => {
+  it('reports that quorum was lost because too many nodes left at once', () => {
     const alone = part([1], { quorate: false, expected: 3 })
     assert.match(alone, /\(1\) is here with node 1 \(n1\), but too many nodes left at once/)
   })
 
-  it('takes all votes while all are waited for', () => {
+  it('omits the tie-breaker while wait_for_all requires all votes', () => {
     assert.doesNotMatch(part([3, 4], { quorate: false, waiting: true }), /auto_tie_breaker/)
   })
 
-  it('has no half of one vote', () => {
+  it('omits the tie-breaker when only one vote is expected', () => {
     assert.doesNotMatch(part([1], { quorate: true, expected: 1 }), /tie.breaker/)
   })
 })
 
-describe('timers', () => {
+describe('the explanation of Totem timers', () => {
   const facts: TimerFacts = {
     effective: { token: 3650, consensus: 4380, join: 50 },
     given: { join: 50 },
@@ -179,7 +179,7 @@ describe('timers', () => {
     standstillMs: 0,
   }
 
-  it('say which failures do not wait for them', () => {
+  it('lists the failures that are detected without waiting for a timeout', () => {
     const refusing = explainTimers({
       ...facts,
       removesEarly: { deadDaemons: true, silentHosts: false, refusingHosts: true },
@@ -192,14 +192,14 @@ describe('timers', () => {
     assert.doesNotMatch(lines(false, false), /totem\.remove_/)
   })
 
-  it('say where they come from, and when a dead node is noticed', () => {
+  it('states the source of each value, and when a dead node is detected', () => {
     const { summary, details } = explainTimers(facts)
     assert.equal(summary, 'A dead node is detected after 3650 ms, and the others continue after 8030 ms.')
     assert.match(details.join('\n'), /join +50 ms +set in the file/)
     assert.ok(details.includes('advice: none, the timers fit the measurements'))
   })
 
-  it('that are set at run time are not said to come from the file', () => {
+  it('distinguishes values set at run time from values in the configuration file', () => {
     const origin = (given: number | undefined, file: TimerFacts['file'], token = (given ?? 3000) + 650) =>
       explainTimers({
         ...facts,
@@ -219,7 +219,7 @@ describe('timers', () => {
     assert.match(origin(5, { token: 1000 }, 1650) ?? '', /^5 set at run time, but not in use: see the log; lost/)
   })
 
-  it('have the defaults of the wire', () => {
+  it('uses the defaults of the wire protocol version', () => {
     const token = (wire: string | undefined) => explainTimers({ ...facts, given: {}, file: {}, wire }).details[0]
     assert.match(token(undefined) ?? '', /totem\.token \(3000\) \+ totem\.token_coefficient/)
     assert.match(token('2.4') ?? '', /totem\.token \(1000\) \+ totem\.token_coefficient/)
@@ -229,7 +229,7 @@ describe('timers', () => {
     assert.match(old.details[0] ?? '', / ms +set in the file$/)
   })
 
-  it('are data for programs, too', () => {
+  it('is also available as structured data', () => {
     const { values, rotationMs } = JSON.parse(JSON.stringify(timerData({ ...facts, given: { join: 50, token: 3000 } })))
     assert.equal(rotationMs, 1)
     assert.deepEqual(values, [
@@ -239,18 +239,18 @@ describe('timers', () => {
     ])
   })
 
-  it('that are short for what is measured come with advice', () => {
+  it('advises a longer token timeout if measured rotations or pauses require it', () => {
     assert.match(explainTimers({ ...facts, rotationMs: 400 }).details.join('\n'), /token: 8000/)
     assert.match(explainTimers({ ...facts, standstillMs: 3000 }).details.join('\n'), /paused for 3000 ms.* token: 6000/)
   })
 
-  it('are not to be as long as a host that was asleep', () => {
+  it("does not advise a token timeout as long as a host's suspension", () => {
     const advice = explainTimers({ ...facts, standstillMs: 3_600_000 }).details.at(-1)
     assert.equal(advice, 'advice: this host was paused for 3600000 ms; find out why')
   })
 })
 
-describe('a node that does not join', () => {
+describe('the explanation of why a node does not join', () => {
   const link = { link: 0, connected: false, mtu: 1446, pingsSent: 4, pongs: 0, pingsHeard: 0 }
   const facts: JoiningFacts = {
     nodeId: 3,
@@ -326,7 +326,7 @@ describe('a node that does not join', () => {
   }
 })
 
-describe('links to members', () => {
+describe('the explanation of links to members', () => {
   const nodes = (...states: readonly (readonly [connected: boolean, loss: number])[][]): MemberLinks[] =>
     states.map((links, i) => ({
       nodeId: i + 2,
@@ -335,19 +335,19 @@ describe('links to members', () => {
     }))
   const [up, down] = [[true, 0] as const, [false, 1000] as const]
 
-  it('are no matter while they work', () => {
+  it('is omitted while all links work', () => {
     assert.equal(explainLinks(nodes([up, up], [up, up])), undefined)
     assert.equal(explainLinks(nodes([], [])), undefined)
   })
 
-  it('that are down are named, and that of this host where it is the same to everybody', () => {
+  it('names links that are down, and blames the local interface if a link is down to all nodes', () => {
     const one = explainLinks(nodes([up, up], [up, down]))
     assert.deepEqual(one?.details, ['link 1 to node 3 is down'])
     const all = explainLinks(nodes([up, down], [up, down]))
     assert.match(all?.details.join() ?? '', /^link 1 is down to every node: check this host's interface/)
   })
 
-  it('that lose packets are named', () => {
+  it('names links that lose packets', () => {
     const lossy = explainLinks(nodes([up, [true, 120]], [up, up]))
     assert.deepEqual(lossy, {
       summary: 'The network loses packets.',
@@ -356,8 +356,8 @@ describe('links to members', () => {
   })
 })
 
-describe('the pong of a ping from before the observation', () => {
-  it('counts with its ping', () => {
+describe('the ping count in the explanation of an absent node', () => {
+  it('includes a ping that was sent before the measurement if its pong arrives during it', () => {
     const links = [{ link: 0, connected: true, mtu: 0, pingsSent: 1, pongs: 2, pingsHeard: 1 }]
     const facts = { nodeId: 3, name: '', addresses: ['n3'], links, refusals: [], transport: 'knet', hostAnswers: true }
     assert.match(explainAbsence(facts).details[0]!, / 2 of 2 pings/)

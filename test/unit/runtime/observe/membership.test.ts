@@ -69,15 +69,15 @@ class Fixture {
   }
 }
 
-describe('the evidence', () => {
-  it('names the ring as the log does', () => {
+describe('the evidence for a membership change', () => {
+  it('formats the ring id as the log does', () => {
     const { after, ...record } = new Fixture().formed([], [3])
     const evidence = membershipEvidence({ ...record, after: { ...after, nodeId: 172359681, seq: 26 } })
     assert.match(evidence.join('\n'), /until ring a460001\.1a was formed/)
   })
 })
 
-describe('a node that is lost', () => {
+describe('the explanation of a lost node', () => {
   const cases: readonly [string, Partial<LinkReading>, string][] = [
     ['whose host refuses its pings has ended', { connected: false, down: 'unreachable' }, 'ended'],
     ['of which nothing comes is silent', { connected: false, down: 'no-answer' }, 'silent'],
@@ -92,7 +92,7 @@ describe('a node that is lost', () => {
     })
   }
 
-  it('and whose host answers is frozen, or without measured links just gone', () => {
+  it('reports it as frozen if its host answers, or just as gone without link measurements', () => {
     const fixture = new Fixture()
     const { number } = fixture.lose({ connected: false, down: 'no-answer' })
     assert.equal(departureOf(fixture.journal.hostsAnswered(number, [3])!, 3), 'frozen')
@@ -101,7 +101,7 @@ describe('a node that is lost', () => {
     assert.equal(departureOf(fixture.lose({}), 3), 'silent')
   })
 
-  it('because an administrator wanted it is told so, once', () => {
+  it('attributes one departure to an administrator who killed or removed the node', () => {
     const fixture = new Fixture()
     fixture.journal.ordered(fixture.now, { kind: 'killed', nodeId: 3, by: 2 })
     const ended = { connected: false, down: 'unreachable' } as const
@@ -117,7 +117,7 @@ describe('a node that is lost', () => {
     assert.equal(departureOf(fixture.lose(ended), 3), 'ended')
   })
 
-  it('without measured links, because another node uses its id', () => {
+  it('reports a duplicate node id, even without link measurements', () => {
     const fixture = new Fixture()
     fixture.links = []
     const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
@@ -126,14 +126,14 @@ describe('a node that is lost', () => {
     assert.match(membershipSentence(record), /^node 3 was lost: node 2 \(10\.0\.0\.2\) uses the same nodeid/)
   })
 
-  it('is none when a ring is formed anew, and only a lost token is called one', () => {
+  it('is omitted when the same members form a new ring, whose real cause is reported', () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'heldForFailed', nodeIds: [9], by: 3, because: 'names' })
     fixture.after(0, { kind: 'gatherEntered', reason: 'foreignMessageInOperational' })
     assert.match(membershipSentence(fixture.formed([], [])), /same members: a message of another ring arrived$/)
   })
 
-  it('because this one is not in the list any more', () => {
+  it('reports that the local configuration no longer lists the local node', () => {
     const fixture = new Fixture()
     fixture.journal.listed(fixture.now, false)
     const silent = { connected: false, down: 'no-answer' } as const
@@ -143,7 +143,7 @@ describe('a node that is lost', () => {
     assert.equal(departureOf(fixture.lose(silent), 3), 'silent')
   })
 
-  it('because it uses another key is told so, unless it only stopped while keys changed', () => {
+  it('reports a key mismatch, unless the node just stopped during a key change', () => {
     const refused = (agoMs: number) => {
       const fixture = new Fixture()
       const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200 - agoMs
@@ -154,7 +154,7 @@ describe('a node that is lost', () => {
     assert.equal(departureOf(refused(2100), 3), 'silent')
   })
 
-  it('because its packets are refused has a reason of its own', () => {
+  it('gives each node whose packets are rejected its own reason', () => {
     const fixture = new Fixture()
     const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
     fixture.refusals = [
@@ -168,7 +168,7 @@ describe('a node that is lost', () => {
     assert.match(said, /^node 2 uses another key.*; node 3 sends from an address/)
   })
 
-  it('to a network that loses packets is told apart from one that this node loses them on', () => {
+  it('distinguishes packet loss on the path to that node from loss at the local node', () => {
     const fixture = new Fixture()
     const heard = { pings: 14, pongs: 14, loss: 500 }
     assert.match(
@@ -181,7 +181,7 @@ describe('a node that is lost', () => {
     assert.match(membershipSentence(fixture.lose({ pings: 19, pongs: 19 })), /the network of this node loses 50 %/)
   })
 
-  it('because its messages did not arrive, though the token did', () => {
+  it("reports that the token arrived but the node's messages did not", () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'gatherEntered', reason: 'failedToReceive' })
     assert.match(
@@ -190,7 +190,7 @@ describe('a node that is lost', () => {
     )
   })
 
-  it('because it, or another node, held somebody for failed', () => {
+  it('reports which node declared which other node failed', () => {
     const fixture = new Fixture()
     const held = (by: number) => {
       fixture.after(0, { kind: 'heldForFailed', nodeIds: [3], by, because: 'names' })
@@ -203,20 +203,20 @@ describe('a node that is lost', () => {
     assert.equal(held(2), 'node 3 is unreachable')
   })
 
-  it('that said goodbye has left', () => {
+  it('reports a clean leave if the node sent a leave message', () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'heldForFailed', nodeIds: [3], by: 3, because: 'leaves' })
     assert.equal(membershipSentence(fixture.formed([], [3], [])), 'node 3 left cleanly')
   })
 
-  it('while this one stood still is not to blame', () => {
+  it('blames the local node if it was paused at the time', () => {
     const fixture = new Fixture()
     fixture.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
     const record = fixture.lose({ connected: false, down: 'no-answer' })
     assert.equal(membershipSentence(record), 'this node was paused for 4.0 s and lost node 3')
   })
 
-  it('long after this one stood still is another matter', () => {
+  it('does not blame a pause of the local node that ended long before', () => {
     const fixture = new Fixture()
     fixture.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
     fixture.formed([], [])
@@ -227,22 +227,22 @@ describe('a node that is lost', () => {
   })
 })
 
-describe('a change without a loss', () => {
-  it('names who has joined', () => {
+describe('the explanation of a membership change without a lost node', () => {
+  it('names the nodes that have joined', () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'gatherEntered', reason: 'mergeInOperational' })
     assert.equal(membershipSentence(fixture.formed([4, 5], [])), 'nodes 4, 5 have joined')
   })
 
-  it('of the same members says why there is a new ring', () => {
+  it('states why a new ring has formed with the same members', () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'tokenLost', tokenTimeoutMs: TOKEN_MS, consensusMs: 1200 })
     assert.match(membershipSentence(fixture.formed([], [])), /same members: the token was lost/)
   })
 })
 
-describe('a ring that does not come about', () => {
-  it('is told of while it lasts', () => {
+describe('a ring that fails to form', () => {
+  it('is reported with its duration and number of attempts while it is forming', () => {
     const fixture = new Fixture()
     assert.equal(fixture.journal.forming(fixture.now), undefined)
     fixture.after(0, { kind: 'gatherEntered', reason: 'joinInOperational' })
@@ -258,8 +258,8 @@ describe('a ring that does not come about', () => {
   })
 })
 
-describe('the evidence', () => {
-  it('holds the steps, the links in trouble, and who was refused meanwhile', () => {
+describe('the evidence for a membership change', () => {
+  it('lists the protocol steps, the faulty links, and the senders that were rejected meanwhile', () => {
     const fixture = new Fixture()
     fixture.refusals = [
       { cause: 'key', from: '10.0.0.9', count: 7, last: 1_700_000_000_000 + fixture.now + TOKEN_MS },
@@ -274,7 +274,7 @@ describe('the evidence', () => {
     assert.doesNotMatch(text, /10\.0\.0\.8|link 0 to node 2/)
   })
 
-  it('of a large cluster is shortened to what says why nodes were lost', () => {
+  it('is shortened in a large cluster to the facts that explain the lost nodes', () => {
     const fixture = new Fixture()
     const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
     const strangers = Array.from({ length: 300 }, (_, i) => ({ from: `10.0.1.${i}`, nodeId: 9 }))
@@ -290,7 +290,7 @@ describe('the evidence', () => {
     assert.equal(membershipSentence(shorter), membershipSentence(record))
   })
 
-  it('is kept for the last changes only', () => {
+  it('is kept only for the most recent changes', () => {
     const fixture = new Fixture()
     for (let i = 0; i < 3 * RECORDS_MAX; i++) fixture.formed([], [])
     assert.equal(fixture.journal.records.length, RECORDS_MAX)
@@ -298,7 +298,7 @@ describe('the evidence', () => {
   })
 })
 
-describe('a node that is lost before any timeout', () => {
+describe('a node that is removed from the ring before any timeout', () => {
   const lose = (evidence: 'refused' | 'silent') => {
     const fixture = new Fixture()
     fixture.links = []
@@ -306,7 +306,7 @@ describe('a node that is lost before any timeout', () => {
     return fixture.formed([], [3])
   }
 
-  it('is known to have exited, even if it was back before the ring changed', () => {
+  it('is reported as exited, even if it restarted before the ring changed', () => {
     const fixture = new Fixture()
     fixture.after(100, { kind: 'deathNoticeAccepted', nodeId: 3, isDeferred: true })
     fixture.after(900, { kind: 'failedByEvidence', nodeIds: [3], evidence: 'exited', by: 2 })
@@ -318,7 +318,7 @@ describe('a node that is lost before any timeout', () => {
     )
   })
 
-  it('has the evidence that decided in its record', () => {
+  it('has the deciding evidence in the record of the membership change', () => {
     assert.match(membershipSentence(lose('refused')), /^node 3 stopped without leaving the ring/)
     assert.ok(
       membershipEvidence(lose('refused')).includes(
@@ -330,7 +330,7 @@ describe('a node that is lost before any timeout', () => {
   })
 })
 
-describe('a node that is lost to a cut', () => {
+describe('the explanation of a node lost in a partial network partition', () => {
   const sentence = (...ways: (readonly [number, number])[]) => {
     const fixture = new Fixture()
     fixture.links = []
@@ -339,13 +339,13 @@ describe('a node that is lost to a cut', () => {
     return membershipSentence(fixture.formed([], [3]))
   }
 
-  it('has the broken pair named, or the direction', () => {
+  it('names the disconnected pair of nodes, or the broken direction', () => {
     const lost = 'node 3 was lost in a network partition; '
     assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other`)
     assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3`)
   })
 
-  it('has further pairs counted', () => {
+  it('lists a few disconnected pairs, and counts the rest', () => {
     assert.match(
       sentence([2, 3], [4, 3], [5, 3], [6, 3], [7, 3]),
       /node 5 do not reach node 3; 2 more pairs of nodes are disconnected$/,

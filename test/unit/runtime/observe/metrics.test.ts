@@ -15,7 +15,7 @@ const FACTS = {
   startedAt: 0,
 }
 
-describe('rings, as the exporter for clusters counts them', () => {
+describe('the ring metrics compatible with ha_cluster_exporter', () => {
   const rings = (node: NodeSnapshot) =>
     metricsText(
       { ring: standingOf(node), hasMajority: true, isReady: true, replicas: [] },
@@ -32,7 +32,7 @@ describe('rings, as the exporter for clusters counts them', () => {
     ),
   })
 
-  it('are not faulty because a node is switched off', () => {
+  it('do not mark a ring as faulty because a node is powered off', () => {
     assert.deepEqual(rings(cut('3/0', '3/1')), [
       'ha_cluster_corosync_ring_errors 0',
       'ha_cluster_corosync_rings{ring_id="1",node_id="1",number="0",address="10.0.0.1"} 1',
@@ -40,7 +40,7 @@ describe('rings, as the exporter for clusters counts them', () => {
     ])
   })
 
-  it('are faulty once, however many members they do not reach', () => {
+  it('count a faulty ring once, however many members it fails to reach', () => {
     assert.deepEqual(rings(cut('2/1', '3/0', '4/1')), [
       'ha_cluster_corosync_ring_errors 1',
       'ha_cluster_corosync_rings{ring_id="1",node_id="1",number="0",address="10.0.0.1"} 1',

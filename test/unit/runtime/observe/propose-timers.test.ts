@@ -48,8 +48,8 @@ function propose(site: Site) {
   return { ...proposal, totem: settings?.totem, text: proposalLines(proposal).join('\n') }
 }
 
-describe('proposed timers', () => {
-  it('bring 32 nodes with the defaults within a watchdog of 60 s', () => {
+describe('proposed Totem timeouts', () => {
+  it('let 32 nodes with default settings recover within a watchdog timeout of 60 s', () => {
     assert.deepEqual(propose({ nodes: 32, rotationMs: 6, watchdogSeconds: 60 }).text.split('\n'), [
       "warning: after a host fails, the others have no ring for 49500 ms (token + consensus); only 10500 ms of the watchdog's 60 s remain, so healthy hosts may be rebooted",
       'warning: a partitioned node reports its old quorum for as long, so its watchdog may fire only 109500 ms after the cut',
@@ -67,14 +67,14 @@ describe('proposed timers', () => {
     ])
   })
 
-  it('are not short because the moment was quiet', () => {
+  it('keep a minimum even if the measured latency is very low', () => {
     const { totem, isChangeNeeded, text } = propose({ nodes: 3, rotationMs: 0.01, latencyMs: 0.01 })
     assert.deepEqual(totem, { token: 3000, token_coefficient: 125 })
     assert.equal(isChangeNeeded, false)
     assert.match(text, /^proposal \(optional/m)
   })
 
-  it('say how to give the time of a watchdog', () => {
+  it('come with a hint about the --watchdog option', () => {
     assert.match(propose({ nodes: 40 }).text, /--watchdog SECONDS/)
   })
 
@@ -84,35 +84,35 @@ describe('proposed timers', () => {
     assert.equal(propose({ nodes: 4, rotationMs: 400 }).isChangeNeeded, true)
   })
 
-  it('cover a pause, but not a host that was suspended', () => {
+  it('cover a measured process pause, but not the suspension of a host', () => {
     assert.deepEqual(propose({ nodes: 2, standstillMs: 15_000 }).totem, { token: 30_000, token_coefficient: 125 })
     const { totem, text } = propose({ nodes: 2, standstillMs: 15_001 })
     assert.equal(totem?.token, 3000)
     assert.match(text, /does not cover the pause of 15001 ms/)
   })
 
-  it('shrink to fit a short watchdog or a large cluster', () => {
+  it('shrink to fit a short watchdog timeout or a large cluster', () => {
     assert.deepEqual(propose({ nodes: 3, watchdogSeconds: 6 }).totem, { token: 1920, token_coefficient: 80 })
     assert.deepEqual(propose({ nodes: 384, watchdogSeconds: 60 }).totem, { token: 1300, token_coefficient: 50 })
   })
 
-  it('name consensus only if it is set', () => {
+  it('include consensus only if the configuration sets it', () => {
     assert.equal(propose({ nodes: 2, totem: { consensus: 50_000 } }).totem?.consensus, 3600)
     assert.equal(propose({ nodes: 2 }).totem?.consensus, undefined)
   })
 
-  it('leave room for the other settings', () => {
+  it('stay large enough for the configured join and token_retransmit values', () => {
     assert.equal(propose({ nodes: 2, totem: { token: 20_000, join: 9000 } }).totem?.token, 9000)
     assert.equal(propose({ nodes: 2, totem: { token: 20_000, token_retransmit: 4000 } }).totem?.token, 8000)
   })
 
-  it('have no coefficient where it would not count the nodes', () => {
+  it('do not use token_coefficient where it has no effect, as on 1.4 rings or without a nodelist', () => {
     assert.deepEqual(propose({ nodes: 10, wire: '1.4' }).totem, { token: 4000 })
     const { settings } = proposeTimers({ ...factsOf({ nodes: 1 }), nodes: 0, ringNodes: 10 })
     assert.deepEqual(settings?.totem, { token: 4000, token_coefficient: 0 })
   })
 
-  it('say what they assume if the daemon reports no measurements', () => {
+  it('state their assumptions if the daemon reports no measurements', () => {
     const facts = { ...factsOf({ nodes: 3, rotationMs: 0, latencyMs: 0 }), file: undefined }
     const { bounds, settings, notes } = proposeTimers(facts)
     assert.equal(bounds.length, 1)
@@ -120,7 +120,7 @@ describe('proposed timers', () => {
     assert.match(notes.join('\n'), /assumes a local network/)
   })
 
-  it('are valid and within all bounds, or name a watchdog time that is enough', () => {
+  it('are valid and within all bounds, or else name a sufficient watchdog timeout', () => {
     const time = (max: number) =>
       fc.oneof(
         fc.constant(0),
@@ -158,17 +158,17 @@ describe('proposed timers', () => {
   })
 })
 
-describe('the present timers and a watchdog', () => {
+describe('the check of Totem timeouts against a watchdog', () => {
   const warnings = (consensus: number) =>
     propose({ nodes: 2, totem: { token: 20_000, consensus }, watchdogSeconds: 60 }).warnings
 
-  it('get a warning when token and consensus take more than three quarters of its time', () => {
+  it('warns when token plus consensus exceeds three quarters of the watchdog timeout', () => {
     assert.deepEqual(warnings(25_000), [])
     assert.match(warnings(25_001)[0] ?? '', /only 14999 ms of the watchdog's 60 s remain/)
     assert.match(warnings(40_000)[0] ?? '', /uses up the watchdog's 60 s/)
   })
 
-  it('get no proposal if the measurements need more time than the watchdog leaves', () => {
+  it('proposes nothing if the measurements need more time than the watchdog allows', () => {
     const { settings, text } = propose({ nodes: 3, standstillMs: 12_000, watchdogSeconds: 60 })
     assert.equal(settings, undefined)
     assert.match(
@@ -177,7 +177,7 @@ describe('the present timers and a watchdog', () => {
     )
   })
 
-  it('get no proposal below the minimum', () => {
+  it('proposes nothing if the watchdog is too short for the minimum token timeout', () => {
     assert.match(propose({ nodes: 2, watchdogSeconds: 2 }).conflict ?? '', /give the watchdog 3 s or more$/)
   })
 })

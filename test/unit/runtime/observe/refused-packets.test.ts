@@ -5,14 +5,14 @@ import { explainUnknownSenders } from '../../../../src/runtime/observe/refused-p
 
 const refusal = (cause: RefusalCause, from: string): Refusal => ({ cause, from, count: 3, last: 0 })
 
-describe('packets of senders that are no configured nodes', () => {
-  it('point to the nodelist, where there is one', () => {
+describe('the explanation of rejected packets from unknown senders', () => {
+  it('states that the senders are not in the nodelist, if there is one', () => {
     const { summary, details } = explainUnknownSenders([refusal('key', '10.0.0.2')], true)
     assert.match(summary, /not in the nodelist/)
     assert.deepEqual(details, ['rejected 3 packets with another key, or damaged in transit, from 10.0.0.2'])
   })
 
-  it('say why their nodes do not join, where any node may', () => {
+  it('states why the senders cannot join, if the cluster has no nodelist', () => {
     const { summary } = explainUnknownSenders([refusal('key', '10.0.0.2')], false)
     assert.match(summary, /^The node at 10\.0\.0\.2 cannot join\. It uses another key, cipher or hash: .*\.$/)
     const many = explainUnknownSenders([refusal('version', '10.0.0.2'), refusal('version', '10.0.0.3')], false)

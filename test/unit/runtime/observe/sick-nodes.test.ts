@@ -34,22 +34,22 @@ function afterLosses(hops: string, seconds = LOSSES_NEEDED, rotationsPerSecond =
   }
 }
 
-describe('lost tokens', () => {
-  it('name the node between exactly two lossy hops', () => {
+describe('the diagnosis of token loss', () => {
+  it('blames the node between exactly two lossy hops', () => {
     assert.equal(afterLosses('12 23').named, '2')
     assert.equal(afterLosses('12 23 45 56').named, '2 5')
   })
 
-  it('name only paths if a healthy node could be blamed', () => {
+  it('blames only network paths if blaming a node could hit a healthy one', () => {
     for (const hops of ['12', '12 21', '12 23 31', '12 23 34 45']) assert.equal(afterLosses(hops).named, hops)
   })
 
-  it('are not reported if they are few or rare', () => {
+  it('reports nothing if losses are few or rare', () => {
     assert.equal(afterLosses('12 23', LOSSES_NEEDED - 1).named, '')
     assert.equal(afterLosses('12 23', 100, 1000).named, '')
   })
 
-  it('are logged once a minute, and forgotten except for their stall', () => {
+  it('logs once a minute, and later forgets the losses but keeps their total stall time', () => {
     const { sick, lines, now } = afterLosses('12 23', (5 * LOG_INTERVAL_MS) / 1000)
     assert.equal(lines.length, 5)
     assert.match(lines[4]!, /^Node 2 loses 10 % /)
@@ -58,12 +58,12 @@ describe('lost tokens', () => {
   })
 })
 
-describe('a report of sick nodes', () => {
+describe('the report of unhealthy nodes', () => {
   const { sick, now } = afterLosses('12 23 45')
   for (const restarts of [1, 2, 3])
     sick.take(now, { kind: 'readmissionDelayed', nodeId: 3, cause: 'timeout', failures: 1, restarts, waitMs: 2000 })
 
-  it('explains an absence, also between two starts of a crash loop', () => {
+  it('explains why a node is absent, even between two starts of a crash loop', () => {
     assert.match(sickAbsence(sick.report(now), 3)!, /^is kept out .* 2.0 s, because it is in a crash loop/)
     assert.match(sickAbsence(sick.report(now + 300_000), 3)!, /^is in a crash loop/)
     assert.equal(sickAbsence(sick.report(now), 2), undefined)
@@ -93,15 +93,15 @@ describe('a report of sick nodes', () => {
     ])
   })
 
-  it('has a bounded memory', () => {
+  it('keeps a bounded number of recent entries', () => {
     const recent = new Recent<number, number>()
     for (let i = 0; i <= RECENT_MAX; i++) recent.set(i, i)
     assert.deepEqual([recent.values(0).length, recent.get(0, 0)], [RECENT_MAX, undefined])
   })
 })
 
-describe('an avoided link', () => {
-  it('is explained with its loss', () => {
+describe('a knet link that is avoided because of packet loss', () => {
+  it('is reported with its loss rate', () => {
     const peer = { nodeId: 3, name: '', links: [0, 1].map(link => ({ link, connected: true, loss: 0 })) }
     assert.deepEqual(explainLinks([peer], [{ nodeId: 3, link: 0, loss: 360 }])?.details, [
       'link 0 to node 3 loses 36 % of pings, so traffic uses another link',

@@ -39,8 +39,8 @@ function drain(events: RecordedEvents) {
   return found
 }
 
-describe('the recorder of an engine', () => {
-  it('hands over packets and configurations as they were', () => {
+describe('the Totem event recorder', () => {
+  it('passes packets and configuration changes to its reader unchanged', () => {
     const memory = createRecordingMemory()
     const recorder = new EngineRecorder(memory, () => 1500.25)
     recorder.configured(change)
@@ -56,7 +56,7 @@ describe('the recorder of an engine', () => {
     ])
   })
 
-  it('counts what finds no room, and says so before the next event', () => {
+  it('counts events that overflow its buffer, and reports the gap before the next event', () => {
     const memory = createRecordingMemory(1024)
     const recorder = new EngineRecorder(memory, () => 0)
     const events = new RecordedEvents(memory, 0)
@@ -76,10 +76,10 @@ describe('the recorder of an engine', () => {
   })
 })
 
-describe('the recording of an engine', () => {
+describe('the trace file of Totem events', () => {
   const fail = (error: Error) => assert.fail(error)
 
-  it('goes to its file as it comes, and ends once', () => {
+  it('is written incrementally, and gets exactly one end record', () => {
     const path = join(folder, 'one')
     const recording = new EngineRecording({ path, nodeId: 7, onError: fail })
     const recorder = new EngineRecorder(recording.memory, () => performance.timeOrigin + performance.now())
@@ -101,7 +101,7 @@ describe('the recording of an engine', () => {
     assert.deepEqual(more, [])
   })
 
-  it('follows an earlier life in its file, one that was cut off too', () => {
+  it('is appended to after a restart, even if the previous run left a partial line', () => {
     const path = join(folder, 'lives')
     new EngineRecording({ path, nodeId: 7, onError: fail }).end('left')
     appendFileSync(path, readFileSync(path, 'utf8').split('\n')[0]!.concat('\n{"t":3,"ev'))
@@ -117,12 +117,12 @@ describe('the recording of an engine', () => {
     )
   })
 
-  it('refuses a file that cannot be opened', () => {
+  it('causes an error if it cannot be opened', () => {
     const path = join(folder, 'no', 'such', 'folder')
     assert.throws(() => new EngineRecording({ path, nodeId: 7, onError: fail }), /ENOENT/)
   })
 
-  it('says once that it cannot write, and takes what is recorded all the same', {
+  it('reports a write failure once, and keeps draining recorded events', {
     skip: unless('/dev/full'),
   }, () => {
     const errors: Error[] = []

@@ -78,8 +78,8 @@ function checked(...texts: string[]): { status: number; output: string } {
 const joined = 'T 1.8 - , R 1.8 1 2'
 const [A1, A2] = [joined, joined]
 
-describe('a correct history', () => {
-  it('passes, through a change with a hole, a death and a return', () => {
+describe('`corosync-sim check` on correct Totem recordings', () => {
+  it('accepts a history with a delivery gap, a crash and a restart', () => {
     const ring = (node: number) => `T 1.8 - ${node}, R 1.8 1 2 3`
     const story = (node: number, sends: string) =>
       `${ring(node)}, ${sends} D 1.8 1 1, T 1.c 1.8 1 2, D 1.8 3 2, R 1.c 1 2, ` +
@@ -96,7 +96,7 @@ describe('a correct history', () => {
     assert.match(output, /^no violations/m)
   })
 
-  it('may count across the wrap of the sequence numbers', () => {
+  it('accepts sequence numbers that wrap around', () => {
     const packets = (first: string) => [4294967294, 4294967295, 0, 1].map(seq => `${first} 1.8 ${seq}`)
     const sends = packets('N').join(',')
     const receives = packets('D')
@@ -109,7 +109,7 @@ describe('a correct history', () => {
     assert.equal(status, 0, output)
   })
 
-  it('does not depend on the order of the files, nor on whether lives share one', () => {
+  it('does not depend on the file order, or on whether several runs share a file', () => {
     const one = trace(1, `${A1}, N 1.8 1, D 1.8 1 1, T 1.c 1.8 1, R 1.c 1, E left`)
     const two = trace(2, `${A2}, D 1.8 1 1, E left`, 1) + trace(2, 'T 2.9 - 2, R 2.9 2, E left', 2)
     for (const texts of [
@@ -123,8 +123,8 @@ describe('a correct history', () => {
   })
 })
 
-describe('a ring id', () => {
-  it('is decimal in a recording, and hexadecimal in the verdict', () => {
+describe('a ring id in `corosync-sim check`', () => {
+  it('has a decimal node id in the recording, and a hexadecimal one in the report', () => {
     const text = trace(172359681, 'R 172359681.1a 172359681, D 172359681.1a 7 172359681')
     assert.ok(text.includes('"ring":"172359681.1a"'), text)
     const { status, output } = checked(text)
@@ -134,7 +134,7 @@ describe('a ring id', () => {
   })
 })
 
-describe('a violation is found:', () => {
+describe('`corosync-sim check` on Totem recordings detects a violation of', () => {
   const cases: [property: string, what: string, one: string, two: string][] = [
     ['B1', 'a packet that nobody numbered', `${A1}, D 1.8 1 2`, `${A2}, E settled`],
     ['B2', 'a packet delivered twice', `${A1}, N 1.8 1, D 1.8 1 1, D 1.8 1 1`, A2],
@@ -188,7 +188,7 @@ describe('a violation is found:', () => {
     })
   }
 
-  it('D4: numbers that are left out, where every member is recorded to the end', () => {
+  it('D4: skipped sequence numbers, when every member is recorded to the end', () => {
     const { status, output } = checked(
       trace(1, `${A1}, N 1.8 1, N 1.8 4, D 1.8 1 1, E settled`),
       trace(2, `${A2}, D 1.8 1 1, E settled`),
@@ -197,19 +197,19 @@ describe('a violation is found:', () => {
     assert.match(output, /violation of D4 at all.*ring 1\.8 has no packet 2, but later ones/)
   })
 
-  it('D4: a number that cannot be of this ring', () => {
+  it('D4: a sequence number that is too far ahead to belong to the ring', () => {
     const { output } = checked(trace(1, `${A1}, N 1.8 1, N 1.8 2000000000`), trace(2, A2))
     assert.match(output, /violation of D4 at all.*packet 2000000000, far behind 1/)
   })
 
-  it('C3 over a restart', () => {
+  it('C3: a ring sequence number that decreases across a restart', () => {
     const { output } = checked(trace(1, 'T 1.c - 1, R 1.c 1', 1), trace(1, 'T 1.8 - 1, R 1.8 1', 2))
     assert.match(output, /violation of C3 /)
   })
 })
 
-describe('nothing is held against a recording that lacks', () => {
-  it('its end: what the node did afterwards is known by what others saw', () => {
+describe('`corosync-sim check` on incomplete Totem recordings', () => {
+  it("accepts a truncated recording, and checks the rest from the other nodes' recordings", () => {
     const { status, output } = checked(
       trace(1, `${A1}, D 1.8 1 2, D 1.8 2 2, T 1.c 1.8 1 2, R 1.c 1 2, D 1.c 5 2, E left`),
       `${trace(2, `${A2}, N 1.8 1`)}{"t":12.5,"event":"numb`,
@@ -223,7 +223,7 @@ describe('nothing is held against a recording that lacks', () => {
     assert.match(output, /C5 .* not judged +1 peers without a recording of that time/)
   })
 
-  it('a piece: it is judged again from the next configuration on', () => {
+  it('accepts a gap in a recording, and resumes checking at the next configuration', () => {
     const two = (rest: string) => trace(2, `${A2}, N 1.8 1, G 7, D 1.8 9 2, T 1.c 1.8 1 2, R 1.c 1 2, ${rest}`)
     const one = trace(1, `${A1}, D 1.8 1 2, D 1.8 2 2, T 1.c 1.8 1 2, R 1.c 1 2, N 1.c 4, D 1.c 4 1, E left`)
     const { status, output } = checked(one, two('D 1.c 4 1, E left'))
@@ -232,7 +232,7 @@ describe('nothing is held against a recording that lacks', () => {
     assert.match(checked(one, two('D 1.c 4 1, D 1.c 4 1, E left')).output, /violation of B2 at node 2/)
   })
 
-  it('a whole node, such as one that runs the C daemon', () => {
+  it('accepts a node without a recording, such as a C daemon', () => {
     const story = (node: number) => `T 1.8 - ${node}, R 1.8 1 2 3, D 1.8 1 3, D 1.8 2 3, E left`
     const { status, output } = checked(trace(1, story(1)), trace(2, story(2)))
     assert.equal(status, 0, output)
@@ -244,7 +244,7 @@ describe('nothing is held against a recording that lacks', () => {
   })
 })
 
-describe('what is no recording', () => {
+describe('`corosync-sim check` on invalid input', () => {
   const whole = trace(1, A1)
   const cases: [what: string, text: string, message: RegExp][] = [
     ['an empty file', '', /trace-\d+: empty/],
@@ -266,14 +266,14 @@ describe('what is no recording', () => {
     ],
   ]
   for (const [what, text, message] of cases) {
-    it(`is refused with its place: ${what}`, () => {
+    it(`reports the location of the error: ${what}`, () => {
       const { status, output } = checked(text)
       assert.equal(status, 2)
       assert.match(output, message)
     })
   }
 
-  it('is refused: a file that is not there, and one life twice', () => {
+  it('rejects a missing file, and two recordings of the same run', () => {
     assert.equal(
       check([join(folder, 'none')], assert.fail, text => assert.match(text, /ENOENT.*none/)),
       2,

@@ -85,32 +85,32 @@ const both = 'R 1.8 1 2'
 const again = 'R 1.12 1 2'
 const alone = (node: number) => `R ${node}.12 ${node}`
 
-describe('a correct history', () => {
-  it('passes, through a change that both survive', () => {
+describe('the checker of CPG client recordings', () => {
+  it('accepts a correct history with a ring change that both members survive', () => {
     const seen = [both, ...deliveries(1, 0, 1), again, ...deliveries(1, 2)]
     assert.deepEqual(verdict({ node: 1, lines: [...sends(3), ...seen] }, { node: 2, lines: seen }), [])
   })
-  it('may have a gap where sender and receiver were apart', () => {
+  it('accepts a delivery gap while sender and receiver were partitioned', () => {
     const one = [both, ...deliveries(1, 0), alone(1), ...deliveries(1, 1, 2), 'R 1.16 1 2', ...deliveries(1, 3)]
     const two = [both, ...deliveries(1, 0), alone(2), 'R 1.16 1 2', ...deliveries(1, 3)]
     assert.deepEqual(verdict({ node: 1, lines: [...sends(4), ...one] }, { node: 2, lines: two }), [])
   })
-  it('may begin late for a program that joined while the ring stood', () => {
+  it('accepts missing early messages for a client that joined a running ring', () => {
     const one = [both, ...deliveries(1, 0, 1, 2)]
     const two = [both, ...deliveries(1, 1, 2)]
     assert.deepEqual(verdict({ node: 1, lines: [...sends(3), ...one] }, { node: 2, lines: two }), [])
   })
-  it('may keep from a joiner a message that straddles the change, with all that was waiting behind it', () => {
+  it('accepts that a joining node misses a message that spans the ring change, and those queued after it', () => {
     const one = ['R 1.8 1', ...sends(6), again, 'S 6', ...deliveries(1, 0, 1, 2, 3, 4, 5, 6)]
     const two = ['R 2.8 2', again, ...deliveries(1, 5, 6)]
     assert.deepEqual(verdict({ node: 1, lines: one }, { node: 2, lines: two }), [])
   })
-  it('may end early for a program whose daemon died', () => {
+  it("accepts a history that ends early because the client's daemon died", () => {
     const one = [both, ...deliveries(1, 0, 1, 2), alone(1)]
     const two = [both, ...deliveries(1, 0)]
     assert.deepEqual(verdict({ node: 1, lines: [...sends(3), ...one] }, { node: 2, lines: two, end: 'cut' }), [])
   })
-  it('may end at different places for members that leave one after the other', () => {
+  it('accepts histories that end at different points for members that leave in turn', () => {
     const ring = 'R 1.8 1 2 3'
     const one = [ring, ...deliveries(2, 0)]
     const two = [ring, ...sends(3), ...deliveries(2, 0, 1, 2)]
@@ -124,32 +124,32 @@ describe('a correct history', () => {
       [],
     )
   })
-  it('may have members that come and go', () => {
+  it('accepts members that join and leave', () => {
     const lines = [both, 'M 1:10|| 1:10', 'M 1:10 2:20||2:20', 'M 1:10|2:20|']
     assert.deepEqual(verdict({ node: 1, lines }), [])
   })
 })
 
-describe('what cannot be judged is said:', () => {
+describe('the checker of CPG client recordings reports that it cannot verify', () => {
   const lines = (...stories: Story[]) => report(checked(...stories)).join('\n')
 
-  it('a sender without a recording', () => {
+  it('messages from a sender without a recording', () => {
     const text = lines({ node: 1, lines: [both, ...deliveries(2, 0, 1)] })
     assert.match(text, /B1 .* not judged +2 messages, whose sender has no recording of them/)
   })
-  it('a recording that was cut off', () => {
+  it('the part of a history after a truncated recording', () => {
     const text = lines({ node: 1, lines: [...sends(2), both, ...deliveries(1, 0)], end: 'cut' })
     assert.match(text, /n1:1: truncated; member 1:10 is checked up to that point/)
     assert.match(text, /D1 .* not judged +2 own messages/)
     assert.match(text, /\nno violations/)
   })
-  it('messages that no recorder made', () => {
+  it('messages that were not sent by a recording client', () => {
     const text = lines({ node: 1, lines: [both, 'D 2 20 - 5 ok', 'D 2 20 - 5 ok'] })
     assert.match(text, /2 deliveries of messages without a recorder's counter, not judged/)
   })
 })
 
-it('accepts a gap across a ring that never synchronised only if the split was reported', () => {
+it('the CPG checker accepts a gap across an unsynchronised ring only if the partition was reported', () => {
   const split = (...events: string[]) =>
     verdict(
       { node: 1, lines: [...sends(3), both, ...deliveries(1, 0, 1), ...events, again, ...deliveries(1, 2)] },
@@ -159,7 +159,7 @@ it('accepts a gap across a ring that never synchronised only if the split was re
   assert.equal(split()[0]?.property, 'D2')
 })
 
-describe('a violation is found:', () => {
+describe('the checker of CPG client recordings detects', () => {
   const cases: [string, string, RegExp, Story, Story][] = [
     [
       'a message delivered twice',

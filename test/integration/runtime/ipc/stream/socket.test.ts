@@ -95,7 +95,7 @@ const anyMessage = fc
 const anyChunks = fc.array(fc.oneof(anyMessage, damaged(anyMessage), fc.uint8Array()))
 
 for (const engine of ENGINES) {
-  describe(`the stream socket of the ${engine} engine`, () => {
+  describe(`the IPC stream socket server of the ${engine} engine`, () => {
     inOwnFolder()
 
     async function start(options = {}, gid?: number) {
@@ -104,7 +104,7 @@ for (const engine of ENGINES) {
       return rig
     }
 
-    it('carries requests and responses up to the granted size', async () => {
+    it('carries requests and responses up to the negotiated size', async () => {
       await start()
       const { client } = await open()
       for (const size of [28, 2047, 2048, 2049, 300_001, MIB]) {
@@ -157,7 +157,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(rig.posts, upTo(8))
     })
 
-    it('serves the last requests of a client that has exited just before the notice of a shutdown', async () => {
+    it('serves the last requests of a client that exited just before the shutdown notice', async () => {
       const rig = await start()
       const { requests, close } = await rawHandle(path)
       requests.socket.write(Buffer.concat(upTo(50).map(i => message(POST, 28, i))))
@@ -183,7 +183,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(rig.posts, upTo(1500))
     })
 
-    it('answers a client that reads no events, warns it, and closes it at the bound', async () => {
+    it('still responds to a client that reads no events, throttles it, and disconnects it at the limit', async () => {
       const rig = await start({ waitingEventBytes: { each: 8 * MIB, all: 8 * MIB } })
       const { requests } = keep(await rawHandle(path))
       rig.notify(112, MIB / 16)
@@ -204,7 +204,7 @@ for (const engine of ENGINES) {
       await eventually(() => events.length === 112 && !client.isThrottled)
     })
 
-    it('closes a client that reads no responses', async () => {
+    it('disconnects a client that reads no responses', async () => {
       const rig = await start()
       const { requests } = keep(await rawHandle(path))
       for (const _ of upTo(16)) requests.socket.write(message(ECHO, MIB / 2))
@@ -212,7 +212,7 @@ for (const engine of ENGINES) {
       assert.match(rig.log.join(), /does not read its responses/)
     })
 
-    it('closes a client that sends an invalid size', async () => {
+    it('disconnects a client that sends an invalid message size', async () => {
       const rig = await start()
       for (const size of [0, 15, MIB + 1, 0xffffffff]) {
         const { requests, events } = keep(await rawHandle(path))
@@ -234,7 +234,7 @@ for (const engine of ENGINES) {
       await assert.rejects(open(), { errno: Errno.ECONNREFUSED })
     })
 
-    it('names the cause of a refusal', async () => {
+    it('tells a refused client the cause', async () => {
       const rig = await start()
       for (const [hello, error] of [
         [{ version: 2 }, CsError.VERSION],
@@ -253,7 +253,7 @@ for (const engine of ENGINES) {
       }
     })
 
-    it('accepts a token once, and does not trust a user id from the client', async () => {
+    it('accepts a handshake token only once, and does not trust a user id from the client', async () => {
       const rig = await start()
       const { token } = await new RawStream(path).greet()
       for (const error of [CsError.OK, CsError.BAD_HANDLE])
@@ -276,7 +276,7 @@ for (const engine of ENGINES) {
       for (const stream of [silent, ...unpaired]) await stream.closed()
     })
 
-    it('leaves a live socket and its directory alone', async () => {
+    it('refuses to take over a socket that another process is listening on', async () => {
       await start()
       const { mode } = statSync(dirname(path))
       for (const other of ENGINES)
@@ -319,7 +319,7 @@ for (const engine of ENGINES) {
       }
     })
 
-    it('uses no directory that another user could control, and neither does a client', async () => {
+    it('refuses a socket directory that another user could control, as clients do', async () => {
       const refused = async (message: RegExp) => {
         await assert.rejects(start(), { message })
         await assert.rejects(open(), { message, errno: Errno.EACCES })
@@ -366,7 +366,7 @@ for (const engine of ENGINES) {
   })
 }
 
-describe('a client of the stream socket', () => {
+describe('a client of the IPC stream socket', () => {
   inOwnFolder()
   const ACCEPTED = encodeHelloReply(CsError.OK, MIB)
 
@@ -383,7 +383,7 @@ describe('a client of the stream socket', () => {
     await assert.rejects(open({ handshakeTimeoutMs: 10 }), { errno: Errno.ETIMEDOUT })
   })
 
-  it('reads data that arrives with the replies, and delays multicasts at flow control level 2', async () => {
+  it('reads data that arrives with the handshake replies, and delays multicasts at flow control level 2', async () => {
     const sockets: Socket[] = []
     await fakeDaemon((socket, role) => {
       sockets.push(socket)
@@ -397,14 +397,14 @@ describe('a client of the stream socket', () => {
     await posted
   })
 
-  it('reports why a path is unusable', async () => {
+  it('reports why a socket path is unusable', async () => {
     await assert.rejects(open({ prefix: 'x'.repeat(90) }), /bytes too long/)
     await assert.rejects(open({ prefix: 'a/b' }), /has a slash/)
     process.env.COROSYNC_IPC_DIR = 'run'
     await assert.rejects(open(), /COROSYNC_IPC_DIR is not an absolute path/)
   })
 
-  it('settles every call and reports one loss, whatever the daemon sends', async () => {
+  it('settles every call and reports the connection loss once, whatever the daemon sends', async () => {
     let scripts: Uint8Array[][] = []
     await fakeDaemon((socket, role) => {
       for (const chunk of scripts[role - 1]!) socket.write(chunk)
@@ -430,7 +430,7 @@ describe('a client of the stream socket', () => {
   })
 })
 
-it('limits the clients of a portable daemon even if ulimit fails', () => {
+it('the portable daemon limits its number of IPC clients even if ulimit fails', () => {
   let warnings = 0
   const limits = ['200\n', 'unlimited\n', '', 'no', null].map(output => clientSocketLimit(output, () => warnings++))
   assert.deepEqual([limits, warnings], [[100, 5120, 128, 128, 128], 3])

@@ -43,8 +43,8 @@ function open(t: TestContext) {
   return { socket, send, sendStalled, pass }
 }
 
-describe('a send queue that does not move', () => {
-  it('is dropped with its socket, and the new one has the same port and options', async t => {
+describe('a stalled UDP send queue in the portable engine', () => {
+  it('is discarded by replacing the socket with one that has the same port and options', async t => {
     const { socket, send, sendStalled, pass } = open(t)
     socket.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
     const before = [socket.bound.address(), socket.bound.getRecvBufferSize()]
@@ -55,7 +55,7 @@ describe('a send queue that does not move', () => {
     assert.deepEqual([socket.bound.address(), socket.bound.getRecvBufferSize()], before)
   })
 
-  it('makes its destination fail, without further spinning, until a retry succeeds', async t => {
+  it('makes sends to its destination fail at once until a retry succeeds', async t => {
     const { socket, send, sendStalled, pass } = open(t)
     sendStalled()
     await pass(STALL_MS)
@@ -69,7 +69,7 @@ describe('a send queue that does not move', () => {
     assert.equal(sendStalled(), socket.bound)
   })
 
-  it('is kept while the event loop sleeps, as it does behind a slow link', async t => {
+  it('is kept while the event loop is idle, as it is behind a slow link', async t => {
     const { socket, sendStalled, pass } = open(t)
     const first = sendStalled()
     await pass(STALL_MS, 1)

@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { refreshNeighbours } from '../../../../../src/runtime/executive/transport/neighbour-refresh.js'
 import type { DatagramTaker } from '../../../../../src/runtime/executive/transport/plain-receive.js'
 
-it('contacts each peer that it hears with growing pauses for a minute, and passes on all datagrams', () => {
+it('the neighbour cache refresh sends to each active peer with backoff for a minute, and drops no datagram', () => {
   let attached: DatagramTaker | undefined
   let [now, received] = [0, 0]
   const taker = { receive: () => void received++ }

@@ -39,8 +39,8 @@ function stage(t: TestContext) {
   return { own, alive, errors, stats, send }
 }
 
-describe('a host without a daemon', { skip: unless('binding') }, () => {
-  it('is named for each refusal, and costs no datagram to another node', async t => {
+describe('an ICMP error from a udpu peer whose daemon is down', { skip: unless('binding') }, () => {
+  it('is attributed to that peer, and does not fail a send to another node', async t => {
     const { own, errors, stats, send } = stage(t)
     for (const nodeId of [2, 3, 2, 3]) send(nodeId)
     const refusing: number[] = []
@@ -51,7 +51,7 @@ describe('a host without a daemon', { skip: unless('binding') }, () => {
     assert.deepEqual([refusing, stats.sendFailures], [[2, 2], 0])
   })
 
-  it('costs none either when the receive buffer has no room for the error', async t => {
+  it('does not fail a send to another node even when the receive buffer is full', async t => {
     const { own, alive, stats, send } = stage(t)
     own.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_RCVBUF, 1)
     assert.equal(own.dropped, 0)

@@ -55,8 +55,8 @@ function received(): string[] {
   return seen
 }
 
-describe('a segmented send that the kernel refuses', { skip: unless('binding') }, () => {
-  it('is repeated frame by frame, and not tried again for that size', () => {
+describe('a segmented UDP send (GSO) that the kernel refuses', { skip: unless('binding') }, () => {
+  it('is resent frame by frame, and disables segmentation for that frame size', () => {
     // The kernel cannot segment what it may not checksum: EINVAL.
     sender.setInt(SocketOption.SOL_SOCKET, SO_NO_CHECK, 1)
     const { stats, burst } = transmitterTo('127.0.0.2')
@@ -71,8 +71,8 @@ describe('a segmented send that the kernel refuses', { skip: unless('binding') }
   })
 })
 
-describe('a send that fails', { skip: unless('binding') }, () => {
-  it('is counted and logged at debug, now and then', () => {
+describe('a failed UDP send', { skip: unless('binding') }, () => {
+  it('is counted, and logged at debug level at most once a second', () => {
     const { stats, lines, time, burst } = transmitterTo('240.0.0.1')
     burst(1, 100)
     burst(1, 100)
@@ -87,7 +87,7 @@ describe('a send that fails', { skip: unless('binding') }, () => {
     assert.match(lines[1]!, / suppressed=2$/)
   })
 
-  it('does not keep the next from working', () => {
+  it('does not prevent the next send from succeeding', () => {
     const { stats, burst } = transmitterTo('127.0.0.2')
     burst(1, 65508)
     assert.equal(stats.continuousSendFailures, 1)
@@ -96,8 +96,8 @@ describe('a send that fails', { skip: unless('binding') }, () => {
   })
 })
 
-describe('a token behind multicasts', { skip: unless('binding') }, () => {
-  it('goes with the last of them in one system call, and to its receiver alone', () => {
+describe('a token that is sent right after multicasts', { skip: unless('binding') }, () => {
+  it('shares one system call with the last multicasts, and goes only to its receiver', () => {
     const { transmitter, stats, place } = transmitterTo('127.0.0.2')
     for (let i = 0; i < 17; i++) transmitter.multicast(new Uint8Array(1400).fill(i), 0, 1400)
     transmitter.unicast(place, new Uint8Array(70).fill(99), 0, 70)
@@ -111,7 +111,7 @@ describe('a token behind multicasts', { skip: unless('binding') }, () => {
     assert.deepEqual(received(), ['98:70'])
   })
 
-  it('goes by itself when it is longer, or when the run has ended', () => {
+  it('needs its own system call if it is longer than the multicasts, or follows a shorter last frame', () => {
     const { transmitter, stats, place } = transmitterTo('127.0.0.2')
     transmitter.multicast(new Uint8Array(50), 0, 50)
     transmitter.unicast(place, new Uint8Array(70).fill(99), 0, 70)
@@ -124,8 +124,8 @@ describe('a token behind multicasts', { skip: unless('binding') }, () => {
   })
 })
 
-describe('while the link is down', { skip: unless('binding') }, () => {
-  it('nothing is sent, nor kept for later', () => {
+describe('the UDP transmitter while its link is down', { skip: unless('binding') }, () => {
+  it('discards datagrams instead of queueing them', () => {
     const { transmitter, stats, place, burst } = transmitterTo('127.0.0.2')
     transmitter.use(-1, [])
     burst(5, 100)
@@ -137,8 +137,8 @@ describe('while the link is down', { skip: unless('binding') }, () => {
   })
 })
 
-describe('more than the slab holds', { skip: unless('binding') }, () => {
-  it('is sent in between', () => {
+describe('a burst of datagrams that exceeds the send buffer', { skip: unless('binding') }, () => {
+  it('is flushed in parts, and loses no datagram', () => {
     const { stats, burst } = transmitterTo('127.0.0.2')
     receiver.growReceiveBuffer(8 * 1024 * 1024)
     burst(60, 60_000)

@@ -90,7 +90,7 @@ class Host {
   }
 }
 
-describe('a visit that does not fit the transmit queue', () => {
+describe("the data of a token visit that overflows the kernel's transmit queue", () => {
   for (const errno of ['ENOBUFS', 'EAGAIN'] as const) {
     it(`is sent completely and in order, the token last (${errno})`, () => {
       const host = new Host()
@@ -107,7 +107,7 @@ describe('a visit that does not fit the transmit queue', () => {
     })
   }
 
-  it('is not dropped however long it takes, while the queue drains', () => {
+  it('is not dropped as long as the queue keeps draining, however slowly', () => {
     const host = new Host()
     host.room = 0
     host.send([1], [1, 2, 3, 4, 5, 6])
@@ -137,7 +137,7 @@ describe('a visit that does not fit the transmit queue', () => {
     assert.deepEqual(host.sent, ['1:7', '2:7', '1:1', '1:2'])
   })
 
-  it('is kept up to the bound of each path', () => {
+  it('is buffered up to a byte limit for each path', () => {
     const host = new Host()
     const marks = new Array<number>(32).fill(1)
     host.room = 0
@@ -149,7 +149,7 @@ describe('a visit that does not fit the transmit queue', () => {
     assert.equal(host.sent.length, PATH_BYTES_MAX / SIZE + 1)
   })
 
-  it('leaves before the node stops, with the leave message behind it', () => {
+  it('is flushed before the node stops, followed by the leave message', () => {
     const host = new Host()
     host.room = 0
     host.send([1], [1, 2])
@@ -163,7 +163,7 @@ describe('a visit that does not fit the transmit queue', () => {
   })
 })
 
-describe('paths that take nothing', () => {
+describe('stalled network paths in the send queue', () => {
   function stalled(refuses: Host['refuses']): Host {
     const host = new Host()
     host.refuses = refuses
@@ -174,7 +174,7 @@ describe('paths that take nothing', () => {
     return host
   }
 
-  it('delay the other paths once, all of them together', () => {
+  it('delay the healthy paths only once in total', () => {
     const host = stalled(path => path < 3)
     assert.deepEqual(host.failed, ['1: 1 data', '2: 1 data'])
     host.send([1, 2, 3], [2])
@@ -182,14 +182,14 @@ describe('paths that take nothing', () => {
     assert.equal(host.sender.retryAt, NEVER)
   })
 
-  it('do not delay them again because small datagrams pass', () => {
+  it('do not delay the healthy paths again when only small datagrams get through', () => {
     const host = stalled((path, size) => path === 1 && size > SMALL)
     host.send([1], [9], SMALL)
     host.send([1, 2], [2])
     assert.deepEqual(host.sent, ['2:1', '3:1', '1:9', '2:2'])
   })
 
-  it('are waited for again after they have recovered', () => {
+  it('have their data queued again after they have recovered', () => {
     const host = stalled(path => path === 1)
     host.refuses = () => false
     host.send([1], [2])
@@ -199,7 +199,7 @@ describe('paths that take nothing', () => {
     assert.deepEqual(host.sent.slice(-2), ['1:2', '1:3'])
   })
 
-  it('delay no data with their pings, which are dropped', () => {
+  it('have their pings dropped without delaying data on other paths', () => {
     const host = new Host()
     host.refuses = path => path === 1
     host.send([1], [7], SMALL, 'ping')
@@ -211,7 +211,7 @@ describe('paths that take nothing', () => {
   })
 })
 
-describe('segmentation offload', () => {
+describe('UDP segmentation offload', () => {
   function assertPaused(host: Host, ms: number): void {
     host.now = ms - 1
     assert.equal(host.callsForRun(), 4)
@@ -227,7 +227,7 @@ describe('segmentation offload', () => {
     assertPaused(host, SINGLY_AFTER_FULL_MS)
   })
 
-  it('pauses while the transmit queue is long, before a shaper can drop part of a run', () => {
+  it('pauses while the transmit queue is long, before a traffic shaper can drop part of a batch', () => {
     const host = new Host()
     const callsAtNextCheck = () =>
       Array.from({ length: QUEUE_CHECK_BYTES / (4 * SIZE) }, () => host.callsForRun()).at(-1)
@@ -245,7 +245,7 @@ describe('segmentation offload', () => {
     assertPaused(host, SINGLY_AFTER_LOSS_MS)
   })
 
-  it('goes on after the buffer of the socket was full', () => {
+  it('stays enabled after the socket buffer was full', () => {
     const host = new Host()
     host.fullErrno = Errno.EAGAIN
     host.room = 0
@@ -255,7 +255,7 @@ describe('segmentation offload', () => {
   })
 })
 
-describe('relayed data', () => {
+describe('data that a node relays along the ring', () => {
   const WAIT_MS = 1000
   const FRAME = 32 << 10
 

@@ -45,14 +45,14 @@ function tokensMore(node: MadeUpNode, count: number): () => boolean {
 
 const faulty = (node: MadeUpNode) => node.loop.transport.rings()!.map(ring => ring.faulty)
 
-describe('rings of older generations', { skip }, () => {
+describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
   for (const [name, options] of [
     ['one ring, 1.4 in the clear', { rings: 1, mode: 'none', wire: '1.4' }],
     ['two passive rings, sealed', { rings: 2, mode: 'passive', security: sealed(7) }],
     ['two active rings in the clear', { rings: 2, mode: 'active', wire: '1.4' }],
     ['two active rings, sealed, without offload', { rings: 2, mode: 'active', security: sealed(7), offload: false }],
   ] as const) {
-    it(`carry what was said before a token ahead of it: ${name}`, async () => {
+    it(`delivers messages ahead of the token that was sent after them: ${name}`, async () => {
       const { a, b } = await pair(options)
       let said = 0
       for (let round = 1; round <= 40; round++) {
@@ -77,7 +77,7 @@ describe('rings of older generations', { skip }, () => {
         ...(security === undefined ? { wire: '1.4' } : { security }),
       }
 
-      it(`go on without the one that is cut, and use it again when it works: ${how}`, async () => {
+      it(`continues when one of two redundant rings is cut, and reuses it after repair: ${how}`, async () => {
         const { a, b } = await pair(options)
         const map = new LiveMap()
         a.loop.transport.publish(map)
@@ -96,7 +96,7 @@ describe('rings of older generations', { skip }, () => {
         turnUntil('tokens on both', tokensMore(a, 50))
       })
 
-      it(`say nothing while both are cut, and go on afterwards: ${how}`, async () => {
+      it(`passes no token while both redundant rings are cut, and resumes afterwards: ${how}`, async () => {
         const { a, b } = await pair(options)
         turnUntil('tokens', tokensMore(a, 10))
         for (const node of [a, b]) for (const ring of [0, 1]) node.cut(ring)
@@ -110,7 +110,7 @@ describe('rings of older generations', { skip }, () => {
     }
   }
 
-  it('are used again when an administrator says so, until they fail again', async () => {
+  it('reuses a faulty ring that an administrator re-enables, until it fails again', async () => {
     const { a, b } = await pair({ rings: 2, mode: 'passive', wire: '1.4' })
     turnUntil('tokens', tokensMore(a, 10))
     for (const node of [a, b]) node.cut(0)
@@ -128,7 +128,7 @@ describe('rings of older generations', { skip }, () => {
   })
 })
 
-describe('datagrams that are not of this ring', { skip }, () => {
+describe('the filter for incoming datagrams of a 1.4 ring', { skip }, () => {
   async function unknownSenders(options: Omit<MadeUpOptions, 'port'>, datagrams: readonly Uint8Array[]) {
     const { a, port } = await pair(options)
     const socket = createSocket('udp4')
@@ -146,7 +146,7 @@ describe('datagrams that are not of this ring', { skip }, () => {
   }
   const of3 = Uint8Array.from([0x70, 0xc0, 3, 1, ...new Array<number>(40).fill(0)])
 
-  it('are named once a minute, and counted', async () => {
+  it('counts datagrams of another wire protocol, and logs their sender once a minute', async () => {
     const a = await unknownSenders({ rings: 1, mode: 'none', wire: '1.4' }, [of3, of3, of3])
     assert.deepEqual(
       a.lines.filter(line => line.includes('uses wire protocol')),
@@ -158,7 +158,7 @@ describe('datagrams that are not of this ring', { skip }, () => {
     )
   })
 
-  it('have another key', async () => {
+  it('rejects and logs datagrams that use another key', async () => {
     const { b } = await pair({ rings: 1, mode: 'none', wire: '1.4', security: sealed(7) }, { security: sealed(8) })
     turnUntil('a refusal', () => b.loop.transport.refusals().length > 0)
     assert.ok(b.lines.includes('warning [TOTEM] Received message has invalid digest... ignoring. from=127.0.0.1'))

@@ -24,7 +24,7 @@ function exchange(pair: EncryptedPair, lengths: readonly number[], token: boolea
 
 describe('a transport with totem.threads', { skip: unless('binding') }, () => {
   for (const wire of ['2.4', '1.4'] as const) {
-    it(`sends in order, before a token and at the end of a turn, on wire ${wire}`, async t => {
+    it(`sends messages in order, before a token or at the end of an event loop turn, on wire ${wire}`, async t => {
       const pair = await EncryptedPair.open({ wire, threads: 1, offload: true })
       t.after(() => pair.close())
       assert.match(pair.lines.join(), /totem\.threads/)

@@ -24,8 +24,8 @@ function open(t: TestContext) {
   return { socket, fd: socket.fd, port, table, arrived, sender: new PortableSender(new NativeMemory(1 << 16), table) }
 }
 
-describe('the datagrams of the portable engine', () => {
-  it('are split from a batch, and arrive in order with their source', async t => {
+describe('the UDP sockets of the portable engine', () => {
+  it('split a batch into datagrams, which arrive in order with their source address', async t => {
     const { fd, port, sender, arrived } = open(t)
     sender.slab.bytes.set([0, 1, 2, 3, 4, 5])
     assert.equal(sender.send(fd, 0, 1, 5, 2), 0)
@@ -38,7 +38,7 @@ describe('the datagrams of the portable engine', () => {
     assert.equal(batch.receive(fd), -Errno.EAGAIN)
   })
 
-  it('follow a changed destination, and fail for an empty one', async t => {
+  it('send to an updated destination, and fail for an unset one', async t => {
     const [{ fd, sender, table }, other] = [open(t), open(t)]
     sender.send(fd, 0, 0, 1, 0)
     table.bytes.set(other.table.bytes)
@@ -47,7 +47,7 @@ describe('the datagrams of the portable engine', () => {
     assert.equal(sender.send(fd, 1, 0, 1, 0), -Errno.EINVAL)
   })
 
-  it('report a failure at the next send, which is not lost', async t => {
+  it('report a send failure at the next send, whose datagram is still sent', async t => {
     const { fd, sender, arrived } = open(t)
     sender.send(fd, 0, 0, 1 << 16, 0)
     await setImmediate()
@@ -55,7 +55,7 @@ describe('the datagrams of the portable engine', () => {
     await arrived(1)
   })
 
-  it('are dropped and counted while the queue is full', t => {
+  it('drop and count datagrams while the receive queue is full', t => {
     const { socket } = open(t)
     const fitting = RECEIVE_BUFFER_BYTES / DATAGRAM_OVERHEAD_BYTES
     const arrive = () => socket.bound.emit('message', Buffer.alloc(0), socket.bound.address())
@@ -65,7 +65,7 @@ describe('the datagrams of the portable engine', () => {
     assert.deepEqual([socket.pending, socket.dropped], [fitting, 1])
   })
 
-  it('use a socket that reports a bind failure synchronously', t => {
+  it('report a bind failure synchronously', t => {
     const second = new PortableSocket(4, new SocketBinder(false))
     t.after(() => second.close())
     assert.throws(() => second.bind(LOOPBACK, open(t).port), { name: 'SysError', code: 'EADDRINUSE' })

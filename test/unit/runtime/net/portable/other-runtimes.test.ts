@@ -8,8 +8,8 @@ import { SocketBinder } from '../../../../../src/runtime/net/portable/binder.js'
 import { SerialSends } from '../../../../../src/runtime/net/portable/serial-sends.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 
-describe('a bind that completes after its call', () => {
-  it('is taken after it was prepared, or by a later attempt, and is closed if it is never taken', async t => {
+describe('a UDP socket that binds asynchronously, as on Deno and Bun,', () => {
+  it('is handed out once it is bound, and is closed if no caller claims it', async t => {
     const place = { family: 4, address: '127.0.0.1', port: await freePort() } as const
     const { bind } = Socket.prototype
     t.mock.method(Socket.prototype, 'bind', function (this: Socket, ...args: unknown[]) {
@@ -30,7 +30,7 @@ describe('a bind that completes after its call', () => {
   })
 })
 
-describe('serial sends', () => {
+describe('serialised UDP sends for Deno and Bun', () => {
   function open() {
     const tried: number[] = []
     const results: (string | undefined)[] = []
@@ -46,7 +46,7 @@ describe('serial sends', () => {
     return { sends, tried, results, finish }
   }
 
-  it('keep their order, and repeat a datagram after an error that may concern an earlier one', () => {
+  it('keep their order, and retry a datagram after an error that may belong to an earlier one', () => {
     const { sends, tried, results, finish } = open()
     assert.deepEqual([tried, sends.waiting], [[1], 3])
     for (const code of ['ECONNREFUSED', undefined, 'EMSGSIZE', ...Array(3).fill('ENETUNREACH')]) finish(code)
