@@ -15,7 +15,7 @@ const REFUSED = 'INIT rc=11'
 const ADMITTED = 'INIT rc=1'
 
 for (const kinds of ringsOfOurs(['ours'])) {
-  describe(`files of users on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`access control by files in uidgid.d, on ${ringTitle(kinds)},`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let file: string
 
@@ -43,11 +43,11 @@ for (const kinds of ringsOfOurs(['ours'])) {
     })
     after(() => cluster?.down())
 
-    it('a user whom no file names is refused', async () => {
+    it('refuses a user that no file lists', async () => {
       assert.equal(await connects(everybody), REFUSED)
     })
 
-    it('a file that names the user admits him from the reload on', async () => {
+    it('admits a listed user after a reload', async () => {
       writeFileSync(file, `uidgid {\n  uid: ${NOBODY}\n}\n`)
       assert.equal(await connects(everybody), REFUSED)
       await reload()
@@ -56,14 +56,14 @@ for (const kinds of ringsOfOurs(['ours'])) {
       assert.equal(await connects({ uid: NOBODY - 1, gid: NOBODY }), REFUSED)
     })
 
-    it('a file that names a group admits its users, and no longer the user alone', async () => {
+    it('admits the users of a listed group, and refuses a user that is no longer listed', async () => {
       writeFileSync(file, `uidgid {\n  gid: ${NOBODY}\n}\n`)
       await reload()
       assert.equal(await connects({ uid: NOBODY - 1, gid: NOBODY }), ADMITTED)
       assert.equal(await connects({ uid: NOBODY, gid: NOBODY - 1 }), REFUSED)
     })
 
-    it('who is connected stays so when the file has gone; the next one is refused', async () => {
+    it('keeps existing connections after a file is removed, and refuses new ones', async () => {
       const wrapper = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
       const early = new Client(cluster.host(1), 'cpg', wrapper)
       assert.match(await early.line('init 0'), /^INIT rc=1 /)

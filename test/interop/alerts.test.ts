@@ -20,7 +20,7 @@ const TOKEN = 'a-token-for-this-test'
 const WAIT_MS = 90_000
 const ALL = [1, 2, 3]
 
-describe('the alert rules', { skip: interopSkip() }, () => {
+describe('the Prometheus alert rules', { skip: interopSkip() }, () => {
   const view = (cluster: string, majority: number, ...members: number[]) =>
     `corosync_ring_has_majority ${majority}\n` +
     ALL.map(
@@ -32,7 +32,7 @@ corosync_node_stops_total{node_id="2"} ${stops}
 corosync_node_losses_total{node_id="2"} ${losses}`,
   })
 
-  it('pass promtool check rules', async () => {
+  it('pass `promtool check rules`', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
     assert.ok(isOk && output.includes('27 rules found'), output)
   })
@@ -59,7 +59,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
     await timeline.hold(3, forming(120)).expect('CorosyncQuorumLost instance="a"').verify()
   })
 
-  it('report flapping after four failures, but not after three, restarts or a counter reset', async () => {
+  it('report a flapping link after four failures, but not after three, restarts or a counter reset', async () => {
     const timeline = new AlertTimeline().hold(20, link(0, 0))
     for (let n = 1; n <= 8; n++) timeline.hold(1, link(n, n))
     timeline
@@ -73,7 +73,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
       .verify()
   })
 
-  it('name an unhealthy node or path once, however many nodes report it, and an avoided link', async () => {
+  it('report an unhealthy node or path once, however many nodes see it, and report a bypassed link', async () => {
     const a = `corosync_node_sick{node_id="1",reason="crash_loop"} 0
 corosync_node_sick{node_id="2",reason="crash_loop"} 1
 corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
@@ -96,7 +96,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
     await timeline.hold(1, diverged(1)).expect('CorosyncReplicaDiverged instance="a"').verify()
   })
 
-  it('cover the limits of the state, slow disks, an unready node, a dead server and memory-only state', async () => {
+  it('fire for state size limits, slow disks, an unready node, a dead server and memory-only state', async () => {
     const sized = (limit: string): string =>
       `corosync_replica_state_bytes{name="maps"} 50\ncorosync_replica_state_bytes{name="queues"} 40\n${limit}`
     const slow = (kind: string, count: number): string =>
@@ -129,7 +129,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .verify()
   })
 
-  it('report a lasting overload', async () => {
+  it('report a sustained overload', async () => {
     const load = (value: number): string => `corosync_listener_overloaded{name="maps",credential="shop"} ${value}`
     await new AlertTimeline()
       .hold(7, { a: load(1), b: load(0) })
@@ -145,7 +145,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .verify()
   })
 
-  it('cover services that fail over, but not one that is locked', async () => {
+  it('fire for failover services, unless an administrator has locked the service', async () => {
     const services = (service: object, node = {}, isOk = true): Scrapes => {
       const web = { name: 'web', application: 'web', active: 1, standby: 1, missing: 0, failures: 0, activeOn: [] }
       return scrapesOf({
@@ -188,7 +188,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .verify()
   })
 
-  it('are checked by a harness that can fail', async () => {
+  it('are tested by a harness that fails on a wrong expectation', async () => {
     const lost = () => new AlertTimeline().hold(5, { a: view('shop', 0, 1) })
     await assert.rejects(lost().expect().verify(), /CorosyncQuorumLost/)
     await assert.rejects(lost().expect('CorosyncQuorumLost instance="b"').verify(), /FAILED/)
@@ -374,7 +374,7 @@ async function flap(site: Site, timeline: AlertTimeline, kind: Kind): Promise<vo
   timeline.expect(...ways.map(([from, to]) => `CorosyncLinkFlapping instance="n${from}" node_id="${to}"${link}`))
 }
 
-describe('alerts on the metrics of real nodes', { skip: interopSkip(), concurrency: true }, () => {
+describe('Prometheus alerts on the metrics of real nodes', { skip: interopSkip(), concurrency: true }, () => {
   for (const kind of ['daemon', 'native', 'dgram'] as const) {
     it(`fire for each fault, and are quiet otherwise (${kind})`, async t => {
       const hosts = await ServiceCluster.create(['ours', 'ours', 'ours'], {}, { links: 2, moreHosts: 1 })

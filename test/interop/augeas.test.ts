@@ -10,8 +10,8 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
-describe('the Augeas lens', { skip: interopSkip() }, () => {
-  it('reads valid configurations', () => {
+describe('the Augeas lens for corosync.conf', { skip: interopSkip() }, () => {
+  it('parses every example, and every recorded file that the C daemon accepts', () => {
     const recorded = readFileSync(join(ROOT, 'test/data/config/expected.json'), 'utf8')
     const { cases }: { cases: { id: string; exit: number }[] } = JSON.parse(recorded)
     const files = [

@@ -30,7 +30,7 @@ const HEALTHY: NodeSnapshot = {
 
 const skip = unless('chromium')
 
-describe('the page of applications', { skip, timeout: 120_000 }, () => {
+describe("the availability manager's web page", { skip, timeout: 120_000 }, () => {
   let world = shopWorld(HOSTILE)
   let isActive = true
   let snapshot = HEALTHY
@@ -57,7 +57,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     server?.close()
   })
 
-  it('has a status page that is green only with all nodes, links and votes', async () => {
+  it('comes with a status page that is green only if all nodes, links and votes are present', async () => {
     const [first, ...links] = HEALTHY.links
     const cases: readonly (readonly [Partial<NodeSnapshot>, RegExp, number])[] = [
       [{ nodes: SNAPSHOT.nodes }, /needed\. Node 3 is absent\.$/m, 0],
@@ -81,7 +81,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     assert.equal(await page.evaluate('window.broken ?? 0'), 0)
   })
 
-  it('shows nothing in green that may be out of date', async () => {
+  it('shows no green status while its data may be stale', async () => {
     const colours = async (text: RegExp) => {
       await page.shows(text)
       return page.evaluate<number>(GREEN)
@@ -99,7 +99,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     isAnswering = true
   })
 
-  it('shows a failure in progress, with the next step', async () => {
+  it('shows a failure in progress, and the next recovery step', async () => {
     world = shopWorld()
     await page.shows(/web\s+active on tokyo \(web-1\)\s+ready: osaka \(web-2\)/)
     const component = shopComponent('web-1')

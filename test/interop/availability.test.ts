@@ -18,7 +18,7 @@ async function ownAgents(kinds: readonly DaemonKind[]): Promise<ServiceCluster> 
 
 for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
   const isOwn = kinds.every(kind => kind === 'ours')
-  describe(`a service on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`a service under the availability manager, on ${ringTitle(kinds)},`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let site: TickingSite
     let active: Activity
@@ -39,30 +39,30 @@ for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
     })
     after(() => cluster?.down())
 
-    it('goes on elsewhere when its process is killed', async () => {
+    it('fails over when its process is killed', async () => {
       await elsewhere(() => site.kill(active))
     })
 
-    it('goes on elsewhere when its agent is killed', async () => {
+    it('fails over when the availability agent of its node is killed', async () => {
       const { node } = active
       await elsewhere(() => site.killAgent(node))
       if (!isOwn) site.startAgent(node)
     })
 
-    it('goes on elsewhere when its daemon is killed', async () => {
+    it('fails over when the daemon of its node is killed', async () => {
       const { node } = active
       await elsewhere(() => cluster.stop(node, 'SIGKILL'))
       cluster.start(node)
       await cluster.settled()
     })
 
-    it('goes on elsewhere when its host is cut off', async () => {
+    it('fails over when its host is partitioned', async () => {
       await elsewhere(() => cluster.partition([active.node], others()))
       cluster.heal()
       await cluster.settled()
     })
 
-    it('rests while there is no majority, and goes on when there is one', async () => {
+    it('stops while there is no majority, and resumes when the majority returns', async () => {
       await site.whole()
       cluster.partition(...cluster.nodes.map(node => [node]))
       await site.silent()
@@ -72,11 +72,11 @@ for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
       await cluster.settled()
     })
 
-    it('goes on elsewhere when its host dies', async () => {
+    it('fails over when its host dies', async () => {
       await elsewhere(() => cluster.killHost(active.node))
     })
 
-    it('was never done twice at once', () => {
+    it('is never active on two nodes at once', () => {
       const { activities } = site
       assert.ok(activities.length >= 7)
       for (const [i, { fromMs }] of activities.entries())

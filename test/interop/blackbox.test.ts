@@ -14,7 +14,7 @@ const WRITTEN_MS = 5000
 const EXPLAINED_MS = 10_000
 
 for (const kinds of daemonRings(['ours', 'ours'])) {
-  describe(`the flight data of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`the flight recorder data of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     const theirTool = () => cluster.host(1).run('corosync-blackbox', [])
     /** The explanation appears both as readable text and as machine-readable chunks. */
@@ -26,7 +26,7 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
     })
     after(() => cluster?.down())
 
-    it("are printed by Debian's corosync-blackbox, with the state that it asks for", async () => {
+    it("is printed by Debian's corosync-blackbox, including the state dump that the tool requests", async () => {
       await until('the state in the record', WRITTEN_MS, async () => {
         const { code, stdout } = await theirTool()
         assert.equal(code, 0)
@@ -38,7 +38,7 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
     })
 
     for (const signal of ['SIGSEGV', 'SIGKILL'] as const) {
-      it(`say why the membership changed after the daemon died of ${signal}`, async () => {
+      it(`still explains a membership change after the daemon has died of ${signal}`, async () => {
         await cluster.stop(2, 'SIGKILL')
         await cluster.settled([1])
         await until('the explanation', EXPLAINED_MS, async () =>
@@ -74,7 +74,7 @@ for (const kinds of daemonRings(['c'], ['ours'])) {
     })
     after(() => cluster?.down())
 
-    it('has the daemon write, and prints what qb-blackbox prints', async () => {
+    it('triggers a flight data dump, and prints the same text as qb-blackbox', async () => {
       const ours = await cluster.host(1).run(process.execPath, [OURS])
       const theirs = await cluster.host(1).run('qb-blackbox', ['/var/lib/corosync/fdata'])
       assert.equal(ours.code, 0)

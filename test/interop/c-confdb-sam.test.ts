@@ -24,7 +24,7 @@ const BUILDS = [
 ]
 
 for (const { name, flags, engine, wire } of BUILDS) {
-  describe(`under ${name}, on the ${engine} engine with wire ${wire}`, { skip: interopSkip() }, () => {
+  describe(`the C libraries under ${name}, on the ${engine} engine with wire ${wire}`, { skip: interopSkip() }, () => {
     const prefix = `confdb${process.pid}`
     const programs: HostProcess[] = []
     let folder: string
@@ -110,12 +110,12 @@ for (const { name, flags, engine, wire } of BUILDS) {
       return { program, send, next, run, state }
     }
 
-    it('confdb answers as corosync 1.4.10 did', async () => {
+    it('confdb returns the same results as corosync 1.4.10', async () => {
       const recorded = readFileSync(TRANSCRIPT, 'utf8')
       assert.equal(await confdb(recorded.replace(/^ .*\n| =>.*/gm, '')), recorded)
     })
 
-    it('confdb has duplicate keys, and returns a large value only where it can allocate', async () => {
+    it('confdb allows duplicate keys, and returns a large value only from calls that allocate a buffer', async () => {
       const [fits, large] = ['x'.repeat(256), 'x'.repeat(257)]
       const output = await confdb(
         `add R key ${large};add R key ${fits};get R key;get_typed2 R key;delete R key -;get R key`,
@@ -123,7 +123,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.deepEqual(output.match(/(?<==> ).*/g), ['1', '1', '26', `1 "${large}" 9`, '1', `1 "${fits}"`])
     })
 
-    it('confdb reloads the file, or reports why it cannot', async () => {
+    it('confdb reloads the configuration file, or reports why it cannot', async () => {
       assert.match(await reload(/version: 2/, '$&\ntoken: soon'), /=> 7 .*totem.token.*reload 0\n.*reload 2\n/s)
       assert.match(await reload(/soon/, '4000'), /reload 0\n.*"totem" "token" "4000%00".*reload 1\n/s)
       assert.match(await reload(/port: 1/, 'port: 3'), /"app" "port" "3%00"/)
@@ -138,7 +138,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await run('start;start;finalize;finalize;start;size'), '1;9;1;9;9;-1')
     })
 
-    it('SAM restarts a process with its data, until it exits after sam_stop', async () => {
+    it('SAM restarts a process with its stored data, until the process exits after sam_stop', async () => {
       const { run, send, next, program } = sam()
       assert.equal(await run(`initialize 0 ${RESTART};register;start;threads;store 16777216`), '1;1;1;1;1')
       send('exit 0')
@@ -159,7 +159,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.match(program.stderr, /health check timed out/)
     })
 
-    it('SAM keeps complete data when a process freezes during a store', async () => {
+    it('SAM keeps the stored data intact when a process freezes while storing it', async () => {
       const { run, send, next } = sam()
       await run(`initialize 100 ${RESTART};signal 9;store 300000;register`)
       send('freeze')
@@ -168,7 +168,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
     })
 
     for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-      it(`SAM leaves no process after ${signal} to the supervisor`, async () => {
+      it(`SAM leaves no process running after its supervisor gets ${signal}`, async () => {
         const { run, send, program, state } = sam()
         await run(`initialize 0 ${RESTART | CMAP};register;start`)
         send('hang')
@@ -187,13 +187,13 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await program.stop('SIGKILL'), 'SIGKILL')
     })
 
-    it('SAM exits as the process did with the policy quit', async () => {
+    it('SAM with the quit policy exits with the same status as the monitored process', async () => {
       const { send, program } = sam()
       send(`initialize 20 ${QUIT};register;catch ${SIGTERM};start;hang`)
       assert.equal(await program.exited, 'SIGKILL')
     })
 
-    it('SAM monitors a process only with quorum', async () => {
+    it('SAM monitors a process only while the node has quorum', async () => {
       const { run, send, next, state, program } = sam()
       assert.equal(await run(`initialize 0 ${RESTART | QUORUM | CMAP};register;start`), '1;1;1')
       await reload(/expected_votes: 1/, 'expected_votes: 3')
@@ -220,7 +220,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       await reload(/token: 300\n/, '')
     })
 
-    it('SAM outlives a frozen or restarted daemon, unless it needs quorum', async () => {
+    it('SAM survives a frozen or restarted daemon, unless its policy needs quorum', async () => {
       const [plain, quorate, late] = [sam(), sam(), sam()]
       await plain.run(`initialize 0 ${RESTART | CMAP};register;start`)
       await quorate.run(`initialize 0 ${RESTART | QUORUM};register;start`)

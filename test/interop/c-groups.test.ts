@@ -23,7 +23,7 @@ const ENGINES = ['native', 'portable']
 const STANDARD_MAJORS: Record<string, number> = { cpg: 4, quorum: 4, votequorum: 4, confdb: 4, sam: 4, cfg: 7 }
 const run = promisify(execFile)
 
-describe('the C libraries on the stream socket', { skip: interopSkip() }, () => {
+describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
   let folder: string
   let libraries: CLibraries
   let cluster: ServiceCluster
@@ -60,7 +60,7 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     return stdout
   }
 
-  it("export the functions of their headers, with the distribution's names only in the folder standard", async () => {
+  it('export the functions of their headers, and use the upstream library names only in standard/', async () => {
     const exportsOf = async (path: string) => (await run('nm', ['-D', path])).stdout.match(/(?<= [TDBR] )\w+/g)!.sort()
     const directory = join(folder, 'asan/lib/corosync-ts')
     for (const file of readdirSync(directory).filter(name => /\.so\.\d+$/.test(name))) {
@@ -95,7 +95,7 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
   }))
     it(title, async () => void (await runMock(mock, name)))
 
-  it('retry briefly where a full backlog refuses connections, but not without a socket', async () => {
+  it('retry briefly when a full listen backlog refuses a connection, but not if the socket is missing', async () => {
     const sources = ['-D_GNU_SOURCE', '-DPOSIX_ONLY', '-Ic/src', 'c/src/system.c']
     const backlog = await libraries.compile('test/support/c-ipc/backlog.c', ...TEST_FLAGS, ...sources)
     await run(backlog, { cwd: folder })
@@ -135,7 +135,7 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     await Promise.all([passes(1, stock, 'exchange'), passes(2, groups, 'exchange')])
   })
 
-  it("give a program of the distribution's libcfg its recorded results, under the standard name", async () => {
+  it("replace the distribution's libcfg, and give a program built for it the recorded results", async () => {
     const { stdout: asan } = await run('cc', ['-print-file-name=libasan.so'])
     const variables = [`LD_LIBRARY_PATH=${folder}/asan/lib/corosync-ts/standard`, `LD_PRELOAD=${asan.trim()}`]
     // The script stops both daemons. The distribution's library could not reach the portable one.
@@ -152,7 +152,7 @@ describe('the C libraries on the stream socket', { skip: interopSkip() }, () => 
     }
   })
 
-  it('run the example', async () => {
+  it('run the example chat program', async () => {
     const chat = await libraries.compile('examples/c/chat.c', ...(await libraries.flagsOf('cpg')))
     const [first, second] = cluster.nodes.map(node => cluster.host(node).spawn(chat, []))
     await printed(first!, /members: 2/)

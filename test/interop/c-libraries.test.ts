@@ -103,7 +103,7 @@ const pairUnitOf = (unit: string, rank: number, program: string, folder: string)
   }
 }`
 
-describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
+describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency: true }, () => {
   let folder: string
   let libraries: CLibraries
   before(async () => {
@@ -134,7 +134,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     assert.ok(valid > 50_000 && valid < 950_000, `${valid} frames were valid`)
   })
 
-  it("let a standby take over the lock and the checkpoint, on two nodes with the manuals' file", async t => {
+  it('let a standby take over a lock and a checkpoint, with the two-node configuration of corosync 1.x', async t => {
     const example = await libraries.compile('examples/c/failover.c', '-lsaCkpt', '-lsaLck')
     const cluster = await ServiceCluster.create(['ours', 'ours'])
     t.after(() => cluster.down())
@@ -164,7 +164,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     }
   })
 
-  it('fail over a pair of components of AMF A.01.01, and shut one down', async t => {
+  it('fail over a pair of AMF A.01.01 components, and shut one down', async t => {
     const program = await libraries.compile(`${SOURCES}/amf-a01.c`, '-DSA_AMF_A01', '-lsaAmf')
     writeFileSync(join(folder, 'a01.log'), '')
     writeFileSync(join(folder, 'a01.conf'), pairOf(program, folder))
@@ -262,7 +262,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       it(`marshal the calls and callbacks of ${name}`, () => passes('services', name))
     }
     for (const name of ['checkpoints', 'events']) {
-      it(`offer both versions of ${name}`, () => passes('versions', name))
+      it(`offer both API versions of ${name}`, () => passes('versions', name))
     }
     for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks', 'receipts']) {
       it(`work with ${name}`, () => passes('processes', name))
@@ -270,7 +270,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     for (const name of ['backlogs', 'exits']) {
       it(`deliver bursts of EVS messages in order, despite ${name}`, () => passes('bursts', name))
     }
-    it('deliver large EVS messages intact to a quick and a slow handle', () => passes('bursts', 'large'))
+    it('deliver large EVS messages intact to a fast and a slow reader', () => passes('bursts', 'large'))
 
     it('keep the order and the ids of pipelined events', async () => {
       await cluster.host(1).run(process.execPath, [CMAPCTL, '-s', 'event.pipelining', 'str', 'yes'], WAIT_MS)
@@ -278,7 +278,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       await passes('services', 'deliveries')
     })
 
-    it('commit pipelined checkpoint writes before a lock passes on', async () => {
+    it('commit pipelined checkpoint writes before a lock passes to the next holder', async () => {
       await pipelineWrites('yes')
       await passes('pipelined-writes', 'releases')
       await passes('services', 'checkpoints')
@@ -301,7 +301,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       assert.doesNotMatch(log(), /^line \d+|Sanitizer|runtime error/m)
     })
 
-    it('time out and give up locks while the server is frozen, and leak nothing', { timeout: WAIT_MS }, async t => {
+    it('time out calls and drop locks while the server is frozen, and leak nothing', { timeout: WAIT_MS }, async t => {
       const program = cluster.host(1).spawn(join(folder, 'processes'), ['frozen'])
       const holder = cluster.host(1).spawn(join(folder, 'processes'), ['lease'])
       for (const each of [program, holder]) await printed(each, /connected/)
@@ -318,7 +318,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       assert.equal(await program.exited, 0, program.stderr)
     })
 
-    it('report the loss of the server, print a hint, and connect again', async () => {
+    it('report the loss of the coordination server, print a hint, and reconnect', async () => {
       const program = cluster.host(1).spawn(join(folder, 'processes'), ['restart'])
       await printed(program, /connected/)
       await pipelineWrites('yes')

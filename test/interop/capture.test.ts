@@ -15,7 +15,7 @@ const DATAGRAMS_MIN = 50
 const UDP_HEADER_BYTES = 8
 
 for (const transport of ['udpu', 'udp'] as const) {
-  describe(`a mixed ring over ${transport}, captured`, { skip: interopSkip() }, () => {
+  describe(`a packet capture of a ring of C daemons and our daemons over ${transport}`, { skip: interopSkip() }, () => {
     let testbed: Testbed
     let peers: Peer[]
     let file: string
@@ -51,7 +51,7 @@ for (const transport of ['udpu', 'udp'] as const) {
     })
     after(() => testbed?.down())
 
-    it('passes for what C nodes send, without complaint', t => {
+    it('is dissected by tshark identically for both daemons, without warnings', t => {
       const fields = ['ip.src', 'frame.protocols', '_ws.malformed', '_ws.expert.severity', '_ws.expert.message']
       const done = spawnSync(
         'tshark',

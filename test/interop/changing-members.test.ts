@@ -28,8 +28,8 @@ const ordersOf = async (node: Cluster) => Object.fromEntries(await node.map('ord
 const storedAddresses = (node: Cluster) => membershipOf(node).gossip.list.nodes.map(({ address }) => address)
 const closeAll = (...nodes: Cluster[]) => Promise.all(nodes.map(node => node.close()))
 
-describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
-  it('admits two nodes at once by their key, and restarts from the stored list', async t => {
+describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurrency: 2 }, () => {
+  it('admits two new nodes at once by their shared key, and restarts from the stored node list', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const founders = await site.found(1, 2, 3)
     const added = await Promise.all([site.join(14), site.join(15, { member: ['127.0.0.99', '127.0.0.3'] })])
@@ -56,7 +56,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     assert.deepEqual(idsOf(three), [1, 2, 3, 4, 5])
   })
 
-  it('names the cause when a new node cannot use its address', async t => {
+  it('reports the cause when a new node cannot use its address', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [one] = await site.found(1)
     const { editor } = membershipOf(one)
@@ -76,7 +76,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     await untilVoters([1, 2], one, await site.join(2))
   })
 
-  it('removes a running node, which returns only by an explicit add', async t => {
+  it('removes a running node, which can return only if it is added again', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [one, two, three] = await site.found(1, 2, 3)
     const ended = once(three, 'end')
@@ -125,7 +125,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     )
   })
 
-  it('stops a node with the data of another cluster, which frees its id and keeps all its services', async t => {
+  it("stops a node that has another cluster's data, so that its id is free and its data is kept", async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const own = { nodeId: 3, address: '127.0.0.13' }
     const startStray = (...nodes: ClusterMember[]) => site.startIn('stray', 3, [...nodes, own])
@@ -162,7 +162,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     for (const key of early) assert.equal(await corrected.map('early').get(key), true)
   })
 
-  it('keeps both rings when two clusters add a node of each other', async t => {
+  it('stays separate from another cluster when each adds a node of the other', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [shop, other] = await Promise.all([site.found(1, 2, 3), site.found(4, 5)])
     await shop[0].addNode(addressed(4)[0]!)
@@ -184,7 +184,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     )
   })
 
-  it('stays ready with one node, and admits another, while an added node has never run', async t => {
+  it('stays ready with one node, and admits a second, while a listed node has never started', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [one] = await site.found(1)
     await one.addNode(addressed(7)[0]!)
@@ -192,7 +192,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     assert.equal(await first(await site.join(2, { nodeId: 2 })), 1)
   })
 
-  it('admits no node with another key, a used id or the state of another cluster', async t => {
+  it('refuses a node with a wrong key, a duplicate id or the state of another cluster', async t => {
     const [site, other] = [await changingCluster(t, ENCRYPTED), await changingCluster(t, ENCRYPTED)]
     const [[one], [foreign]] = await Promise.all([site.found(1), other.found(1)])
     const wrongKey = { encryption: { key: KEY.replace('b', 'c') }, waitMs: 0 }
@@ -214,8 +214,8 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
   })
 })
 
-describe('a cluster without encryption', { timeout: 240_000, concurrency: 2 }, () => {
-  it('replaces a dead node as its first change, and admits only a node that was added', async t => {
+describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurrency: 2 }, () => {
+  it('replaces a dead node as its first node list change, and admits only nodes that were added', async t => {
     const site = await changingCluster(t, CLEAR)
     const [one, two, three] = await site.found(1, 2, 3)
     await three.close()
@@ -239,7 +239,7 @@ describe('a cluster without encryption', { timeout: 240_000, concurrency: 2 }, (
     assert.deepEqual(one.ring, ring)
   })
 
-  it('takes new addresses without a majority', async t => {
+  it('accepts a new address for a node without a majority', async t => {
     const site = await changingCluster(t, CLEAR)
     const [one, two, three] = await site.found(1, 2, 3)
     await assert.rejects(one.setNodeAddress(3, '127.0.0.33'), /node 3 is running at 127.0.0.3; stop it there first/)
@@ -251,7 +251,7 @@ describe('a cluster without encryption', { timeout: 240_000, concurrency: 2 }, (
     await untilVoters([1, 2, 3], one, moved, await site.start(2, addressed(1, 2, 3)))
   })
 
-  it('keeps its data in memory when nodes restart one by one with a new address for a peer', async t => {
+  it("keeps its in-memory data through a rolling restart that changes one node's address", async t => {
     const site = await changingCluster(t, { ...CLEAR, memoryOnly: true })
     const nodes = await site.found(1, 2, 3)
     const next = [...addressed(1, 2), { nodeId: 3, address: '127.0.0.33' }]
@@ -262,7 +262,7 @@ describe('a cluster without encryption', { timeout: 240_000, concurrency: 2 }, (
     }
   })
 
-  it('uses the given list again after a higher config_version, and after a restore', async t => {
+  it('prefers the configured node list to the stored one after a higher config_version or a restore', async t => {
     const site = await changingCluster(t, CLEAR)
     const [one] = await site.found(1)
     await one.addNode({ nodeId: 2, address: '127.0.0.2' })
@@ -300,7 +300,7 @@ describe('a cluster without encryption', { timeout: 240_000, concurrency: 2 }, (
     assert.equal(await first(one), 1)
   })
 
-  it('keeps the majority of a replica whose voters do not follow the list', async t => {
+  it('preserves the majority of a replica whose voters do not follow the node list', async t => {
     const site = await changingCluster(t, CLEAR)
     const nodes = await site.found(1, 2)
     const machine = { apply() {}, snapshot: () => 'empty', restore() {} }
@@ -316,7 +316,7 @@ describe('a cluster without encryption', { timeout: 240_000, concurrency: 2 }, (
     assert.deepEqual(following!.voters, [1])
   })
 
-  it('changes nothing while a member has its list from a file', async t => {
+  it('refuses node list changes while a member takes its list from a configuration file', async t => {
     const site = await changingCluster(t, CLEAR)
     const { config, ...options } = site.describe(2, addressed(1, 2))
     const file = join(site.volume(2), 'corosync.conf')

@@ -6,8 +6,8 @@ import { playPacedWrites } from '../support/client-faults/paced-writes.js'
 import { playServerFaults } from '../support/client-faults/server-faults.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('clients of three nodes over TLS', { skip: interopSkip(), concurrency: true }, () => {
-  it('lose no write, lock or change while one server at a time fails', async t => {
+describe('TLS clients of a three-node cluster', { skip: interopSkip(), concurrency: true }, () => {
+  it('lose no write, lock or change notification while one server at a time fails', async t => {
     await playServerFaults({
       faults: ['kill', 'lost replies', 'freeze', 'partition from peers', 'rolling restart'],
       allowsStalls: true,
@@ -16,9 +16,9 @@ describe('clients of three nodes over TLS', { skip: interopSkip(), concurrency: 
     })
   })
 
-  it('lose no write or change of a paced series when a node freezes or packets are lost', playPacedWrites)
+  it('lose no write or change notification under steady load when a node freezes or packets are lost', playPacedWrites)
 
-  it('get a lock only after its last holder has stopped', async t => {
+  it('acquire a lock only after its previous holder has stopped', async t => {
     await playLostHolders(['partitioned holder', 'all servers killed', 'revoked credential'], line =>
       t.diagnostic(line),
     )

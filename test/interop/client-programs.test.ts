@@ -73,7 +73,7 @@ console.log('following')
 for await (const { key } of changes) console.log(key)
 `
 
-describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 * WAIT_MS }, () => {
+describe('an application that uses corosync-ts/client', { skip: interopSkip(), timeout: 3 * WAIT_MS }, () => {
   const site = new StandaloneSite()
   const secrets = makeSecrets(join(site.home, 'secrets'))
   const otherCa = makeSecrets(join(site.home, 'other')).ca
@@ -130,7 +130,7 @@ describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 
     assert.equal(await outputOf(start(t, exampleOf(PAGE, 'first'))), '1\n')
   })
 
-  it('runs the Next.js route of the manual, which connects again after its client has closed', async t => {
+  it("runs the manual's Next.js route, which reconnects after its client has closed", async t => {
     await client.map('visits').clear()
     const request = 'console.log(await (await GET()).text()); await (await getClient()).close()\n'
     assert.equal(await outputOf(start(t, exampleOf(PAGE, 'next') + request + request)), '{"visits":1}\n{"visits":2}\n')
@@ -145,7 +145,7 @@ describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 
     assert.equal(await client.queue('mail').get(id), undefined)
   })
 
-  it('is not delayed by a client that is frozen, or that never reads', async t => {
+  it('is not delayed by another client that is frozen, or that never reads', async t => {
     const [map, channel, value] = [client.map('busy'), await client.channel('busy'), 'x'.repeat(200_000)]
     await map.set('k', value)
     const frozen = start(t, FOLLOWER, [JSON.stringify(options)])
@@ -173,13 +173,13 @@ describe('a program with corosync-ts/client', { skip: interopSkip(), timeout: 3 
     it(`uses every service over TLS on ${runtime}, and verifies the server`, t =>
       tour(t, 'corosync-ts/client', runtime))
 
-  it('keeps a job through a blocked event loop with maxBlockedMs, on each runtime', async t => {
+  it('keeps a job despite a blocked event loop with maxBlockedMs, on each JavaScript runtime', async t => {
     const args = ['corosync-ts/client', JSON.stringify(options)]
     for (const runtime of Object.keys(RUNTIMES) as Runtime[])
       assert.equal(await outputOf(start(t, BLOCKING, args, runtime)), 'true\n', runtime)
   })
 
-  it('has a small bundle without the engine, state machines or native code, which works', async t => {
+  it('works as a small bundle that contains no engine, state machines or native code', async t => {
     const outfile = join(site.home, 'bundle.mjs')
     const stdin = { contents: "export * from 'corosync-ts/client'", resolveDir: site.home }
     const { metafile } = await build({

@@ -112,7 +112,7 @@ async function diesWith(host: Host): Promise<void> {
 }
 
 for (const [name, daemon] of Object.entries(DAEMONS)) {
-  describe(`the library as a client of ${name}`, { skip: interopSkip() }, () => {
+  describe(`the Node.js library as a client of ${name}`, { skip: interopSkip() }, () => {
     let testbed: Testbed
 
     before(async () => {
@@ -122,27 +122,27 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
 
     const run = (scenario: string, argument = '') => succeeds(start(testbed.host(1), scenario, argument))
 
-    it('says who and where it is', () => run('about', '1,2,3'))
-    it('reads and writes values of every type', () => run('values'))
-    it('counts', () => run('counting'))
-    it('is told its mistakes by name and number', () => run('mistakes'))
-    it('iterates over both maps', () => run('iteration'))
-    it('follows changes', () => run('tracking'))
+    it('reports its node id and the members of the cluster', () => run('about', '1,2,3'))
+    it('reads and writes cmap values of every type', () => run('values'))
+    it('increments and decrements cmap counters', () => run('counting'))
+    it('reports invalid calls with an error name and number', () => run('mistakes'))
+    it('iterates over the configuration map and the statistics map', () => run('iteration'))
+    it('tracks changes of cmap keys', () => run('tracking'))
 
-    it('hears what others change', async () => {
+    it('is notified of cmap changes that other processes make', async () => {
       const program = start(testbed.host(1), 'overheard')
       await says(program, 'listening')
       await testbed.host(1).run('corosync-cmapctl', ['-s', 'test.overheard', 'u8', '1'])
       await succeeds(program)
     })
 
-    it('joins, sends, leaves and joins again', () => run('group'))
-    it('lists groups and their members', () => run('directory'))
-    it('carries messages of all sizes', () => run('sizes'))
-    it('sends a flood of small messages in order', () => run('flood', '50000x100'))
-    it('sends a flood of large messages in order', () => run('flood', '500x60000'))
-    it('sends a flood of the largest messages in order', () => run('flood', '30x1047552'))
-    it('loses nothing while the ring changes', async () => {
+    it('joins a CPG group, sends, leaves and rejoins', () => run('group'))
+    it('lists CPG groups and their members', () => run('directory'))
+    it('sends and receives CPG messages of all sizes', () => run('sizes'))
+    it('sends a flood of small CPG messages in order', () => run('flood', '50000x100'))
+    it('sends a flood of large CPG messages in order', () => run('flood', '500x60000'))
+    it('sends a flood of maximum-size CPG messages in order', () => run('flood', '30x1047552'))
+    it('loses no message while the ring changes', async () => {
       const program = start(testbed.host(1), 'upheaval')
       await says(program, 'sending')
       const host = testbed.host(3)
@@ -159,7 +159,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       await succeeds(program)
     })
 
-    it('loses nothing that fills the queue of the daemon while the ring changes', async () => {
+    it("loses no message when the daemon's queue fills up during a ring change", async () => {
       const host = testbed.host(3)
       for (let n = 0; n < 2; n++) {
         const program = start(testbed.host(1), 'backlog')
@@ -171,7 +171,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       }
     })
 
-    it('waits for each event until every node has it, where the daemon can tell', async () => {
+    it('delivers an event only once every node has it, if the daemon supports safe delivery', async () => {
       const program = start(testbed.host(1), 'careful', name)
       if (name === 'our daemon') {
         await says(program, 'cut')
@@ -183,12 +183,12 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       await formed(testbed.host(1), 3)
     })
 
-    it('gives up a membership whose events are not taken', () => run('slow'))
-    it('follows quorum in both models', () => run('quorum'))
-    it('asks about votes and changes them', () => run('votes'))
-    it('asks about links and nodes, and has the configuration read again', () => run('configuration', 'udpu'))
+    it('leaves a CPG group whose events the application does not read', () => run('slow'))
+    it('tracks quorum with both versions of the quorum API', () => run('quorum'))
+    it('reads and changes votequorum votes', () => run('votes'))
+    it('reads the status of links and nodes, and triggers a configuration reload', () => run('configuration', 'udpu'))
 
-    it('is told that the new configuration is wrong', async () => {
+    it('gets an error when it reloads an invalid configuration', async () => {
       const { configFile } = testbed.host(1)
       const text = readFileSync(configFile, 'utf8')
       writeFileSync(configFile, text.replace('totem {', 'totem'))
@@ -196,7 +196,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       writeFileSync(configFile, text)
     })
 
-    it('does what the documentation shows', async () => {
+    it('runs the code samples of the documentation', async () => {
       const file = join(testbed.directory, 'snippets.mjs')
       writeFileSync(file, documented())
       const program = testbed.host(1).spawn(process.execPath, [file])
@@ -204,7 +204,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       for (const line of SHOWN) assert.match(program.stdout, line)
     })
 
-    it('runs the example', async () => {
+    it('runs the example program', async () => {
       const program = testbed.host(1).spawn(process.execPath, [EXAMPLE])
       await says(program, 'members on nodes 1')
       program.child.stdin!.write('hello\n')
@@ -218,27 +218,27 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       assert.doesNotMatch(program.stdout, /test\.elsewhere/)
     })
 
-    it('keeps replicas on three hosts in step', async () => {
+    it('keeps replicas on three hosts consistent', async () => {
       const programs = testbed.hosts.map(host => start(host, 'replica', `6,${host.index}`))
       await Promise.all(programs.map(program => says(program, 'done')))
       for (const program of programs) program.child.stdin!.write('end\n')
       await Promise.all(programs.map(succeeds))
     })
 
-    it('refuses that its daemon ends', () => run('veto'))
+    it('can veto the shutdown of its daemon', () => run('veto'))
 
-    it('is told at once that its daemon has died', () => diesWith(testbed.host(3)))
+    it('is notified at once when its daemon dies', () => diesWith(testbed.host(3)))
 
-    it('has another node killed', () => run('kill', '2'))
+    it('can kill the daemon of another node', () => run('kill', '2'))
 
-    it('agrees that its daemon ends', async () => {
+    it('can approve the shutdown of its daemon', async () => {
       await run('shutdown')
       assert.equal(await testbed.host(1).daemon!.exited, 0)
     })
   })
 
-  describe(`the library as a client of ${name}, in other clusters`, { skip: interopSkip() }, () => {
-    it('does the same over datagram sockets', async () => {
+  describe(`the Node.js library as a client of ${name}, with non-default settings,`, { skip: interopSkip() }, () => {
+    it('works when IPC uses datagram sockets instead of shared memory', async () => {
       const testbed = await cluster(1, daemon, { more: 'system {\n  qb_ipc_type: socket\n}\n' })
       const [host] = testbed.hosts as [Host]
       try {
@@ -269,7 +269,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       }
     })
 
-    it('is let in as an ordinary user once the map says so', async () => {
+    it('is admitted as an unprivileged user once cmap grants access', async () => {
       const testbed = await cluster(1, daemon)
       const [host] = testbed.hosts as [Host]
       const asUser = (scenario: string): HostProcess => {
@@ -287,7 +287,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       }
     })
 
-    it('is a quorum device', async () => {
+    it('can act as a quorum device', async () => {
       const quorum = '  device {\n    model: net\n    votes: 1\n  }\n'
       const testbed = await cluster(2, daemon, { quorum })
       try {
@@ -299,7 +299,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
   })
 }
 
-describe('programs of a ring with both daemons', { skip: interopSkip() }, () => {
+describe('Node.js clients in a ring of C daemons and our daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
 
   before(async () => {
@@ -311,7 +311,7 @@ describe('programs of a ring with both daemons', { skip: interopSkip() }, () => 
   })
   after(() => testbed?.down())
 
-  it('see the same messages and members in the same order', async () => {
+  it('see the same messages and membership changes in the same order', async () => {
     const programs = testbed.hosts.map(host => start(host, 'chorus', '3'))
     for (const program of programs) await succeeds(program)
     const [first, ...others] = programs.map(({ stdout }) => stdout)
@@ -319,7 +319,7 @@ describe('programs of a ring with both daemons', { skip: interopSkip() }, () => 
     for (const other of others) assert.equal(other, first)
   })
 
-  it('keep replicas in step', async () => {
+  it('keep their replicas consistent', async () => {
     const programs = testbed.hosts.map(host => start(host, 'replica', `6,${host.index}`))
     await Promise.all(programs.map(program => says(program, 'done')))
     for (const program of programs) program.child.stdin!.write('end\n')

@@ -132,7 +132,7 @@ class Tracking {
   }
 }
 
-describe('corosync-cmapctl', { skip: interopSkip() }, () => {
+describe('the stock corosync-cmapctl, on the C daemon and on our daemon,', { skip: interopSkip() }, () => {
   let clusters: ServiceCluster[] = []
   let hosts: Host[]
 
@@ -147,7 +147,7 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
   const both = (args: readonly string[]): Promise<CommandResult[]> =>
     Promise.all(hosts.map(host => host.run('corosync-cmapctl', args, ANSWER_MS)))
 
-  it('shows the same keys', async () => {
+  it('lists the same keys', async () => {
     const [c, ours] = await both([])
     assert.equal(masked(ours!.stdout), masked(c!.stdout))
     assert.ok(c!.stdout.split('\n').length > 100)
@@ -159,14 +159,14 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
     assert.ok(c!.stdout.split('\n').length > 40)
   })
 
-  it('reads, writes and deletes with the same words', async () => {
+  it('prints the same output for reads, writes and deletes', async () => {
     for (const args of COMMANDS) {
       const [c, ours] = await both(args)
       assert.deepEqual(ours, c, `corosync-cmapctl ${args.join(' ').slice(0, 200)}`)
     }
   })
 
-  it('follows changes', async () => {
+  it('tracks changes of keys', async () => {
     const outputs = await Promise.all(
       hosts.map(async host => {
         const set = (...args: string[]) => host.run('corosync-cmapctl', args, ANSWER_MS)
@@ -199,7 +199,7 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
     assert.match(outputs[1]![0]!, /modify> tr\.one \(str\) = abc/)
   })
 
-  it('follows statistics', async () => {
+  it('tracks changes of statistics', async () => {
     for (const host of hosts) {
       const tracking = await Tracking.start(host, ['-m', 'stats', '-t', 'stats.srp.orf_token_rx'])
       const began = performance.now()
@@ -209,7 +209,7 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
     }
   })
 
-  it('makes a ring form anew', async () => {
+  it('forces a new ring by setting runtime.force_gather', async () => {
     for (const cluster of clusters) {
       const host = cluster.host(1)
       const formed = () => (cluster.log(1).match(/A new membership/g) ?? []).length
@@ -227,7 +227,7 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
     }
   })
 
-  it('sets a limit for a resource', async () => {
+  it('sets the limit of a monitored system resource', async () => {
     const outputs = await Promise.all(
       hosts.map(async host => {
         const key = 'resources.system.load_15min'
@@ -253,7 +253,7 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
   })
 })
 
-describe('configuration versions', { skip: interopSkip() }, () => {
+describe('totem.config_version', { skip: interopSkip() }, () => {
   const told = (cluster: ServiceCluster, by: number, of: number, version: number) =>
     until(
       `version ${version} of node ${of} at node ${by}`,
@@ -265,7 +265,7 @@ describe('configuration versions', { skip: interopSkip() }, () => {
       () => cluster.log(by).slice(-500),
     )
 
-  it('pass between the C daemon and ours', async () => {
+  it('is exchanged between the C daemon and our daemon', async () => {
     const cluster = await ServiceCluster.form(['c', 'ours'])
     try {
       for (const [from, to, version] of [
@@ -290,7 +290,7 @@ describe('configuration versions', { skip: interopSkip() }, () => {
   })
 
   for (const kinds of [['c', 'ours'] as const, ['ours', 'c'] as const]) {
-    it(`that are lower than another's make ${kinds[1] === 'c' ? 'the C daemon' : 'ours'} leave`, async () => {
+    it(`makes a node (${kinds[1] === 'c' ? 'the C daemon' : 'ours'}) exit if a peer has a higher version`, async () => {
       const cluster = await ServiceCluster.create(kinds)
       try {
         for (const node of cluster.nodes) {

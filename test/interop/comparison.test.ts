@@ -38,7 +38,7 @@ function check({ trial, outcome, logs }: TrialResult): void {
 const waiting = DISTURBANCES.filter(({ expected }) => expected !== undefined)
 for (let number = 1; waiting.length > 0; number++) {
   const trials = waiting.splice(0, JOBS).flatMap(trialsOf)
-  describe(`everyday disturbances, batch ${number}`, { skip: interopSkip() }, () => {
+  describe(`common failures on C, TypeScript and mixed rings, batch ${number}`, { skip: interopSkip() }, () => {
     let results: TrialResult[]
     before(async () => {
       results = await runTrials(trials)

@@ -14,7 +14,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
 
-describe('a configuration module', { skip: interopSkip() }, () => {
+describe("a JavaScript module that generates the daemon's configuration", { skip: interopSkip() }, () => {
   let folder: string
   before(() => {
     folder = mkdtempSync('/run/corosync-module-')
@@ -42,7 +42,7 @@ describe('a configuration module', { skip: interopSkip() }, () => {
     await assert.rejects(protectedPath(join(folder, 'loop.js')), /too many levels/)
   })
 
-  it('supplies its text, or fails with the reason', async () => {
+  it('returns the configuration text, or fails with the reason', async () => {
     const run = (code: string, ms?: number) => runConfigurationModule(write('run.cjs', code), {}, ms)
     assert.equal(
       await run('console.log(1); setInterval(() => {}, 99); module.exports = "ä".repeat(1e6)'),
@@ -54,7 +54,7 @@ describe('a configuration module', { skip: interopSkip() }, () => {
     await assert.rejects(run('for (;;);', 300), /did not finish within 0.3 s/)
   })
 
-  it('is used by -t, at the start and at each reload', async t => {
+  it('is run by `corosync -t`, at startup and at each reload', async t => {
     const text = `totem {\nversion: 2\ntransport: udpu\ninterface {\nmcastport: ${await freePort()}\n}\n}
 nodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}
 logging {\nto_syslog: no\nMORE\n}\n`

@@ -60,13 +60,13 @@ describe("the daemon's container", { skip: interopSkip() }, () => {
     assert.equal(stdout + stderr, '1000\nCapBnd:\t0000000000000000\n/var/lib/corosync\n/dev/shm\n')
   })
 
-  it("starts before its peers' names exist, and is not healthy alone", async () => {
+  it('starts before the host names of its peers resolve, and is unhealthy while it is alone', async () => {
     start(1)
     await hasMembers(nodes[0]!, 1)
     assert.equal(await isHealthy(nodes[0]!), false)
   })
 
-  it('forms an encrypted ring with the others, and becomes healthy', async () => {
+  it('forms an encrypted ring with the other containers, and becomes healthy', async () => {
     start(2)
     start(3)
     for (const node of nodes) {
@@ -76,7 +76,7 @@ describe("the daemon's container", { skip: interopSkip() }, () => {
     assert.match((await nodes[0]!.run('corosync', '-t', '-v')).stdout, /aes256/)
   })
 
-  it('leaves on SIGTERM, and returns with its volume', async () => {
+  it('leaves the ring on SIGTERM, and rejoins after a restart with its volume', async () => {
     assert.equal(await nodes[2]!.stop(), 0)
     await hasMembers(nodes[0]!, 2)
     nodes[2]!.start()
@@ -84,7 +84,7 @@ describe("the daemon's container", { skip: interopSkip() }, () => {
   })
 })
 
-it("the application's container stores a value, and exits on SIGTERM", { skip: interopSkip() }, async t => {
+it("the example application's container stores a value, and exits on SIGTERM", { skip: interopSkip() }, async t => {
   const testbed = await Testbed.create({ hosts: 3 })
   t.after(() => testbed.down())
   const files = sharedFiles(testbed)

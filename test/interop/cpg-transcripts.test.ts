@@ -19,7 +19,9 @@ const TRANSCRIPTS = [
 const RINGS = ringsOfOurs(['c', 'ours', 'ours'], ['ours', 'c', 'c'])
 
 for (const kinds of RINGS) {
-  describe(`the recorded clients on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`libcpg clients on ${ringTitle(kinds)} match the transcript recorded from C corosync`, {
+    skip: interopSkip(),
+  }, () => {
     for (const name of TRANSCRIPTS) {
       const transcript = loadTranscript(name)
       it(`${name}: ${transcript.title}`, async () => {

@@ -68,7 +68,9 @@ const measurements = interopSkip()
 for (const measurement of measurements) measurement.catch(() => {})
 
 for (const [i, { pattern, changes }] of EXPECTED.entries())
-  describe(`a ring of ours, ${patternName(pattern)} for long`, { skip: interopSkip() }, () => {
+  describe(`a ring of our daemons with a lasting network fault (${patternName(pattern)})`, {
+    skip: interopSkip(),
+  }, () => {
     let reports: NodeReport[]
 
     before(async () => {
@@ -76,24 +78,24 @@ for (const [i, { pattern, changes }] of EXPECTED.entries())
       for (const { ended } of reports) assert.equal(ended, undefined)
     })
 
-    it(`settles within ${changes} changes and ${SETTLE_MS} ms, and stays as it is`, t => {
+    it(`settles within ${changes} membership changes and ${SETTLE_MS} ms, and then stays stable`, t => {
       boundedChanges(reports, 'whileCut', changes, line => t.diagnostic(line))
     })
 
-    it('leaves no node with members that are elsewhere', t => {
+    it('leaves no node reporting members that are in another ring', t => {
       const story = reports.map(({ node, members }) => `node ${node} has members ${members.join(' ')}`).join('; ')
       t.diagnostic(story)
       assert.ok(membersAgree(reports), story)
     })
 
-    it('leaves a majority that exchanges messages', t => {
+    it('keeps a majority that exchanges messages', t => {
       const share = Math.max(...reports.map(({ quietService }) => quietService.share))
       const story = `messages of others in ${Math.round(share * 100)} % of the last ${QUIET_MS} ms`
       t.diagnostic(story)
       assert.ok(share >= SERVED_SHARE_MIN, story)
     })
 
-    it(`becomes one ring again when healed, within ${MAX_CHANGES_OF_HEALING} changes and the same time`, t => {
+    it(`merges into one ring after repair, within ${MAX_CHANGES_OF_HEALING} membership changes`, t => {
       boundedChanges(reports, 'afterHealing', changes === 0 ? 0 : MAX_CHANGES_OF_HEALING, line => t.diagnostic(line))
       assert.ok(inOneRing(reports))
     })

@@ -35,7 +35,7 @@ async function logsRing(host: Host, count: number): Promise<void> {
   )
 }
 
-describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
+describe('our daemon in a ring with two C daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
   before(async () => {
     testbed = await Testbed.create({ hosts: 3 })
@@ -48,13 +48,13 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
   })
   after(() => testbed?.down())
 
-  it('is counted by them', async () => {
+  it('is listed as a member by the C daemons', async () => {
     await hasMembers(testbed, testbed.host(1), '1 2 3')
     await hasMembers(testbed, testbed.host(3), '1 2 3')
     await logsRing(testbed.host(2), 1)
   })
 
-  it('leaves in order when asked to, and exits 0', async () => {
+  it('leaves the ring cleanly on SIGTERM, and exits with 0', async () => {
     const began = performance.now()
     assert.equal(await testbed.host(2).daemon!.stop('SIGTERM'), 0)
     await hasMembers(testbed, testbed.host(1), '1 3')
@@ -64,7 +64,7 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
     assert.ok(performance.now() - began < FORMATION_MS)
   })
 
-  it('comes back with the next start', async () => {
+  it('rejoins the ring when it is restarted', async () => {
     testbed.host(2).start([OURS])
     await hasMembers(testbed, testbed.host(1), '1 2 3')
   })

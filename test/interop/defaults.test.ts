@@ -15,7 +15,9 @@ const RINGS = [
 ] as const
 
 for (const { transport, ours } of RINGS)
-  describe(`one of ours and two C with the default timers and transport ${transport}`, { skip: interopSkip() }, () => {
+  describe(`a ring of our daemon and two C daemons, with default timers and transport ${transport},`, {
+    skip: interopSkip(),
+  }, () => {
     let testbed: Testbed
     let peers: Peer[]
 
@@ -27,14 +29,14 @@ for (const { transport, ours } of RINGS)
     })
     after(() => testbed?.down())
 
-    it('carries messages both ways', async () => {
+    it('delivers messages in both directions', async () => {
       await Promise.all([
         oneDirection(peers[0]!, peers, 'from-c', 8192, 500),
         oneDirection(peers[1]!, peers, 'from-ours', 8192, 500),
       ])
     })
 
-    it('loses a C node without power after its token timeout, not before, and takes it back', async t => {
+    it('removes a powered-off C node only after the token timeout, and readmits it', async t => {
       const began = performance.now()
       testbed.host(3).cut()
       await peers[2]!.kill()
@@ -47,7 +49,7 @@ for (const { transport, ours } of RINGS)
       await converged(peers, [1, 2, 3], SETTLE_MS)
     })
 
-    it('loses ours when it is killed, and takes it back', async () => {
+    it('removes our daemon when it is killed, and readmits it', async () => {
       await peers[1]!.kill()
       await converged([peers[0]!, peers[2]!], [1, 3], SETTLE_MS)
       peers[1]!.start()

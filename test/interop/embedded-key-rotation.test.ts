@@ -56,8 +56,11 @@ async function startCluster(t: TestContext) {
   return { running, restart, roll, logged }
 }
 
-describe('embedded nodes that change their key', { skip: interopSkip(), concurrency: true }, () => {
-  it('lose only the restarting node, and then refuse the old key', async t => {
+describe('embedded nodes that rotate their encryption key by rolling restarts', {
+  skip: interopSkip(),
+  concurrency: true,
+}, () => {
+  it('lose only the restarting node from the ring, and then refuse the old key', async t => {
     const { running, restart, roll, logged } = await startCluster(t)
     for (const nodeId of ALL) await roll(nodeId, 1)
     const rings: (readonly number[])[] = []
@@ -76,7 +79,7 @@ describe('embedded nodes that change their key', { skip: interopSkip(), concurre
     assert.deepEqual(stale.members, [5])
   })
 
-  it('keep a majority and log the cause if a node has missed step 1', async t => {
+  it('keep a majority and log the cause if a node has missed the first step', async t => {
     const { restart, roll, logged } = await startCluster(t)
     await roll(2, 1)
     const early = await restart(3, 2)

@@ -11,7 +11,7 @@ const TRIES = 100
 const PROGRAM_MS = 120_000
 
 for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
-  describe(`events of programs on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`events for C library clients on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
 
     async function run(path: string, ...args: readonly (number | string)[]): Promise<string> {
@@ -25,13 +25,13 @@ for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
     })
     after(() => cluster?.down())
 
-    it('are there when the call that caused them has returned', async () => {
+    it('are ready to dispatch as soon as the call that caused them returns', async () => {
       const lines = (await run(compileClient('at-once', ['quorum', 'votequorum', 'cmap']), TRIES)).trim().split('\n')
       assert.equal(lines.length, 4)
       for (const line of lines) assert.match(line, new RegExp(` ${TRIES}$`))
     })
 
-    it('keep up with a program that sends large messages and reads what is there after each', async () => {
+    it('keep pace with a client that dispatches after each large message it sends', async () => {
       const path = compileClient('keep-up', ['cpg'])
       for (const [bytes, count] of [
         [300_000, 200],
@@ -43,7 +43,7 @@ for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
       }
     })
 
-    it('wait for a program that looks at none before it has sent everything', async () => {
+    it('are queued for a client that dispatches only after it has sent all its messages', async () => {
       assert.equal(await run(compileClient('keep-up', ['cpg']), 1_000_000, 300, 'later'), '300 300\n')
     })
   })

@@ -33,8 +33,8 @@ function leftOver(port: string): readonly string[] {
   })
 }
 
-describe('the web service that fails over', { skip: unless('loopback network') }, () => {
-  it('forgets no visitor, and leaves nothing running', async t => {
+describe('the example web service with failover', { skip: unless('loopback network') }, () => {
+  it('loses no visitor count when a node is killed, and leaves no process running', async t => {
     const project = editedExample(t, EDITS)
     const port = String(await freePort())
     const story = new Child(process.execPath, [join(project, 'failover.js'), port])
@@ -50,8 +50,8 @@ describe('the web service that fails over', { skip: unless('loopback network') }
   })
 })
 
-describe('its source', () => {
-  it('has fewer than a hundred lines without comments', () => {
+describe('the source code of the failover example', () => {
+  it('has fewer than 100 lines, not counting comments', () => {
     const lines = SOURCES.flatMap(name => readFileSync(new URL(`../../examples/${name}`, EXAMPLES), 'utf8').split('\n'))
     assert.ok(lines.filter(line => !/^\s*(\/\/|\/\*\*|\*|$)/.test(line)).length < 100)
   })

@@ -117,7 +117,7 @@ mount --bind /srv/bin /usr/local/bin`,
   site.writeModel(model)
 }
 
-describe('the failover recipes', { skip: interopSkip() }, () => {
+describe("the manual's failover recipes", { skip: interopSkip() }, () => {
   let site: RedisSite
 
   const exitOf = async (node: number, script: string) =>
@@ -164,13 +164,13 @@ describe('the failover recipes', { skip: interopSkip() }, () => {
         assert.equal(await activeNode(recipe), active)
       })
 
-      it('moves with a swap', async () => {
+      it('moves to the other node on `corosync-amf swap`', async () => {
         await amf(`swap ${service}`)
         active = 3 - active
         assert.equal(await activeNode(recipe), active)
       })
 
-      it('starts again after a stop in maintenance mode', async () => {
+      it('is restarted when maintenance mode ends, if it was stopped meanwhile', async () => {
         await amf(`maintenance on ${service}`)
         await site.sh(active, recipe.stop)
         await waitFor('the stop', async () => (await serving(recipe)) === undefined || undefined)
@@ -180,14 +180,14 @@ describe('the failover recipes', { skip: interopSkip() }, () => {
     })
   }
 
-  it('returns a mount to its node if the standby lacks the mount point', async () => {
+  it('move a mount back to its original node if the standby lacks the mount point', async () => {
     const active = await activeNode(RECIPES.files!)
     await site.sh(3 - active, 'rmdir /srv/files')
     await assert.rejects(amf('swap files'))
     assert.equal(await waitFor('the mount', () => serving(RECIPES.files!)), active)
   })
 
-  it('distinguishes a stopped or missing container from an unreachable engine', async () => {
+  it('distinguish a stopped or missing container from an unreachable container engine', async () => {
     const statusAfter = (command: string) => exitOf(CLIENT, `${command}; container-status app`)
     assert.equal(await statusAfter(':'), 3)
     assert.equal(await statusAfter('rm /run/app'), 3)

@@ -60,7 +60,7 @@ for (const [name, config] of RINGS) {
     )
     after(() => cluster?.down())
 
-    it('are removed on a death notice, unless quorum depends on them', async () => {
+    it('are removed as soon as their host reports their exit, unless quorum depends on them', async () => {
       await cluster.stop(4, 'SIGKILL')
       await cluster.settled([1, 2, 3])
       assert.match(cluster.log(1), /its host sent a death notice\. failed=4/)
@@ -98,7 +98,7 @@ for (const [name, config] of RINGS) {
       return until(`node ${nodes.join(' or ')} to say ${wanted}`, 30_000, ask, () => said.join('\n'), 200)
     }
 
-    it('keeps a daemon that is frozen, because its host answers', async () => {
+    it('keeps a frozen daemon as a member, because its host still answers', async () => {
       const before = rings()
       cluster.daemon(4).signal('SIGSTOP')
       await pause(STAYS_MS)
@@ -122,14 +122,14 @@ for (const [name, config] of RINGS) {
       })
     }
 
-    it('goes on without a C daemon that is killed, and says why', async () => {
+    it('removes a killed C daemon before the token timeout, and reports why', async () => {
       await cluster.stop(3, 'SIGKILL')
       await cluster.settled([1, 2, 4])
       // Either neighbour may decide. If its join is late, the other one follows the C daemon's, which has no evidence.
       await explains([2, 4], /Node 3 stopped without leaving the ring[\s\S]*packets are refused by the host of node 3/)
     })
 
-    it('goes on without a host that has lost its cable, and says why', async () => {
+    it('removes an unplugged host before the token timeout, and reports why', async () => {
       for (const link of links) cluster.host(4).cut(link)
       await cluster.settled([1, 2])
       await explains([2], /Node 4 is unreachable[\s\S]*no answer for a second from the host of node 4/)

@@ -25,7 +25,7 @@ const SYSTEMCTL = `systemctl() {
 
 const sample = (guide: string, name: string) => exampleOf(`docs/how-to/${guide}.md`, name)
 
-describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
+describe('the commands in the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
   let testbed: Testbed
   let shells: PageShell[]
   let first: PageShell
@@ -72,7 +72,7 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
     assert.match(await first.run(sample('migrate', 'verify')), /Quorate: +Yes.*connected/s)
   })
 
-  it('collect a report, and reload the configuration', async () => {
+  it('collect a diagnostic report, and reload the configuration', async () => {
     const report = sample('troubleshooting', 'report')
     assert.match(await first.run(`journalctl() { :; }\n${report}`), /Implementation: corosync-ts/)
     assert.match(await first.run(sample('operations', 'reload')), /Reloading/)
@@ -92,7 +92,7 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
     await shows(first, sample('troubleshooting', 'not-joining').trim(), /Node 3 .*left/)
   })
 
-  it('have a valid quorum section for two nodes', async () => {
+  it('produce a valid quorum section for two nodes', async () => {
     const text = configuration(2).replace(/quorum \{.*?\}/s, sample('two-nodes', 'quorum'))
     assert.match(await first.run(`${save(text)}\ncorosync -t -v`), /shared_state +follow/)
   })
@@ -122,7 +122,7 @@ describe('the how-to guides', { skip: interopSkip(), timeout: 300_000 }, () => {
 from corosync_client import Client\n${sample('other-languages', 'network')}END`)
   })
 
-  it('add an embedded node', async () => {
+  it('add an embedded node to a running cluster', async () => {
     const node = spare.spawn(`cp ../secrets/node/ring.key authkey; mkdir state; node --input-type=module <<'END'
       import { joinCluster } from '${import.meta.resolve('corosync-ts')}'
       ${sample('change-nodes', 'join').replace('192.0.2.1', first.host.address())}

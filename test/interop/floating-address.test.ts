@@ -25,8 +25,8 @@ const logs = (site: RedisSite, node: number, pattern: RegExp) =>
     () => site.logs(),
   )
 
-describe('Redis with a floating address', { skip: interopSkip() }, () => {
-  it('takes at most 20 lines', () => {
+describe("the manual's Redis service with a floating IP address", { skip: interopSkip() }, () => {
+  it('is configured in at most 20 lines', () => {
     assert.ok(exampleOf('docs/how-to/floating-address.md', 'service').trim().split('\n').length <= 20)
   })
 
@@ -38,7 +38,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       })
       after(() => site?.down())
 
-      it('starts and moves as the page says', async () => {
+      it('starts and moves with the documented commands', async () => {
         const { stdout, stderr } = await site.runExample(1, 'check')
         assert.doesNotMatch(stdout + stderr, /amf\.conf|amf\.mode/)
         site.start()
@@ -53,12 +53,12 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         await logs(site, await site.serving(node => node !== 1), /This node takes over from n/)
       })
 
-      it('refuses to load a misspelt agent', async () => {
+      it('is not reconfigured by a file with a misspelt resource agent', async () => {
         const script = `sed -E 's/(ocf|address) = .*/ocf = heartbeat:IPAddr2/' /etc/corosync/amf.conf >/run/typo; ! corosync-amf load /run/typo`
         assert.match((await site.sh(1, script)).stderr, /IPAddr2 is not on this host.*nothing has changed/s)
       })
 
-      it('restarts nothing in a dry run', async () => {
+      it('is not restarted by a dry run of a configuration change', async () => {
         await site.whole()
         const active = await site.serving()
         const server = await site.serverOf(active)
@@ -68,7 +68,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         assert.equal(await site.serverOf(active), server)
       })
 
-      it('keeps running while a standby stops and returns', async () => {
+      it('keeps running while a standby node stops and returns', async () => {
         await site.whole()
         const active = await site.serving()
         const [server, standby] = [await site.serverOf(active), site.nodes.find(node => node !== active)!]
@@ -88,7 +88,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       })
 
       if (kind === 'three nodes') {
-        it('load refuses the address of another host, and ignores a stale neighbour entry', async () => {
+        it("cannot be given another host's address, but a stale neighbour entry is ignored", async () => {
           await site.whole()
           const [v4, v6] = [ADDRESS.replace(/\d+$/, '99'), 'fd77::99']
           const edit = `sed 's/= ${ADDRESS}/= ${v4}/; s/${ADDRESS_V6}/${v6}/' /etc/corosync/amf.conf >/run/new`
@@ -105,7 +105,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
           assert.match((await site.sh(1, load)).stdout, /can be loaded/)
         })
 
-        it('load says that it stops a copy that was started by hand', async () => {
+        it('gets a warning from `corosync-amf load` that a manually started copy will be stopped', async () => {
           const added =
             'service = b {\nnodes = n1\ncomponent = db {\nstart = /bin/true\nstop = /bin/true\nmonitor = /bin/false\n}\n}'
           const edit = `echo '${added}' | cat /etc/corosync/amf.conf - >/run/new`
@@ -113,7 +113,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
           assert.match(stdout, /if started by hand: db\.\n.*can be loaded\. This was/)
         })
 
-        it('leaves a node without a carrier, and repeats its announcements', async () => {
+        it('moves off a node that has no carrier, and repeats its address announcements', async () => {
           await site.whole()
           const active = await site.serving()
           site.host(active).cut()
@@ -130,7 +130,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
           assert.doesNotMatch((await site.sh(next, 'ip -6 route')).stdout, /expires/)
         })
 
-        it('loses its addresses while all processes are frozen', async () => {
+        it('loses its addresses on a node whose cluster processes are all frozen', async () => {
           await site.whole()
           const active = await site.serving()
           await site.signal(active, { daemon: 'STOP', agent: 'STOP', guard: 'STOP', keeper: 'STOP' })
@@ -140,7 +140,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         })
       }
 
-      it('gets fencing without a restart, and fences a node that is lost or whose stop fails', async () => {
+      it('gains fencing without a restart, and fences a node that is lost or whose stop fails', async () => {
         await site.whole()
         const active = await site.serving()
         site.describe(site.fencing)
@@ -158,11 +158,11 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         if (kind === 'quorum device') await logs(site, active, /IPaddr2 stop': exit code 1; last output: cannot stop/)
       })
 
-      it('never had the address on two hosts', () => assert.deepEqual(site.violations, []))
+      it('never has its address on two hosts at once', () => assert.deepEqual(site.violations, []))
     })
   }
 
-  describe('two_node', () => {
+  describe('with two_node', () => {
     let site: RedisSite
     let active: number
     before(async () => {
@@ -170,7 +170,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
     })
     after(() => site?.down())
 
-    it('keeps the active node running while the standby stops, and is partitioned', async () => {
+    it('keeps running on the active node while the standby stops or is partitioned', async () => {
       const { stdout, stderr } = await site.runExample(1, 'check')
       assert.match(stdout + stderr, /With two_node, .* no node takes over from n1 or n2 unless it has left cleanly/)
       site.start()
@@ -188,7 +188,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       assert.equal(await site.serverOf(active), server)
     })
 
-    it('takes over from a dead node when a fence succeeds', async () => {
+    it('fails over from a dead node once fencing succeeds', async () => {
       site.describe(`${site.fencing}fence_delay = 100\n`)
       await site.runExample(active, 'load')
       site.power.isBroken = true

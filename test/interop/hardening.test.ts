@@ -19,8 +19,8 @@ const RESERVE_MB = 64
 const CROWD = { steady: 150, victims: 50, kills: 60, ms: 8000, rate: 5, bytes: 200 }
 
 for (const kinds of ringsOfOurs(['ours', 'c'])) {
-  describe(`programs of all sorts on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
-    it('a crowd of 200, of whom many are killed: the others see one order, and nothing stays', async t => {
+  describe(`crashing, unprivileged and misbehaving clients on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+    it('when many of 200 clients are killed, the others see one message order and nothing leaks', async t => {
       const cluster = await ServiceCluster.form(kinds)
       t.after(() => cluster.down())
       // Warm up first, because compiled code and grown buffers stay allocated.
@@ -39,7 +39,7 @@ for (const kinds of ringsOfOurs(['ours', 'c'])) {
       assert.ok(after.residentMb < before.residentMb + RESERVE_MB, `${after.residentMb} MB`)
     })
 
-    it('a user who is not root: refused, and admitted by the configuration map', async t => {
+    it('a non-root user is refused until cmap grants access', async t => {
       const cluster = await ServiceCluster.form(kinds.slice(0, 1))
       t.after(() => cluster.down())
       const connect = async () => {
@@ -57,7 +57,7 @@ for (const kinds of ringsOfOurs(['ours', 'c'])) {
       assert.deepEqual(await connect(), ['INIT rc=11', ''])
     })
 
-    it('a user who is not root: admitted by the configuration file', async t => {
+    it('a non-root user is admitted if the configuration file lists it', async t => {
       const cluster = await ServiceCluster.form(kinds.slice(0, 1), { more: `uidgid {\n  uid: ${NOBODY}\n}` })
       t.after(() => cluster.down())
       const client = new Client(cluster.host(1), 'cpg', NOBODY_WRAPPER)
@@ -68,7 +68,7 @@ for (const kinds of ringsOfOurs(['ours', 'c'])) {
 
     // The C daemon crashes on a truncated file, and on lesser damage.
     if (kinds[0] === 'ours')
-      it('a program that spoils what it shares with the daemon is disconnected and logged once', async t => {
+      it('a client that corrupts its shared memory is disconnected and logged once', async t => {
         const cluster = await ServiceCluster.form(kinds)
         t.after(() => cluster.down())
         const vandal = compileClient('vandal', ['qb', 'pthread'])

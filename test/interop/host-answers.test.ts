@@ -6,7 +6,7 @@ import { type Host, interopSkip, Testbed } from '../support/testbed/testbed.js'
 
 const MODULE = new URL('../../src/runtime/executive/host-answers.js', import.meta.url).href
 
-describe('a host behind a router', { skip: interopSkip() }, () => {
+describe('the liveness probe of a host behind a router', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let near: Host
   let router: Host
@@ -39,31 +39,31 @@ describe('a host behind a router', { skip: interopSkip() }, () => {
       `flush ruleset\ntable ip f { chain c { type filter hook ${hook} priority 0; ip daddr ${far.address(1)} ${rule}; }; }\n`,
     )
 
-  it('answers', async () => {
+  it('reports a reachable host as alive', async () => {
     assert.equal(await answers(), true)
   })
 
   for (const type of ['port-unreachable', 'host-prohibited', 'admin-prohibited', 'host-unreachable'])
-    it(`does not answer when the router rejects (${type})`, async () => {
+    it(`does not count a rejection by the router as an answer (${type})`, async () => {
       reject(router, 'forward', `reject with icmp type ${type}`)
       assert.equal(await answers(), false)
       router.network('nft', ['flush', 'ruleset'])
     })
 
-  it('does not answer when the router resets connections and rejects the rest', async () => {
+  it("does not count the router's TCP resets and UDP rejections as answers", async () => {
     reject(router, 'forward', 'meta l4proto tcp reject with tcp reset; meta l4proto udp reject')
     assert.equal(await answers(), false)
     router.network('nft', ['flush', 'ruleset'])
   })
 
   for (const rule of ['reject', 'reject with icmp type host-prohibited', 'meta l4proto udp drop'])
-    it(`answers through its own firewall (${rule})`, async () => {
+    it(`counts a rejection by the host's own firewall as an answer (${rule})`, async () => {
       reject(far, 'input', rule)
       assert.equal(await answers(), true)
       far.network('nft', ['flush', 'ruleset'])
     })
 
-  it('does not answer when it is cut off', async () => {
+  it('reports no answer when the host is disconnected', async () => {
     far.cut(1)
     assert.equal(await answers(), false)
     far.heal(1)

@@ -24,7 +24,7 @@ interface Ring {
 // The C daemon aborts at such requests to cpg, and crashes when those to cmap change: on node 1 there is always one of
 // ours.
 for (const kinds of daemonRings(['ours', 'c', 'ours'])) {
-  describe(`garbage on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`malformed client requests on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     const garbage = (library: Library, mode: string): HostProcess =>
       cluster.host(1).spawn(compileClient('garbage', ['qb']), [library, mode, String(GARBAGE_MS)])
@@ -47,7 +47,7 @@ for (const kinds of daemonRings(['ours', 'c', 'ours'])) {
     after(() => cluster?.down())
 
     for (const mode of MODES)
-      it(`of the kind "${mode}"`, async t => {
+      it(`disturb neither the ring nor other clients (attack mode "${mode}")`, async t => {
         const calm = await ring()
         const talkers = cluster.nodes.map(node => cluster.client(node, 'cpg'))
         for (const client of talkers) {

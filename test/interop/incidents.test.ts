@@ -20,7 +20,7 @@ interface Explained {
   readonly absent?: readonly { readonly summary: string }[]
 }
 
-describe('corosync-explain membership', { skip: interopSkip() }, () => {
+describe('`corosync-explain membership`', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
   /** Records from before this time belong to an earlier incident. */
   let stagedAt = 0
@@ -67,7 +67,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     )
   }
 
-  it('names a daemon that was frozen, and that daemon its own standstill', async () => {
+  it('names a frozen daemon, which itself reports its pause afterwards', async () => {
     stagedAt = Date.now()
     cluster.daemon(3).signal('SIGSTOP')
     for (const node of [1, 2]) await says(node, /^node 3 stopped sending, but its host answers: its daemon is frozen/)
@@ -76,7 +76,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     await cluster.settled()
   })
 
-  it('names a way that is cut in one direction', async () => {
+  it('names a network path that is broken in one direction', async () => {
     stagedAt = Date.now()
     cluster.testbed.oneWayCut(1, 2)
     await says(1, /^node 2 still sends, but receives nothing from this node: the network is cut in that direction/)
@@ -104,7 +104,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     await cluster.settled()
   })
 
-  it('names the node whose key was changed while it ran', async () => {
+  it('names a node whose key was changed at run time', async () => {
     stagedAt = Date.now()
     configure(node => (node === 3 ? 2 : 1))
     await cluster.host(3).run('corosync-cfgtool', ['-R'])
@@ -112,7 +112,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     await says(3, /^nodes 1, 2 use another key/)
   })
 
-  it('names the node that has another key', async () => {
+  it('names a node that started with a different key', async () => {
     await cluster.stop(3)
     stagedAt = Date.now()
     configure(node => (node === 3 ? 2 : 1))
@@ -122,7 +122,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     assert.match(own.join('\n'), /^Node 2 \(n2\) uses another key/m)
   })
 
-  it('names the node that has the id of another', async () => {
+  it('names a node that uses the id of another node', async () => {
     await cluster.stop(3)
     stagedAt = Date.now()
     configure(() => 1)

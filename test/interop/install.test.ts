@@ -87,7 +87,7 @@ export const ok: number = SA_AIS_OK
 export const node: Promise<Cluster> = createTestCluster({ nodes: 3 }).then(cluster => cluster.node(1))
 `
 
-describe('the package, installed from a git URL', () => {
+describe('the npm package, installed from a git URL,', () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-install-'))
   const project = join(folder, 'project')
   const installed = join(project, 'node_modules/corosync-ts')
@@ -154,7 +154,7 @@ describe('the package, installed from a git URL', () => {
     assert.equal(await outputOf('readme.mjs'), 'hello\n')
   })
 
-  it('serves the client archive, which is small, typed and without dependencies', async t => {
+  it('works with the separate client package, which is small, typed and has no dependencies', async t => {
     const archive = (await run(process.execPath, join(ROOT, 'scripts/package-client.mjs'), folder)).trim()
     const client = newProject(join(folder, 'client'))
     await client.install('--offline', archive)
@@ -177,7 +177,7 @@ describe('the package, installed from a git URL', () => {
     await passesLinters(archive)
   })
 
-  it('has the code that the checkout runs, and the files of the archive that benchmarks install', async () => {
+  it('has the same code as the checkout, and the same files as the archive that benchmarks install', async () => {
     const tested = () =>
       ['src', 'test', 'exports'].flatMap(name => filesIn(join(ROOT, 'dist', name))).map(file => statSync(file).mtimeMs)
     const earlier = tested()
@@ -222,12 +222,12 @@ describe('the package, installed from a git URL', () => {
     }
   })
 
-  it('is a client of a daemon from within a bundle in CommonJS', async () => {
+  it('connects as a daemon client from within a CommonJS bundle', async () => {
     await bundle('client.cjs', 'bundled/client.cjs', 'cjs')
     assert.match(await run('node', 'bundled/client.cjs'), /^ConnectionError .*refused/)
   })
 
-  it('has types for ES modules and CommonJS, without settings that name types', async () => {
+  it('has type declarations for ES modules and CommonJS that need no `types` setting', async () => {
     for (const name of ['typed.mts', 'typed.cts']) write(name, TYPED)
     for (const module of ['node16', 'nodenext']) {
       await run(process.execPath, TSC, '--noEmit', '--strict', '--module', module, 'typed.mts', 'typed.cts')
@@ -240,7 +240,7 @@ describe('the package, installed from a git URL', () => {
       assert.equal(await run('node', ...options, 'required.cjs'), 'true\n'.repeat(4))
   })
 
-  it('runs every program', () => {
+  it('runs every command-line program', () => {
     for (const name of Object.keys(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).bin)) {
       const [packaged, built] = [join(project, 'node_modules/.bin'), join(ROOT, 'bin')].map(bin => {
         const { status, stdout, stderr } = spawnSync(join(bin, name), ['-h'], { encoding: 'utf8' })

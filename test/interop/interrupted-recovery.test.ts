@@ -31,7 +31,9 @@ function lastRingSeq(peer: Peer): number {
   return Number.parseInt([...peer.log().matchAll(/A new membership \(\w+\.(\w+)\)/g)].at(-1)![1]!, 16)
 }
 
-describe('a RECOVERY with old messages that loses its token in the last rotation', { skip: interopSkip() }, () => {
+describe('a Totem recovery with pending old messages that loses its token in the last rotation', {
+  skip: interopSkip(),
+}, () => {
   let testbed: Testbed
   let peers: Peer[]
 

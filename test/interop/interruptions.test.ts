@@ -56,14 +56,14 @@ function code(line: string): number {
 }
 
 for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
-  describe(`interruptions on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`client and daemon interruptions on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     before(async () => {
       cluster = await ServiceCluster.create(kinds)
     })
     after(() => cluster?.down())
 
-    it('a program that connects while the daemon starts is told to try again, until the node has synchronised', async t => {
+    it('a client that connects during daemon startup gets TRY_AGAIN until the node has synchronised', async t => {
       const client = cluster.client(1, 'cpg')
       const connected = client.ask('init-wait')
       cluster.start(1)
@@ -77,7 +77,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       await cluster.settled()
     })
 
-    it('a daemon that stands still for longer than the token comes back, and its programs live on', async () => {
+    it('a daemon that is frozen beyond the token timeout rejoins, and its clients stay connected', async () => {
       const [here] = (await members(cluster, 1, 1)) as [Client]
       const [there] = (await members(cluster, 2, 1)) as [Client]
       await here.waitFor('the other', lines => lines.some(line => /members=\[1:\d+:0,2:/.test(line)))
@@ -102,7 +102,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       for (const client of [here, there]) await client.end()
     })
 
-    it('a program that stands still during a flood: others do not wait for it, and it gets everything afterwards', async () => {
+    it('a client that is frozen during a flood delays no others, and receives every message afterwards', async () => {
       const load = installCpgload(cluster.testbed.directory)
       const run = (node: number, ...args: readonly string[]) => cluster.host(node).spawn(load, args)
       const ends = ['-n', String(FLOOD), '-t', '60', '-z']
@@ -126,7 +126,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       await watcher.end()
     })
 
-    it('a daemon that is killed: programs notice, whatever they do, and it starts again', async () => {
+    it('idle and waiting clients notice when their daemon is killed, and the daemon can restart', async () => {
       const [idle, asking, dead] = (await members(cluster, 1, 3)) as [Client, Client, Client]
       for (const client of [idle, asking]) client.look()
       await freeze(cluster.daemon(1))
@@ -156,7 +156,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       for (const client of [idle, asking]) await client.end()
     })
 
-    it(`a daemon that is told to end while ${CROWD} programs are connected`, async () => {
+    it(`a daemon with ${CROWD} connected clients exits promptly on a signal, and disconnects them all`, async () => {
       const left = await directories(cluster, 1)
       const crowd = await members(cluster, 1, CROWD)
       const before = cluster.log(2).length

@@ -29,7 +29,7 @@ function serviceName(): string {
   return `ipc-${process.pid}-${++sequence}`
 }
 
-describe('programs linked with libqb', { skip: interopSkip() }, () => {
+describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
   let qb: string
   const started: { stop(): Promise<void>; directory: string }[] = []
   const children: Child[] = []
@@ -81,7 +81,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
 
   for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTransport[]) {
     describe(`over ${transport}`, () => {
-      it('get messages of every length back, wherever in the ring they lie', async () => {
+      it('get echoes of messages of every length, at any position in the ring buffer', async () => {
         const served = await serve({ transport })
         assert.deepEqual(await run(served.name, ['echo', 3000]), { code: 0, text: `echoed ${3000 * 49}` })
         await untilClean(served)
@@ -90,7 +90,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         assert.deepEqual([requests, responses, processName], [3000 * 49, 3000 * 49, 'qb'])
       })
 
-      it('get large messages back', async () => {
+      it('get echoes of large messages', async () => {
         const served = await serve({ transport })
         const size = transport === 'shm' ? 1 << 20 : 1 << 17
         assert.deepEqual(await run(served.name, ['large', size, 200]), { code: 0, text: 'echoed 200' })
@@ -103,14 +103,14 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         assert.deepEqual([admitted?.pid, admitted?.uid], [0, 0])
       })
 
-      it('get 100,000 events in order though they are slow, and then nothing more', async () => {
+      it('receive exactly 100,000 events in order, although they read slowly', async () => {
         const served = await serve({ transport })
         const { code, text } = await run(served.name, ['events', 100_000, 200, 5000])
         assert.deepEqual([code, text], [0, `100000 events, then ${-EAGAIN}, readable 0`])
         await untilClean(served)
       })
 
-      it('lose no message that was accepted, while requests cannot be taken or the rate forbids it', async () => {
+      it('lose no accepted message while the server is busy or rate-limited', async () => {
         const served = await serve({ transport })
         served.server.say('busy')
         const flood = run(served.name, ['flood', 60_000])
@@ -124,7 +124,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         assert.match(text, /^60000 taken/)
       })
 
-      it('see the level of flow control, even if they connect later', async () => {
+      it('see the flow control level, even if they connect after it has changed', async () => {
         const served = await serve({ transport })
         // Clients send only on request: unread requests would fill the datagram queue, and fail every later send.
         async function connect(): Promise<Child> {
@@ -159,7 +159,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         )
       })
 
-      it('are told why they are refused', async () => {
+      it('get the error code when their connection is refused', async () => {
         for (const error of [EAGAIN, EACCES]) {
           const served = await serve({ transport, admit: -error })
           assert.deepEqual(await run(served.name, ['echo', 1]), { code: 1, text: `refused ${error}` })
@@ -168,7 +168,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
       })
 
       for (const phase of ['connected', 'requests', 'waiting', 'events']) {
-        it(`leave nothing behind when they are killed (${phase})`, async () => {
+        it(`leave no files or descriptors behind when they are killed (${phase})`, async () => {
           const served = await serve({ transport })
           const { openFiles } = await served.server.report()
           if (phase === 'requests') served.server.say('rate off2')
@@ -181,13 +181,13 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
           assert.equal((await served.server.report()).openFiles, openFiles)
         })
       }
-      it('are many at once', async () => {
+      it('can hold 200 connections at once', async () => {
         const served = await serve({ transport })
         assert.deepEqual(await run(served.name, ['many', 200]), { code: 0, text: '200 connections' })
         await untilClean(served)
       })
 
-      it('are refused when there is no descriptor left, and let in again afterwards', async () => {
+      it('are refused while the server is out of file descriptors, and admitted again afterwards', async () => {
         // Fifty are kept by the daemon for itself, some two dozen are in use by Node.
         const served = await serve({ transport }, ['sh', '-c', 'ulimit -n 90; exec "$@"', 'sh'])
         assert.deepEqual(await run(served.name, ['many', 60]), { code: 1, text: `refused ${EMFILE}` })
@@ -196,7 +196,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         assert.equal((await run(served.name, ['echo', 1])).code, 0)
       })
 
-      it('may be of another user, whose files are his', async () => {
+      it("may run as another user, who then owns the connection's files", async () => {
         const served = await serve({ transport })
         const ids = { uid: NOBODY, gid: NOBODY }
         assert.deepEqual(await run(served.name, ['echo', 10], ids), { code: 0, text: 'echoed 490' })
@@ -218,13 +218,13 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
     })
   }
 
-  it('find a service behind a prefix, and not without it', async () => {
+  it('find a service under its name prefix, and not without the prefix', async () => {
     const served = await serve({ prefix: 'b-' })
     assert.equal((await run(served.name, ['echo', 1])).code, 0)
     assert.deepEqual(await run(served.name.slice(2), ['echo', 1]), { code: 1, text: `refused ${ECONNREFUSED}` })
   })
 
-  it('are told that there is no space, and others do not suffer', async () => {
+  it('are refused when shared memory is full, without harm to connected clients', async () => {
     const mount = 'mount -t tmpfs -o size=5m tmpfs /dev/shm && exec "$@"'
     const served = await serve({ directory: '/dev/shm' }, ['unshare', '--mount', 'sh', '-c', mount, 'sh'])
     const inside = ['-t', String(served.server.process.pid), '-m', '--', qb, served.name]
@@ -245,7 +245,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
     assert.equal((await third.ended).code, 0)
   })
 
-  it('find a service in the file system where the host says so', async () => {
+  it('find a service on a file system socket when the host is configured for that', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-ts-libqb-'))
     started.push({ stop: async () => {}, directory: folder })
     const served = await serve({ socketDirectory: '/tmp' })

@@ -51,7 +51,7 @@ async function handleStat(host: Host, name: string): Promise<number> {
 
 // A C daemon that takes the token from another may refuse it when keys change, and the ring breaks
 // (docs/reference/network.md); here none does.
-describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip: interopSkip() }, () => {
+describe('the knet encryption of a busy ring of C daemons and our daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let peers: Peer[]
 
@@ -84,7 +84,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
     await Promise.all(peers.map(peer => peer.ping(`phases-${peer.node}`, 100, PHASES)))
   }
 
-  it('change, vanish and come back without a message lost or a node outside', async t => {
+  it('can change its key, and be turned off and on, without losing a message or a member', async t => {
     const before = ringsLogged(peers)
     for (const peer of peers) await peer.startTrace(TRACE)
     for (let round = 0; round < 2; round++) {
@@ -98,7 +98,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
   })
 
   // In some changes a C daemon misses a message and keeps sending with the old key, which ours must still accept.
-  it('change in haste, and the ring stays', async () => {
+  it('can change its key in rapid succession without a membership change', async () => {
     const before = ringsLogged(peers)
     for (let round = 0; round < 10; round++) {
       await change('aes128/sha256', 20, 3)
@@ -109,7 +109,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
   })
 
   // With a hash alone in between, C daemons among themselves part (docs/reference/network.md).
-  it('stay while the cipher changes', async t => {
+  it('can change its cipher while the key stays the same', async t => {
     await change('aes256/sha256', 20, 1)
     const before = ringsLogged(peers)
     for (const peer of peers) await peer.startTrace(TRACE)
@@ -121,7 +121,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
     assert.deepEqual(ringsLogged(peers), before)
   })
 
-  it('are in use after a reload, and out of use after another', async () => {
+  it('is turned off by one reload, and on by another', async () => {
     for (const crypto of ['none', 'aes256/sha256'] as const) {
       await change(crypto, 4, 2)
       for (const peer of peers) {
@@ -139,7 +139,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
   })
 })
 
-describe('nodes with another key', { skip: interopSkip() }, () => {
+describe('nodes with a different knet key', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let peers: Peer[]
 
@@ -149,7 +149,7 @@ describe('nodes with another key', { skip: interopSkip() }, () => {
   })
   after(() => testbed?.down())
 
-  it('are no members of those who have the right one, whom they do not disturb', async () => {
+  it('do not join or disturb the nodes that have the right key', async () => {
     for (const peer of peers) peer.start()
     await Promise.all([converged(peers.slice(0, 2), [1, 2]), converged(peers.slice(2), [3, 4])])
     const before = ringsLogged(peers)
@@ -163,7 +163,7 @@ describe('nodes with another key', { skip: interopSkip() }, () => {
     }
   })
 
-  it('are each named in the log, and seldom', t => {
+  it('are each named in the log, with a rate limit', t => {
     for (const peer of peers) {
       const lines = peer.log().match(/Digest does not match.*/g) ?? []
       t.diagnostic(`${peer.kind}: ${lines.length} lines`)
@@ -178,7 +178,7 @@ describe('nodes with another key', { skip: interopSkip() }, () => {
   })
 })
 
-describe('a daemon that does not encrypt, among a C daemon and one that do', { skip: interopSkip() }, () => {
+describe('an unencrypted daemon among daemons that encrypt', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let peers: Peer[]
 
@@ -194,7 +194,7 @@ describe('a daemon that does not encrypt, among a C daemon and one that do', { s
   })
   after(() => testbed?.down())
 
-  it('is named, and names them', async () => {
+  it("is named in its peer's log, and names the encrypting peers in its own log", async () => {
     const says = (node: number, words: string) =>
       until(`node ${node} to say: ${words}`, 5000, () => peers[node - 1]!.log().includes(words) || undefined)
     const address = (node: number) => testbed.host(node).address()
@@ -215,7 +215,9 @@ const SESSIONS = [
 ] as const
 
 for (const { kinds, from } of SESSIONS)
-  describe(`a session of ${kinds.join(', ')} that is sent once more, from ${from}`, { skip: interopSkip() }, () => {
+  describe(`a replay of captured knet traffic of the ring (${kinds.join(', ')}), from ${from},`, {
+    skip: interopSkip(),
+  }, () => {
     let testbed: Testbed
     let peers: Peer[]
     let file: string
@@ -241,7 +243,7 @@ for (const { kinds, from } of SESSIONS)
     after(() => testbed?.down())
 
     for (const way of ['damaged', 'whole'])
-      it(`changes nothing while its datagrams are ${way}`, async t => {
+      it(`has no effect on the ring when its datagrams are ${way}`, async t => {
         const before = ringsLogged(peers)
         // Members of the group whose messages come again would hear them.
         const listening = peers.map(peer => peer.listen({ group: 'old-1', count: 1, seconds: 5 }))

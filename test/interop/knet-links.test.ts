@@ -17,7 +17,7 @@ const DOWN_MS = 15_000
 
 const kinds: readonly DaemonKind[] = allC(['c', 'ours', 'c', 'ours'])
 
-describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+describe(`the knet links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
   let ring: EditedRing
   let upAt = 0
@@ -55,7 +55,7 @@ describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
   })
   after(() => cluster?.down())
 
-  it('have other priorities and timers after a reload', async () => {
+  it('take new priorities and timers from a reload', async () => {
     const before = memberships()
     ring.edit(text =>
       text
@@ -68,7 +68,7 @@ describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     assert.deepEqual(memberships(), before)
   })
 
-  it('go and come by a reload', async () => {
+  it('can be removed and added by a reload', async () => {
     const before = memberships()
     const section = / {2}interface \{\n {4}linknumber: 1\n[^}]*\}\n/
     ring.edit(text => text.replace(/ *ring1_addr: .*\n/g, '').replace(section, ''))
@@ -80,7 +80,7 @@ describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     assert.deepEqual(memberships(), before)
   })
 
-  it('keep their addresses', async () => {
+  it('refuse a reload that changes their addresses', async () => {
     const before = memberships()
     ring.edit(text => text.replace('ring1_addr: 10.77.1.2', 'ring1_addr: 10.77.1.9'))
     for (const node of three) assert.equal(await ring.reload(node), 7, `on node ${node}`)
@@ -90,7 +90,7 @@ describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     assert.equal(await ring.reload(1), 0)
   })
 
-  it('take over when one is cut, and give back, without a change of membership', async () => {
+  it('fail over when one link is cut, and fail back, without a membership change', async () => {
     const before = memberships()
     // Cut sooner, a C daemon would go on sending there for longer than the token lives.
     await pause(upAt + YOUNG_MS - performance.now())
@@ -104,7 +104,7 @@ describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     assert.deepEqual(memberships(), before)
   })
 
-  it('lead to a node that is added, and no longer to one that is removed', async () => {
+  it('are created for a node that a reload adds, and removed with the node', async () => {
     const section = '  node {\n    nodeid: 4\n    name: n4\n    ring0_addr: 10.77.0.4\n    ring1_addr: 10.77.1.4\n  }\n'
     ring.edit(text => text.replace(/\}\nquorum/, `${section}$&`))
     assert.equal(await ring.reload(2), 0)
@@ -119,7 +119,7 @@ describe(`links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
 })
 
 // C daemons take links down here.
-describe('links of our daemons whose timers change', { skip: interopSkip() }, () => {
+describe('the knet links of our daemons during a timer change', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
   before(async () => {
     const totem = '  token: 3000\n  token_coefficient: 0\n'

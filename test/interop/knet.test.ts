@@ -66,13 +66,13 @@ RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row)
       }
     }
 
-    it('forms, and says which links are up', async () => {
+    it('forms, and reports which links are up', async () => {
       for (const peer of peers) peer.start()
       await converged(peers, [1, 2, 3])
       await linksShown(testbed, ring, () => ({ mtu: dataMtu(ring, path === 9000 ? 9000 : 1500) }))
     })
 
-    it('carries messages of all sizes both ways', async t => {
+    it('delivers messages of all sizes in both directions', async t => {
       await load(line => t.diagnostic(line))
       for (const peer of peers) {
         const host = testbed.host(peer.node)
@@ -82,7 +82,7 @@ RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row)
     })
 
     if (path === 'shrinking')
-      it('finds out that its path has shrunk, and goes on', async t => {
+      it('detects a smaller path MTU, and continues', async t => {
         // A C daemon that encrypts tries a size again and again, each time for twice as long, before it tries a smaller
         // one.
         testbed.shrink(SHRUNK, crypto === 'none' ? 'at the switch' : 'at the hosts')
@@ -102,7 +102,7 @@ RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row)
         })
       })
 
-    it('ends in order', async () => {
+    it('shuts down cleanly', async () => {
       assert.deepEqual(await Promise.all(peers.map(peer => peer.stop())), [0, 0, 0])
     })
   })

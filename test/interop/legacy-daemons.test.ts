@@ -25,7 +25,7 @@ const RINGS: readonly [string, LegacyRing][] = [
 
 for (const version of ['1.4', '2.4'] as const) {
   for (const [name, ring] of RINGS) {
-    describe(`corosync ${version} over ${name}`, { skip: legacySkip(version) }, () => {
+    describe(`a reference ring of C corosync ${version} over ${name}`, { skip: legacySkip(version) }, () => {
       let testbed: Testbed
       let peers: (LegacyPeer | LegacyRingMember)[]
 
@@ -36,12 +36,12 @@ for (const version of ['1.4', '2.4'] as const) {
       })
       after(() => testbed?.down())
 
-      it('carries messages both ways', async () => {
+      it('delivers messages in both directions', async () => {
         await oneDirection(peers[0]!, peers, 'from-1', 100_000, 20)
         await oneDirection(peers[1]!, peers, 'from-2', 64, 500)
       })
 
-      it('has its rings without faults', async () => {
+      it('reports its network rings as active with no faults', async () => {
         // On a busy machine a token is late now and then. That is a problem of its ring, forgiven after 2 s.
         await ringsShow(peers[0]!, /ring \d active with no faults/, testbed.links)
       })

@@ -26,7 +26,9 @@ let ourClient = ''
 
 for (const version of ['0.80', '1.1'] as const) {
   for (const secauth of ['off', 'on']) {
-    describe(`openais ${version}, secauth ${secauth}`, { skip: openaisSkip(version) || legacySkip('1.4') }, () => {
+    describe(`a ring of our nodes and openais ${version}, secauth ${secauth},`, {
+      skip: openaisSkip(version) || legacySkip('1.4'),
+    }, () => {
       const theirClient = join(directory, version)
       let testbed: Testbed
       let peers: Peer[]
@@ -68,7 +70,7 @@ for (const version of ['0.80', '1.1'] as const) {
       })
       after(() => testbed?.down())
 
-      it('synchronises', async () => {
+      it('forms and completes service synchronisation', async () => {
         await converged(peers.slice(0, 2), [1, 2, 3])
         for (const node of [1, 2]) await lists(node, LISTED)
       })
@@ -85,7 +87,7 @@ for (const version of ['0.80', '1.1'] as const) {
         await printed(members[2]!, /received 60.*members 2/s)
       })
 
-      it('refuses C and Node.js clients while openais holds the lock', async () => {
+      it('refuses lock requests of C and Node.js clients while openais holds the lock', async () => {
         assert.equal(await nodeClientResult(), 'error 6')
         assert.equal(await results(3), GRANTED)
         server = await startServerOn(testbed.host(1))
@@ -94,7 +96,7 @@ for (const version of ['0.80', '1.1'] as const) {
         assert.match(server.stdout + server.stderr, /lck returns TRY_AGAIN: it shares no state with openais on node 3/)
       })
 
-      it('still refuses after a partition and a crash', async () => {
+      it('still refuses lock requests after openais is partitioned and our node restarts', async () => {
         testbed.host(3).cut()
         await server.stop('SIGKILL')
         await peers[0]!.kill()
@@ -104,13 +106,13 @@ for (const version of ['0.80', '1.1'] as const) {
         assert.equal(await results(1), REFUSED)
       })
 
-      it('grants after the command of the administrator', async () => {
+      it('grants locks after an administrator tells our node to forget the openais node', async () => {
         await testbed.host(1).run('sh', ['-ec', exampleOf('docs/how-to/migrate.md', 'forget')])
         await lists(1, 'none')
         assert.equal(await results(1), GRANTED)
       })
 
-      it('refuses when openais returns', async () => {
+      it('refuses lock requests again when the openais node returns', async () => {
         await peers[2]!.kill()
         testbed.host(3).heal()
         startOpenais(testbed.host(3), version)
@@ -118,7 +120,7 @@ for (const version of ['0.80', '1.1'] as const) {
         assert.equal(await results(1), REFUSED)
       })
 
-      it('grants when the node returns as plain corosync 1.4', async () => {
+      it('grants locks when the openais node returns as plain corosync 1.4', async () => {
         await peers[2]!.kill()
         peers[2]!.start()
         await lists(1, 'none')

@@ -56,17 +56,17 @@ function isPrimary(log: string): boolean {
   return log.lastIndexOf('This processor is within the primary component.') > change
 }
 
-describe('votequorum among 1.4 and ours', { skip: legacySkip('1.4') }, () => {
+describe('a ring of corosync 1.4 and our daemon with votequorum', { skip: legacySkip('1.4') }, () => {
   const made = ring('quorum {\n  provider: corosync_votequorum\n  expected_votes: 3\n}\n')
 
-  it('counts the votes of both', async () => {
+  it('counts the votes of both daemons', async () => {
     for (const peer of made.peers) {
       await shows(peer, /^Total votes: +2$/m)
       await shows(peer, /^Quorate: +Yes$/m)
     }
   })
 
-  it('carries changes both ways', async () => {
+  it('propagates vote changes in both directions', async () => {
     const [theirs, ours] = made.peers
     await order(ours!, 'corosync-quorumtool', '-e', '2')
     await shows(theirs!, /^Expected votes: +2$/m)
@@ -74,7 +74,7 @@ describe('votequorum among 1.4 and ours', { skip: legacySkip('1.4') }, () => {
     await shows(ours!, /^Total votes: +3$/m)
   })
 
-  it('ends our daemon by an order of the other', async () => {
+  it('lets corosync-cfgtool -k on the 1.4 node kill our daemon', async () => {
     const [theirs, ours] = made.peers
     await theirs!.tool('corosync-cfgtool', ['-k', '2'])
     await until('our daemon to end', SETTLE_MS, () =>
@@ -84,10 +84,12 @@ describe('votequorum among 1.4 and ours', { skip: legacySkip('1.4') }, () => {
   })
 })
 
-describe('dynamic linear voting among 1.4 and ours, with compatibility: none', { skip: legacySkip('1.4') }, () => {
+describe('dynamic linear voting between corosync 1.4 and our daemon, with `compatibility: none`,', {
+  skip: legacySkip('1.4'),
+}, () => {
   const made = ring('compatibility: none\nquorum {\n  provider: corosync_quorum_ykd\n}\n')
 
-  it('makes the ring the primary one', async () => {
+  it('makes their ring the primary component', async () => {
     for (const { host } of made.peers) {
       await until('the ring to be primary', SETTLE_MS, () => isPrimary(host.log()) || undefined)
     }

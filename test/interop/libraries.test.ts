@@ -34,7 +34,7 @@ const RINGS: readonly (readonly DaemonKind[])[] = RECORD
   ? [['c', 'c', 'c']]
   : ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])
 
-describe('the line-driven clients', { skip: interopSkip() }, () => {
+describe('the scriptable C test clients', { skip: interopSkip() }, () => {
   for (const library of LIBRARIES) {
     it(`call every function of lib${library}`, () => {
       const symbols = (args: readonly string[]) =>
@@ -54,7 +54,9 @@ describe('the line-driven clients', { skip: interopSkip() }, () => {
 })
 
 for (const kinds of RINGS) {
-  describe(`library calls on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`calls of the stock C libraries on ${ringTitle(kinds)} return the recorded results`, {
+    skip: interopSkip(),
+  }, () => {
     for (const { name, nodes, config } of SCRIPTS) {
       it(name, async () => {
         const cluster = await ServiceCluster.form(kinds.slice(0, nodes), config)

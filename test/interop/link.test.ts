@@ -36,7 +36,7 @@ afterEach(async () => {
   if (!skip) for (const host of [a, b]) await host.end()
 })
 
-describe('an interface', { skip, timeout: 60_000 }, () => {
+describe('a network interface of the UDP transport', { skip, timeout: 60_000 }, () => {
   it('that goes down is detected at once, and traffic stops until it is up again', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))
@@ -64,7 +64,7 @@ describe('an interface', { skip, timeout: 60_000 }, () => {
     assert.equal(report.interfaceChanges, 0)
   })
 
-  it('that loses the configured address is down until it is back, with a nodelist', async () => {
+  it('that loses its nodelist address counts as down until the address is back', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))
     await a.ip('addr add 10.99.0.77/24 dev eth0')
@@ -75,7 +75,7 @@ describe('an interface', { skip, timeout: 60_000 }, () => {
     await assertTalk(a, b)
   })
 
-  it('that changes its address is followed, with bindnetaddr', async () => {
+  it('that changes its address stays in use with bindnetaddr', async () => {
     const open = { transport: 'udp', group: '239.192.77.1', bindAddress: '10.99.0.0', bindExact: false, members: [] }
     const transport = (nodeId: number) => ({ ...unicastTransport(nodeId, V4, PORT), ...open }) as TransportConfig
     await a.open(transport(1))
@@ -105,7 +105,7 @@ describe('an interface', { skip, timeout: 60_000 }, () => {
     await assertTalk(b, a)
   })
 
-  it('that is missing keeps udpu from starting, with a clear message', async () => {
+  it('that is down at startup keeps udpu from starting until it is up', async () => {
     await a.ip('link set eth0 down')
     const opened = await a.open(unicastTransport(1, V4, PORT))
     assert.equal(opened.started, false)
@@ -115,8 +115,8 @@ describe('an interface', { skip, timeout: 60_000 }, () => {
   })
 })
 
-describe('IPv6', { skip, timeout: 60_000 }, () => {
-  it('carries everything that IPv4 does', async () => {
+describe('the UDP transport over IPv6', { skip, timeout: 60_000 }, () => {
+  it('carries unicast traffic in both directions', async () => {
     await a.open(unicastTransport(1, V6, PORT))
     await b.open(unicastTransport(2, V6, PORT))
     assert.equal((await assertTalk(a, b)).from, 'fd99::1')
@@ -151,7 +151,7 @@ describe('IPv6', { skip, timeout: 60_000 }, () => {
     assert.equal((await a.do({ until: { echoOf: 2, ms: 20_000 } })).echoed, true)
   })
 
-  it('waits for an address that is being checked for duplicates', async () => {
+  it('waits for an address until duplicate address detection has finished', async () => {
     await a.ip('-6 addr add fd99::5/64 dev eth0')
     const opened = await a.open(unicastTransport(1, ['fd99::5', 'fd99::2'], PORT))
     assert.equal(opened.started, false)
@@ -178,7 +178,7 @@ describe('IPv6', { skip, timeout: 60_000 }, () => {
 })
 
 describe('frames larger than the interface MTU', { skip, timeout: 60_000 }, () => {
-  it('are refused as segments once, and then sent singly', async () => {
+  it('fall back from segmentation offload to single sends after one refusal', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))
     for (const round of [1, 2, 3]) {

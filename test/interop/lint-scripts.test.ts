@@ -32,8 +32,8 @@ function lint(t: TestContext, files: Record<string, string>, exempt: string[] = 
   return spawnSync(process.execPath, [join(folder, 'scripts/lint-scripts.mjs')], { encoding: 'utf8' })
 }
 
-describe('the linters for scripts', { skip: interopSkip() }, () => {
-  it('report the faults of new files in each language', t => {
+describe('the linters for shell, Python and JavaScript scripts', { skip: interopSkip() }, () => {
+  it('report errors in new files of each language', t => {
     const { status, stdout } = lint(t, FAULTY)
     for (const finding of [/In a\.sh line 2/, /In launcher line 2/, /a\.py:1:1: F401/, /a\.py:3: error/, /a\.mjs\(1,/])
       assert.match(stdout, finding)
@@ -41,7 +41,7 @@ describe('the linters for scripts', { skip: interopSkip() }, () => {
     assert.equal(status, 1)
   })
 
-  it('ignore exempt files even when a new one imports them, and require no types in tests', t => {
+  it('ignore exempt files even when a new file imports them, and require no types in tests', t => {
     const added = { 'b.mjs': "export * from './a.mjs'\n", 'test/c.mjs': FAULTY['a.mjs'] }
     const { status, stdout } = lint(t, { ...FAULTY, ...added }, Object.keys(FAULTY))
     assert.match(stdout, /^tsc: passed \(files: 2\)$/m)

@@ -52,7 +52,7 @@ const EMBEDDED = [
   { what: 'udpu over node:dgram', isDual: false, options: { encryption: false, engine: 'dgram' } },
 ]
 
-describe('live names', { skip: interopSkip(), concurrency: true }, () => {
+describe('run-time DNS lookups of node names', { skip: interopSkip(), concurrency: true }, () => {
   for (const { what, isDual, options } of EMBEDDED) {
     it(`let embedded nodes start in any order, move and swap addresses (${what})`, async t => {
       const { testbed, publish, move, announce } = await network(t, isDual)
@@ -112,7 +112,7 @@ describe('live names', { skip: interopSkip(), concurrency: true }, () => {
     })
   }
 
-  it('let a daemon with name_lookup: live start alone, explain the absence, reload and follow a move', async t => {
+  it('let a daemon with `name_lookup: live` start alone, explain an absent peer, and follow its move', async t => {
     const { testbed, publish, move } = await network(t)
     testbed.configure({ transport: 'knet', totem: `${SHORT_TIMERS}\nname_lookup: live` }, 2)
     const [one, two] = [testbed.host(1), testbed.host(2)]

@@ -17,7 +17,7 @@ const PAIRS = [
 
 for (const [first, second] of PAIRS) {
   const name = (program: string) => (program === OURS ? 'daemon of ours' : 'C daemon')
-  describe(`a host where a ${name(first)} runs`, { skip: interopSkip() }, () => {
+  describe(`a host that runs a ${name(first)}`, { skip: interopSkip() }, () => {
     let testbed: Testbed
     before(async () => {
       testbed = await Testbed.create({ hosts: 1 })
@@ -32,7 +32,7 @@ for (const [first, second] of PAIRS) {
     })
     after(() => testbed?.down())
 
-    it(`takes no ${name(second)} beside it`, async () => {
+    it(`refuses to start a ${name(second)} as a second instance`, async () => {
       const host = testbed.host(1)
       const { code } = await host.run(second, ['-f', '-c', host.configFile], START_MS)
       assert.equal(code, ALREADY_RUNNING)
@@ -40,7 +40,7 @@ for (const [first, second] of PAIRS) {
       assert.ok(host.daemon?.running)
     })
 
-    it('takes the other one once the first has ended', async () => {
+    it('starts the second daemon once the first has exited', async () => {
       const host = testbed.host(1)
       assert.equal(await host.daemon?.stop('SIGTERM'), 0)
       const formed = (host.log().match(/A new membership/g) ?? []).length

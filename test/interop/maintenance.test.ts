@@ -28,7 +28,7 @@ run = /bin/sh -c 'echo $$ >/run/talker; while echo still running; do sleep 0.2; 
 const OTHER_IDENTITY =
   'stat -c %y /run/dummy; for each in $(cat /run/script /run/talker); do kill -0 $each; echo $each; done'
 
-describe('maintenance mode', { skip: interopSkip() }, () => {
+describe("the availability manager's maintenance mode", { skip: interopSkip() }, () => {
   let site: RedisSite
   let active: number
   let client: HostProcess
@@ -78,7 +78,7 @@ describe('maintenance mode', { skip: interopSkip() }, () => {
   })
   after(() => site?.down())
 
-  it('keeps the services and their output while no node runs corosync', async () => {
+  it('keeps services running, with their output, while no node runs corosync', async () => {
     assert.equal(await isPermanent(), false)
     assert.match(await output(standby(), 'corosync-amf maintenance on'), /redis is in maintenance mode/)
     assert.equal(await isPermanent(), true)
@@ -87,7 +87,7 @@ describe('maintenance mode', { skip: interopSkip() }, () => {
     assert.equal(await output(active, OTHER_IDENTITY), identity)
   })
 
-  it('does not end while a node that has left cleanly is missing', async () => {
+  it('cannot be turned off while a node that has left cleanly is still missing', async () => {
     await site.sh(standby(), 'touch /run/dummy')
     for (const node of site.nodes) if (node !== active) site.startMissing(node)
     const status = (): Promise<string> => output(standby(), 'corosync-amf || echo failed')
@@ -97,7 +97,7 @@ describe('maintenance mode', { skip: interopSkip() }, () => {
     await site.sh(standby(), 'test -e /run/dummy')
   })
 
-  it('adopts the services without a failed request, and stops a second copy', async t => {
+  it('adopts running services at its end without a failed request, and stops a duplicate copy', async t => {
     await site.sh(active, 'rm $(grep -l safComp=talker /run/corosync-amf/*.json)')
     site.startMissing(active)
     await site.sh(standby(), 'corosync-amf maintenance off; test ! -e /run/dummy')
@@ -110,7 +110,7 @@ describe('maintenance mode', { skip: interopSkip() }, () => {
     t.diagnostic(`${replies.length} requests`)
   })
 
-  it('restarts what has stopped only at the end, and watches what it has adopted', async () => {
+  it('restarts a stopped component only when it ends, and monitors adopted components', async () => {
     await site.sh(active, 'corosync-amf maintenance on other; kill $(cat /run/talker); rm /run/talker')
     const server = await site.serverOf(active)
     await site.signal(active, { component: 'KILL' })
@@ -120,7 +120,7 @@ describe('maintenance mode', { skip: interopSkip() }, () => {
     assert.deepEqual((await output(active, OTHER_IDENTITY)).split('\n', 2), identity.split('\n', 2))
   })
 
-  it('fails over afterwards, and leaves no process behind', async () => {
+  it('lets services fail over again after it ends, and leaves no process behind', async () => {
     await stopDaemon(active, 'SIGKILL')
     await site.serving(node => node !== active)
     await succeeds(active, "test ! -e /run/dummy; ! pgrep -f '[g]uard-program|^sleep 1000|[r]edis-server'")

@@ -35,7 +35,7 @@ function entriesIn(folder: string): string[] {
 const filesIn = (folder: string) => entriesIn(folder).filter(path => !fs.lstatSync(path).isDirectory())
 const textOf = (file: string) => fs.readFileSync(file, 'utf8')
 
-describe('./configure and make install', { skip: interopSkip() }, () => {
+describe('installation by ./configure and make', { skip: interopSkip() }, () => {
   const folder = fs.mkdtempSync(join(tmpdir(), 'corosync-make-'))
   const source = join(folder, 'the source')
   const top = join(folder, 'top')
@@ -69,7 +69,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
   })
   after(() => fs.rmSync(folder, { recursive: true }))
 
-  it('names the cause of bad options and of missing tools', () => {
+  it('reports invalid options and missing tools with their cause', () => {
     fs.writeFileSync(join(folder, 'old-node'), '#!/bin/sh\necho v22.2.0\n', { mode: 0o755 })
     fails('./configure --prefx=/opt', /unknown option '--prefx'/)
     fails('./configure --prefix', /--prefix needs a value/)
@@ -84,7 +84,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     fails('make install prefix=/opt', /prefix cannot be set here/)
   })
 
-  it('checks what features need at run time, and accepts the options of packaging tools', () => {
+  it('checks the run-time dependencies of features, and accepts the options of packaging tools', () => {
     const output = succeeds('./configure --enable-nss --disable-snmp --enable-dbus --disable-silent-rules --infodir=/i')
     assert.match(output, /nss\.\.\. nothing is needed.*snmp\.\.\. nothing is needed.*dbus\.\.\. libdbus/s)
     assert.match(output, /no effect: silent-rules infodir/)
@@ -94,7 +94,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     fails(`LD_LIBRARY_PATH=${folder} ./configure --enable-rdma`, /--enable-rdma: lib\w+\.so\.1 is missing/)
   })
 
-  it('installs what make has built, readable by every user', () => {
+  it('installs the built files without rebuilding, readable by every user', () => {
     succeeds(`${configure} CFLAGS=-O0 && make`)
     const built = () => entriesIn(source).map(path => fs.lstatSync(path).mtimeMs)
     const earlier = built()
@@ -104,7 +104,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     assert.deepEqual([...modes].sort(), ['644', '755'])
   })
 
-  it('leaves no default path in a program, library, unit, script or manual page', () => {
+  it('replaces every default path in programs, libraries, units, scripts and manual pages', () => {
     const found = filesIn(top)
       .filter(file => !/\/(node_modules|doc|programs)\/|\.(map|node)$/.test(file))
       .flatMap(file => {
@@ -122,7 +122,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     assert.doesNotMatch(unit, /^StateDirectory/m)
   })
 
-  it('binds the code cache to the changed programs', () => {
+  it('builds a V8 code cache that matches the programs with their replaced paths', () => {
     const chunks = filesIn(`${program}/dist/exports`).filter(file => /(?<!location)\.cjs$/.test(file))
     assert.ok(chunks.some(file => textOf(file).includes(sysconfdir)))
     for (const file of chunks) {
@@ -132,7 +132,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     }
   })
 
-  it('runs a daemon in the chosen directories, which survives a reinstallation', async t => {
+  it('yields a daemon that uses the chosen directories, and survives a reinstallation', async t => {
     succeeds(`${prefix}/sbin/corosync-keygen`)
     const totem = `secauth: on\ninterface {\nlinknumber: 0\nmcastport: ${await freePort()}\n}\ncluster_name`
     const edited = textOf(configuration).replace('cluster_name', totem).replace('to_stderr: no', 'to_stderr: yes')
@@ -156,7 +156,7 @@ describe('./configure and make install', { skip: interopSkip() }, () => {
     assert.equal((await daemon.ended).code, 0)
   })
 
-  it('installs nothing below DESTDIR while a file of another origin is in the way', () => {
+  it('installs nothing below DESTDIR if it would overwrite a foreign file', () => {
     const destdir = join(folder, 'the destination')
     const other = `${destdir}${prefix}/sbin/corosync`
     fs.mkdirSync(dirname(other), { recursive: true })

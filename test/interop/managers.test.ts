@@ -7,7 +7,7 @@ import { Pacemaker } from '../support/testbed/pacemaker.js'
 import { allC, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the availability manager beside Pacemaker', { skip: interopSkip() }, () => {
+describe('the availability manager on the same ring as Pacemaker', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
   let pacemaker: Pacemaker
   let site: TickingSite
@@ -27,14 +27,14 @@ describe('the availability manager beside Pacemaker', { skip: interopSkip() }, (
   })
   after(() => cluster?.down())
 
-  it('moves its service, and Pacemaker keeps its resource where it is', async () => {
+  it("moves its own service without disturbing Pacemaker's resource", async () => {
     await site.whole()
     site.kill(active)
     active = await site.next(active)
     assert.deepEqual(pacemaker.running(), [where])
   })
 
-  it('goes on while Pacemaker moves its resource', async () => {
+  it('keeps its service running while Pacemaker moves a resource', async () => {
     await pacemaker.standby(where, true)
     const next = await pacemaker.runsOn(cluster.nodes.filter(node => node !== where))
     await pacemaker.standby(where, false)
@@ -43,7 +43,7 @@ describe('the availability manager beside Pacemaker', { skip: interopSkip() }, (
     assert.equal(site.activities.at(-1)!.pid, active.pid)
   })
 
-  it('lets both move when a host dies', async () => {
+  it("fails over its service when a host dies, while Pacemaker's resource runs on a survivor", async () => {
     await site.whole()
     const lost = active.node
     const others = cluster.nodes.filter(node => node !== lost)

@@ -28,7 +28,7 @@ describe('the README', { timeout: 120_000 }, () => {
     ['library', '{ pages: 3 }\n'],
     ['more', 'send mail\nhello\n'],
   ] as const) {
-    it(`has a program that runs as printed: ${name}`, async () => {
+    it(`has an example that runs as printed: ${name}`, async () => {
       await save('app.mjs', 'docs/how-to/embedded-node.md', name)
       const child = new Child(process.execPath, ['app.mjs'], { cwd: PROJECT })
       assert.deepEqual([(await child.ended).code, child.stdout, child.stderr], [0, output, ''])
@@ -36,8 +36,8 @@ describe('the README', { timeout: 120_000 }, () => {
   }
 })
 
-describe('the tutorial', { timeout: 240_000, skip: unless('linux') }, () => {
-  it('survives a kill, stops without a majority, and continues after a restart', async t => {
+describe("the tutorial's cluster", { timeout: 240_000, skip: unless('linux') }, () => {
+  it('survives a killed node, stops without a majority, and continues after a restart', async t => {
     await save('node.mjs', 'docs/tutorial.md', 'node')
     const commands = exampleOf('docs/tutorial.md', 'start').trim().split('\n')
     const all: Child[] = []

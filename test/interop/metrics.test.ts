@@ -7,8 +7,8 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 const LISTEN = '127.0.0.1:9644'
 
-describe('metrics of a ring of two', { skip: interopSkip() }, () => {
-  it('pass promtool check metrics', async () => {
+describe('the Prometheus metrics of a two-node ring', { skip: interopSkip() }, () => {
+  it('pass `promtool check metrics`', async () => {
     const cluster = await ServiceCluster.form(['ours', 'ours'], {
       transport: 'knet',
       more: `system {\n  status_listen: ${LISTEN}\n}\n`,

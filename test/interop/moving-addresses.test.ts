@@ -21,7 +21,7 @@ const NEVER_EXPIRE = ['base_reachable_time_ms=3600000', 'delay_first_probe_time=
 )
 
 describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, () => {
-  it('waits for its address, and follows a new one with a new id, but no floating one', async t => {
+  it('waits for its address, follows a new address with a new node id, and ignores a floating address', async t => {
     const testbed = await Testbed.create({ hosts: 2 })
     t.after(() => testbed.down())
     useNetworkFile(testbed, () => 'wire: 2.4')
@@ -56,7 +56,7 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
     ['wire 1.4', '1.4', 'native'],
     ['wire 3 on the portable engine', '3', 'portable'],
   ])
-    it(`rejoins with another MAC address, after a crash or a cut, while its peers have cached the old one: ${name}`, async t => {
+    it(`rejoins with a new MAC address after a crash or link loss, despite stale neighbour caches: ${name}`, async t => {
       const testbed = await Testbed.create({ hosts: 3 })
       t.after(() => testbed.down())
       useNetworkFile(testbed, host => `wire: ${wire}\ntransport: udp\nnodeid: ${host.index}\ntoken: 1000`)
@@ -82,7 +82,7 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
       await hasMembers(peer, '1 2 3')
     })
 
-  it('uses a late second ring without a restart, and stops when another host has its first address', async t => {
+  it('starts using a second ring that appears late, and exits when another host takes its address', async t => {
     const testbed = await Testbed.create({ hosts: 3, links: 2 })
     t.after(() => testbed.down())
     useNetworkFile(testbed, () => 'rrp_mode: active')

@@ -32,8 +32,8 @@ async function says(cluster: ServiceCluster, node: number, wanted: RegExp): Prom
   assert.doesNotMatch(log() + output, /sends nothing/)
 }
 
-describe('a switch that drops large packets', { skip: interopSkip(), concurrency: true }, () => {
-  it('is named from the start, on udpu over IPv6', async t => {
+describe('a switch that silently drops large packets', { skip: interopSkip(), concurrency: true }, () => {
+  it('is diagnosed as a path MTU problem at startup, on udpu over IPv6', async t => {
     const cluster = await created(t, ['ours', 'ours'], { ip: 6 })
     cluster.testbed.shrink(1320, 'at the switch')
     for (const node of cluster.nodes) cluster.start(node)
@@ -45,7 +45,7 @@ describe('a switch that drops large packets', { skip: interopSkip(), concurrency
     ['wire 1.4', ['ours', 'ours'], { totem: '  wire: 1.4\n  secauth: off\n' }, 'netmtu to 9\\d\\d'],
     ['knet', ['ours', 'ours'], { transport: 'knet', totem: quickLinks(1) }, 'knet_mtu to 1111'],
   ] as const) {
-    it(`is named when it begins later, on ${title}`, async t => {
+    it(`is diagnosed as a path MTU problem when the drops begin later, on ${title}`, async t => {
       const cluster = await created(t, kinds, config)
       for (const node of cluster.nodes) cluster.start(node)
       await cluster.settled()

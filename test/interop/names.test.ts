@@ -11,7 +11,7 @@ const bin = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, impo
 /** A look-up that waits for the silent server takes 10 s. */
 const AT_ONCE_MS = 8000
 
-describe('with a silent name server', { skip: interopSkip() }, () => {
+describe('with an unresponsive DNS server', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let host: Host
 
@@ -42,7 +42,7 @@ describe('with a silent name server', { skip: interopSkip() }, () => {
   })
   after(() => testbed?.down())
 
-  it('a file with names of /etc/hosts is read at once', async () => {
+  it('a configuration whose host names are in /etc/hosts loads without delay', async () => {
     const began = performance.now()
     const { code, stdout, stderr } = await host.run(bin('corosync'), ['-t', '-c', host.configFile], 60_000)
     const took = performance.now() - began
@@ -50,7 +50,7 @@ describe('with a silent name server', { skip: interopSkip() }, () => {
     assert.ok(took < AT_ONCE_MS, `${took} ms`)
   })
 
-  it('a running daemon reads it again at once', async () => {
+  it('a running daemon reloads a configuration with names from /etc/hosts without delay', async () => {
     host.start([bin('corosync')])
     await until(
       'a ring',

@@ -23,9 +23,9 @@ async function hasMembers(host: Host, members: string): Promise<void> {
   )
 }
 
-describe('a daemon that starts while the cable of link 0 is out', { skip: interopSkip() }, () => {
+describe('a daemon that starts while link 0 is unplugged', { skip: interopSkip() }, () => {
   for (const ip of [4, 6] as const)
-    it(`joins over link 1, and uses link 0 once it can (IPv${ip})`, async () => {
+    it(`joins over link 1, and uses link 0 once it is plugged in (IPv${ip})`, async () => {
       const testbed = await Testbed.create({ hosts: 2, links: 2 })
       try {
         testbed.configure({ transport: 'knet', ip, totem: SHORT_TIMERS + quickLinks(2) })
@@ -55,7 +55,7 @@ describe('a daemon that starts while the cable of link 0 is out', { skip: intero
       }
     })
 
-  it('forms a ring of its own over udpu', async () => {
+  it('forms a single-node ring over udpu, and merges once the link is plugged in', async () => {
     const testbed = await Testbed.create({ hosts: 2 })
     try {
       testbed.configure({ transport: 'udpu', totem: SHORT_TIMERS })
@@ -71,7 +71,7 @@ describe('a daemon that starts while the cable of link 0 is out', { skip: intero
     }
   })
 
-  it('finds its interface by its network where there is no nodelist', async () => {
+  it('finds its interface by bindnetaddr when there is no nodelist', async () => {
     const testbed = await Testbed.create({ hosts: 2 })
     try {
       testbed.configure({ transport: 'udp', totem: SHORT_TIMERS })

@@ -68,7 +68,7 @@ async function site(t: TestContext, transport: string, links: number) {
 }
 
 describe('the limit of 384 nodes', { skip: unless('binding') }, () => {
-  it('stops corosync -t and the start of the daemon', async t => {
+  it('makes `corosync -t` and the daemon reject a longer nodelist', async t => {
     const { file, list, tool, start } = await site(t, 'knet', 1)
     list(upTo(384))
     assert.equal((await tool('corosync', '-t', '-c', file)).code, 0)
@@ -81,7 +81,7 @@ describe('the limit of 384 nodes', { skip: unless('binding') }, () => {
     assert.match(daemon.stderr, TOO_MANY)
   })
 
-  it('stops startNode', async () => {
+  it('makes startNode reject a longer node list', async () => {
     const port = await freePort()
     const nodes = (count: number) => upTo(count).map(nodeId => ({ nodeId, address: addressOf(nodeId) }))
     await (await startNode({ config: { nodeId: 1, nodes: nodes(384), port } })).close()
@@ -95,7 +95,7 @@ describe('the limit of 384 nodes', { skip: unless('binding') }, () => {
     ['udpu', 1],
     ['knet', 8],
   ] as const) {
-    it(`stops a reload that adds a node, but none that replaces nodes (${transport}, links: ${links})`, async t => {
+    it(`rejects a reload that adds a node, but not one that replaces nodes (${transport}, links: ${links})`, async t => {
       const { list, start } = await site(t, transport, links)
       list(upTo(384))
       const daemon = start()

@@ -12,7 +12,7 @@ const SAID_MS = 60_000
 
 describe('nodes whose nodelists differ', { skip: interopSkip(), concurrency: true }, () => {
   for (const transport of ['knet', 'udpu'] as const)
-    it(`are told why they stay apart, on both sides (${transport})`, async () => {
+    it(`both log why they do not form a ring (${transport})`, async () => {
       const testbed = await Testbed.create({ hosts: 2 })
       try {
         testbed.configure({ transport, totem: SHORT_TIMERS })

@@ -136,9 +136,9 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
     })
     after(() => cluster?.down())
 
-    it('tells that this node has quorum', () => tells(quorum('quorate')))
+    it('reports that the local node has quorum', () => tells(quorum('quorate')))
 
-    it('tells of a program that comes and goes', async () => {
+    it('reports a client that connects and disconnects', async () => {
       const client = cluster.client(1, 'cpg')
       await client.connect()
       await tells(program('cpg', 'connected to'))
@@ -146,14 +146,14 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
       await tells(program('cpg', 'disconnected from'))
     })
 
-    it('tells of a link that is cut and comes back', async () => {
+    it('reports a link that fails and recovers', async () => {
       cluster.host(3).cut(1)
       await tells(link(1, 3, 'disconnected'))
       cluster.host(3).heal(1)
       await tells(link(1, 3, 'operational'))
     })
 
-    it('tells of nodes that leave, die and join, and of quorum', async () => {
+    it('reports nodes that leave, die and join, and quorum changes', async () => {
       await cluster.stop(3)
       await tells(member(3, '10.77.1.3', 'left'), link(0, 3, 'disconnected'), link(1, 3, 'disconnected'))
       await cluster.stop(2, 'SIGKILL')
@@ -172,11 +172,11 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
       )
     })
 
-    it('ends when it is asked to', async () => {
+    it('exits with 0 when it is stopped', async () => {
       assert.deepEqual([await running.theirs!.stop(), await running.ours!.stop()], [0, 0])
     })
 
-    it('goes to the background, says when it is ready, and ends with the daemon', async () => {
+    it('daemonises, notifies systemd when it is ready, and exits with the corosync daemon', async () => {
       const host = cluster.host(1)
       const inForeground = [start('theirs', ['-f', '-o']), start('ours', ['-f', '-o'])]
       for (const which of ['theirs', 'ours'] as const) {
@@ -206,13 +206,13 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
   })
 }
 
-it('our MIB is without faults', { skip: interopSkip() }, () => {
+it('our SNMP MIB passes smilint', { skip: interopSkip() }, () => {
   const env = { ...process.env, SMIPATH: STANDARD_MIBS }
   const { status, stdout, stderr } = spawnSync('smilint', ['-l', '6', '-s', MIB], { env, encoding: 'utf8' })
   assert.deepEqual([status, stdout, stderr], [0, '', ''])
 })
 
-describe('signals of our corosync-notifyd', { skip: interopSkip() }, () => {
+describe('the D-Bus signals of our corosync-notifyd', { skip: interopSkip() }, () => {
   let directory: string
   let bus: MessageBus
   const complaints: string[] = []
@@ -235,7 +235,7 @@ describe('signals of our corosync-notifyd', { skip: interopSkip() }, () => {
     rmSync(directory, { recursive: true })
   })
 
-  it('go out as soon as there is a bus, also after one that has gone', async () => {
+  it('are sent as soon as a bus is available, even after a bus restart', async () => {
     for (let round = 0; round < 2; round++) {
       signals.send(event(round))
       assert.match(complaints.pop() ?? '', /^\[error\] Could not send the DBus signal QuorumStateChange: /)
@@ -247,7 +247,7 @@ describe('signals of our corosync-notifyd', { skip: interopSkip() }, () => {
     }
   })
 
-  it('wait for a bus that stands still', async () => {
+  it('are queued while the bus is frozen', async () => {
     const count = 1000
     await bus.start()
     signals.send(event(0))

@@ -45,7 +45,9 @@ service {
 }
 
 for (const secauth of ['off', 'on by default']) {
-  describe(`a cluster with the two-node file of corosync 1.x, secauth ${secauth}`, { skip: interopSkip() }, () => {
+  describe(`a cluster with the two-node configuration of corosync 1.x, secauth ${secauth},`, {
+    skip: interopSkip(),
+  }, () => {
     let cluster: ServiceCluster
     let pacemaker: Pacemaker
 
@@ -68,7 +70,7 @@ for (const secauth of ['off', 'on by default']) {
       await pacemaker.online(cluster.nodes)
     }
 
-    it('runs a resource with the protocol of 1.4, and moves it', async () => {
+    it('runs and moves a Pacemaker resource over the 1.4 wire protocol', async () => {
       for (const node of cluster.nodes) cluster.start(node)
       await until('a ring of two', START_MS, () =>
         cluster.nodes.every(node => /Sync members\[2\]/.test(cluster.log(node))) ? true : undefined,
@@ -82,7 +84,7 @@ for (const secauth of ['off', 'on by default']) {
       await pacemaker.standby(where, false)
     })
 
-    it('does so with the translated file, after all nodes have stopped', async () => {
+    it('runs the Pacemaker resource after a full restart with the output of `corosync --translate`', async () => {
       for (const node of cluster.nodes) await pacemaker.stop(node)
       for (const node of cluster.nodes) assert.equal(await cluster.stop(node), 0)
       const first = cluster.host(1)

@@ -4,9 +4,9 @@ import { describe, it } from 'node:test'
 import { playHistory } from '../support/operate/history.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the guide to corosync-node', { skip: interopSkip() }, () => {
+describe('the scripts of the corosync-node operations guide', { skip: interopSkip() }, () => {
   // With this seed, the node that is renumbered is the replacement, so the old host finds its id absent.
-  it('keeps its promises while a replaced host boots again', t =>
+  it('keep the documented guarantees when a replaced host boots again', t =>
     playHistory({
       seed: 6,
       steps: ['replace', 'renumber', 'backup', 'restore'],

@@ -90,18 +90,18 @@ describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), tim
   })
   after(() => cluster?.down())
 
-  it('deploy without a loss', async () => {
+  it('perform a rolling upgrade without data loss', async () => {
     for (const node of NODES) await run(node, sections.get('Rolling upgrade')?.[0])
     assert.deepEqual(await orders(2), ['first'])
   })
 
-  it('take a backup through the server', async () => {
+  it('take a backup through the coordination server', async () => {
     assert.match(await run(2, sections.get('Backup')?.[0]), /shop\.backup/)
     assert.equal(statSync(join(backupsOf(2), 'shop.backup')).mode & 0o777, 0o600)
     assert.deepEqual(await orders(3, 'after the backup'), ['first', 'after the backup'])
   })
 
-  it('restore it, but not over a state', async () => {
+  it('restore a backup, but refuse to overwrite existing state', async () => {
     const [moveAway, restore, start] = sections.get('Restore')!
     const refused = await attempt(2, restore)
     assert.equal(refused.code, 1)
@@ -118,7 +118,7 @@ describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), tim
     assert.deepEqual(await orders(1), ['first', 'restored'])
   })
 
-  it('name the missing majority, and continue without it', async () => {
+  it('diagnose a lost majority, and continue after a forced recovery', async () => {
     const [diagnose, force] = sections.get('Loss of a majority')!
     for (const node of [2, 3]) {
       await loseDisk(node)
@@ -136,5 +136,5 @@ describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), tim
     assert.deepEqual(await orders(3), ['first', 'restored', 'alone'])
   })
 
-  it('have all run', () => assert.deepEqual([...unused], []))
+  it('are all exercised by these tests', () => assert.deepEqual([...unused], []))
 })

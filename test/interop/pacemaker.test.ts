@@ -23,13 +23,13 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
     })
     after(() => cluster?.down())
 
-    it('forms and starts the resource', async () => {
+    it('forms a cluster and starts a resource', async () => {
       for (const node of cluster.nodes) await pacemaker.start(node)
       await pacemaker.online(cluster.nodes)
       where = await pacemaker.runsOn(cluster.nodes)
     })
 
-    it('moves it when its node goes to standby', async () => {
+    it('moves the resource when its node goes to standby', async () => {
       await pacemaker.standby(where, true)
       const next = await pacemaker.runsOn(others(), where)
       await pacemaker.standby(where, false)
@@ -37,7 +37,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       where = next
     })
 
-    it('stops it when no part has quorum, and starts it when one has', async () => {
+    it('stops the resource when no partition has quorum, and starts it when quorum returns', async () => {
       cluster.partition(...cluster.nodes.map(node => [node]))
       await pacemaker.runsNowhere(where)
       for (const node of cluster.nodes) await pacemaker.runsNowhere(node)
@@ -46,7 +46,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       where = await pacemaker.runsOn(cluster.nodes)
     })
 
-    it('stops it on a node that is cut off, and runs it in the part with quorum', async () => {
+    it('stops the resource on a partitioned node, and runs it in the quorate partition', async () => {
       const lost = where
       cluster.partition([lost], others())
       await pacemaker.runsOn(others())
@@ -56,7 +56,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       where = await pacemaker.runsOn(cluster.nodes)
     })
 
-    it('moves it when its host dies', async () => {
+    it('moves the resource when its host dies', async () => {
       await cluster.killHost(where)
       const dead = where
       where = await pacemaker.runsOn(others())
@@ -118,7 +118,7 @@ const MOVE_MS = 5000
 /** From C to ours and back: what each host's daemon is replaced by, one after the other. */
 const ROLLS: readonly DaemonKind[] = process.env.INTEROP_OURS === 'c' ? ['c'] : ['ours', 'c']
 
-describe('daemons replaced one by one under Pacemaker', { skip: interopSkip() }, () => {
+describe('a rolling replacement of the daemons under Pacemaker', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
   let pacemaker: Pacemaker
 
@@ -132,7 +132,7 @@ describe('daemons replaced one by one under Pacemaker', { skip: interopSkip() },
   after(() => cluster?.down())
 
   for (const kind of ROLLS) {
-    it(`by ${kind === 'c' ? 'C daemons' : 'ours'}, and the resource stays up`, async t => {
+    it(`keeps the resource running when the new daemons are ${kind === 'c' ? 'C daemons' : 'ours'}`, async t => {
       const watched = pacemaker.watch()
       t.after(() => watched.stop())
       for (const node of cluster.nodes) {

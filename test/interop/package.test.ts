@@ -51,7 +51,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   })
   after(() => testbed?.down())
 
-  it('has no broken links in its pages', () => {
+  it('has no broken links in its documentation', () => {
     const files = join(host.directory, 'files')
     const unpacked = spawnSync('dpkg-deb', ['--extract', deb, files], { encoding: 'utf8' })
     assert.equal(unpacked.status, 0, unpacked.stderr)
@@ -61,7 +61,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     for (const page of pages) assert.deepEqual(brokenLinks(documents, page), [], page)
   })
 
-  it('replaces the C engine, and leaves the configuration unchanged', async () => {
+  it('replaces the C corosync package, and leaves the configuration unchanged', async () => {
     await install()
     assert.match(await succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
     assert.match(await succeeds('dpkg', '-s', 'corosync'), /^Status: install ok config-files$/m)
@@ -74,7 +74,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.match(copyright, /corosync-ts authors.*MontaVista Software, Inc\..*Red Hat, Inc\./s)
   })
 
-  it("keeps the configuration, state, logs and enabled units when Debian's package is purged", async () => {
+  it('keeps the configuration, state, logs and enabled units when the replaced corosync package is purged', async () => {
     const state = 'mkdir services-a; echo map >services-a/log; echo marker >marker-services-a'
     await succeeds('sh', '-ec', `cd /var/lib/corosync; ${state}`)
     const list = 'grep -r . /var/lib/corosync/*services-*; find /var/log/corosync /etc/rc2.d /etc/systemd/system | sort'
@@ -92,7 +92,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('sh', '-c', 'rm -r /var/lib/corosync/*services-*')
   })
 
-  it('has units that systemd accepts', async () => {
+  it('has unit files that systemd accepts', async () => {
     for (const unit of [
       'corosync.service',
       'corosync-notifyd.service',
@@ -122,7 +122,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.equal((await run('/etc/init.d/corosync', 'status')).code, 3)
   })
 
-  it('does not start the notifier without the daemon, and says why', async () => {
+  it('does not start corosync-notifyd without the daemon, and reports why', async () => {
     const { code, stderr } = await run(NOTIFIER, 'start')
     assert.deepEqual({ code, stderr }, { code: 1, stderr: 'corosync-notifyd needs a running corosync\n' })
   })
@@ -150,7 +150,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.ok(await isThere('/var/log/corosync/corosync.log'))
   })
 
-  it('starts, restarts and stops the notifier with its init script', async () => {
+  it('starts, restarts and stops corosync-notifyd with its init script', async () => {
     const pid = async () => (await succeeds('cat', '/run/corosync-notifyd.pid')).trim()
     await succeeds('sh', '-c', `echo 'OPTIONS="-l -n"' >/etc/default/corosync-notifyd`)
     await succeeds(NOTIFIER, 'start')
@@ -173,7 +173,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('mv', '/before', CONFIGURATION)
   })
 
-  it('creates a key with ais-keygen, and warns if the daemon would read another one', async () => {
+  it('creates a key with ais-keygen, and warns if the daemon would read a different key file', async () => {
     await succeeds('rm', '-f', '/etc/corosync/authkey')
     assert.equal((await run('ais-keygen')).stderr, '')
     assert.equal(await succeeds('stat', '-c', '%a %s', '/etc/ais/authkey'), '400 128\n')
@@ -202,7 +202,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('rm', '/var/log/corosync/corosync-services.out')
   })
 
-  it('runs the coordination server under aisexec, from before the availability agent until after it', async () => {
+  it('starts the coordination server under aisexec before the availability agent, and stops it after', async () => {
     const log = () => succeeds('cat', '/var/log/corosync/corosync.log')
     const logged = (line: RegExp) => until(`${line}`, 60_000, async () => line.exec(await log()) ?? undefined)
     await succeeds('sh', '-c', `{ cat ${EXAMPLE}; printf 'amf {\nmode: enabled\n}\n'; } >/ais.conf`)
@@ -248,7 +248,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     }
   })
 
-  it('creates the example on a host that never had corosync, and keeps it once it is edited', async () => {
+  it('creates the example configuration on a host that never had corosync, and keeps it once edited', async () => {
     await install()
     assert.match(await succeeds('sh', '-c', 'echo /etc/rc2.d/*corosync-notifyd'), /^\S+\/K\d+corosync-notifyd\n$/)
     await succeeds('cp', EXAMPLE, '/conffile')
@@ -268,7 +268,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.match(await succeeds('cat', CONFIGURATION), /cluster_name: production/)
   })
 
-  it('creates no configuration on a host that had corosync without one', async () => {
+  it('creates no configuration on a host that already had corosync without a configuration', async () => {
     await succeeds('rm', CONFIGURATION)
     await installStandIn('corosync', '/etc/default/corosync')
     assert.match(await install(), /does not start until \/etc\/corosync\/corosync\.conf exists/)
@@ -276,7 +276,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await purge('corosync-ts', 'corosync')
   })
 
-  it('creates no configuration on Proxmox VE, and retires the example of an earlier package', async () => {
+  it('creates no configuration on Proxmox VE, and retires the example configuration of an earlier package', async () => {
     await installStandIn('pve-cluster', '/etc/default/pve-cluster')
     await install()
     assert.equal(await isThere(CONFIGURATION), false)

@@ -46,7 +46,7 @@ async function leave(peers: readonly Peer[]) {
   assert.doesNotMatch(peers[1]!.log().slice(logged), /Failed to receive the leave message/)
 }
 
-describe('a portable daemon', { skip: interopSkip(), concurrency: 2 }, () => {
+describe('a portable daemon, which uses no native modules,', { skip: interopSkip(), concurrency: 2 }, () => {
   for (const transport of ['knet', 'udp', 'udpu'] as const) {
     const isKnet = transport === 'knet'
     it(`shares a ring with C and native daemons over ${transport}${isKnet ? ', with secauth, kills and cuts' : ''}`, async t => {
@@ -64,7 +64,7 @@ describe('a portable daemon', { skip: interopSkip(), concurrency: 2 }, () => {
     })
   }
 
-  it('finds its own address without a carrier, even if it may bind to any', async t => {
+  it('finds its own address without a carrier, even if the kernel allows binding to any address', async t => {
     const { testbed, peers } = await createCluster(['c', 'portable'], { record: false })
     t.after(() => testbed.down())
     const host = testbed.host(2)
@@ -89,7 +89,7 @@ describe('a portable daemon', { skip: interopSkip(), concurrency: 2 }, () => {
     ['2.4', { transport: 'udp', ip: 6, rrp: 'active' }],
   ]
   for (const [version, ring] of RINGS) {
-    it(`shares a ring of ${version} with secauth: ${JSON.stringify(ring)}`, async t => {
+    it(`joins a ring that uses wire protocol ${version} with secauth: ${JSON.stringify(ring)}`, async t => {
       const { testbed, peers } = await createLegacyRing(version, ['portable', 'ours'], {
         ...ring,
         totem: `${TOKEN}  secauth: on\n`,

@@ -16,7 +16,7 @@ import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 const LIBRARY_PROCESS = fileURLToPath(new URL('../support/library/library-process.js', import.meta.url))
 const WAIT_MS = 30_000
 
-describe('an encrypted ring of C, the native engine, and the portable engine on three runtimes', {
+describe('an encrypted ring of a C daemon, our native engine, and our portable engine on Node.js, Deno and Bun', {
   skip: interopSkip(),
 }, () => {
   const all = [1, 2, 3, 4, 5]
@@ -36,12 +36,12 @@ describe('an encrypted ring of C, the native engine, and the portable engine on 
   })
   after(() => testbed?.down())
 
-  it('forms', async () => {
+  it('forms with all five nodes', async () => {
     for (const peer of peers) peer.start()
     await converged(peers, all, WAIT_MS)
   })
 
-  it('carries small and large messages from every node', async t => {
+  it('delivers small and large messages from every node', async t => {
     for (const sender of peers) {
       const small = await oneDirection(sender, peers, `small-${sender.node}`, 200, 300)
       const large = await oneDirection(sender, peers, `large-${sender.node}`, 500_000, 2)
@@ -60,7 +60,7 @@ describe('an encrypted ring of C, the native engine, and the portable engine on 
     testbed.host(victim.node).heal(0)
   })
 
-  it('takes the portable nodes back after they were killed', async () => {
+  it('readmits the portable nodes after they are killed and restarted', async () => {
     await Promise.all(portable.map(peer => peer.kill()))
     await converged(peers.slice(0, 2), [1, 2], WAIT_MS)
     for (const peer of portable) peer.start()
@@ -68,7 +68,7 @@ describe('an encrypted ring of C, the native engine, and the portable engine on 
     await oneDirection(peers[0]!, peers, 'restarted', 20_000, 10)
   })
 
-  it('ends in order', async () => {
+  it('shuts down cleanly', async () => {
     assert.deepEqual(await Promise.all(peers.map(peer => peer.stop())), [0, 0, 0, 0, 0])
   })
 })
@@ -79,12 +79,12 @@ const PROCESSES: readonly (readonly [Runtime, engine: string])[] = [
   ['bun', 'native'],
 ]
 
-describe('a process leaves by a death notice at SIGKILL, and cleanly at SIGTERM and close()', {
+describe('an embedded node', {
   skip: interopSkip(),
   concurrency: 2,
 }, () => {
   for (const [runtime, engine] of PROCESSES) {
-    it(`on ${runtime} with the engine ${engine}`, async t => {
+    it(`is reported dead on SIGKILL, and leaves cleanly on SIGTERM and close() (${runtime}, ${engine} engine)`, async t => {
       const port = await freePort()
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { transport: 'knet', secauth: 'on', key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b'.repeat(5) }

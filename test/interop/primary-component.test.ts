@@ -8,7 +8,7 @@ import { startServerOn } from '../support/saforum/c-programs.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { until } from '../support/testbed/testbed.js'
 
-it('a primary component survives a partition and a clean stop; a restarted node needs a forced recovery', async t => {
+it('a YKD primary component survives a partition and a clean stop; a restarted node needs a forced recovery', async t => {
   const cluster = await ServiceCluster.create(['ours', 'ours', 'ours'])
   t.after(() => cluster.down())
   useYkdFile(cluster)
@@ -36,7 +36,7 @@ it('a primary component survives a partition and a clean stop; a restarted node 
   await allReady(cluster, [1])
 })
 
-it('a node whose id has changed uses no folder until it has its old id again', async t => {
+it('a node whose id has changed opens no state directory until it has its old id again', async t => {
   const cluster = await ServiceCluster.create(['ours'])
   t.after(() => cluster.down())
   const host = cluster.host(1)
@@ -68,7 +68,7 @@ it('a node whose id has changed uses no folder until it has its old id again', a
   await allReady(cluster)
 })
 
-it('a new node with the id of a member exits, and the ring continues', async t => {
+it('a new node that duplicates the id of a member exits, and the ring continues', async t => {
   const cluster = await ServiceCluster.create(['ours', 'ours', 'ours'])
   t.after(() => cluster.down())
   const clone = cluster.host(3)

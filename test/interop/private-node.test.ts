@@ -12,7 +12,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 const INTERPRETER = '/usr/lib/corosync-ts/node/bin/node'
 
-describe('a private Node.js', { skip: interopSkip() }, () => {
+describe('a Node.js runtime that is bundled into the OS packages', { skip: interopSkip() }, () => {
   let work: string
   const shell = (script: string): string => execFileSync('sh', ['-ec', script], { cwd: work, encoding: 'utf8' })
 
@@ -31,7 +31,7 @@ describe('a private Node.js', { skip: interopSkip() }, () => {
   })
   after(() => rmSync(work, { recursive: true }))
 
-  it("replaces the system's throughout the Debian package, and comes with its licence", () => {
+  it("replaces the system's Node.js throughout the Debian package, and comes with its licence", () => {
     shell(`dpkg-deb --raw-extract ${buildPackage('deb', work, '--node', release())} deb; deb${INTERPRETER}`)
     const used = shell(
       "cd deb; grep -rhoE '/usr\\S*/(env )?node\\b' --exclude-dir=share --exclude-dir=node_modules | sort -u",
@@ -44,13 +44,13 @@ describe('a private Node.js', { skip: interopSkip() }, () => {
     assert.match(shell('cat deb/usr/share/doc/corosync-ts/copyright'), /Node.js 24.1.2\n\nthe licence of the stand-in/)
   })
 
-  it("replaces the system's in the rpm", () => {
+  it("replaces the system's Node.js in the RPM package", () => {
     const rpm = buildPackage('rpm', work, '--node', release())
     assert.doesNotMatch(shell(`rpm -qp --requires --scripts ${rpm}`), /nodejs|\/usr\/bin\/node/)
     assert.match(shell(`rpm -qp --provides ${rpm}`), /^bundled\(nodejs\) = 24.1.2$/m)
   })
 
-  it('is refused if the package could not run it', () => {
+  it('is rejected at build time if the package could not run it', () => {
     const refuses = (reason: RegExp, ...options: string[]): void =>
       assert.throws(() => buildPackage('deb', work, '--node', ...options), reason)
     refuses(/needs the folder/, '--libraries')

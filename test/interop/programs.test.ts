@@ -14,7 +14,7 @@ const MESSAGES = 50
 const START_MS = 20_000
 
 for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
-  describe(`our programs on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`our command-line tools on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
 
     const start = (node: number, name: string, ...args: string[]): HostProcess =>
@@ -31,7 +31,7 @@ for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
     })
     after(() => cluster?.down())
 
-    it('cpgverify checks what another node sends while it sends itself', async () => {
+    it("cpgverify verifies another node's messages while it sends its own", async () => {
       const file = join(cluster.host(2).directory, 'run', 'verified')
       const other = cluster.host(2).spawn('sh', ['-c', `exec ${process.execPath} ${BIN}cpgverify >/run/verified`])
       const seen = () => (existsSync(file) ? readFileSync(file, 'latin1') : '')
@@ -46,13 +46,13 @@ for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
       assert.doesNotMatch(own + seen(), /incorrect/)
     })
 
-    it('cpgbench and evsbench measure', async () => {
+    it('cpgbench and evsbench print a result for every round', async () => {
       const rounds = (text: string) => text.match(/^ *\d+ (?:messages received|Writes) /gm)?.length
       assert.equal(rounds(await run('cpgbench', '-t', '0.1')), 7)
       assert.equal(rounds(await run('evsbench', '-t', '0.01')), 50)
     })
 
-    it('corosync-objctl changes what corosync-cmapctl shows', async () => {
+    it('corosync-objctl writes keys that corosync-cmapctl shows', async () => {
       const watching = start(1, 'corosync-objctl', '-t', 'old')
       await until('it to watch', START_MS, () => (watching.stdout.includes('finish') ? true : undefined))
       await run('corosync-objctl', '-n', 'old.style.key=value')
@@ -69,7 +69,7 @@ for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
       assert.equal(watching.stdout, `${['Type "q" to finish', ...changes].join('\n')}\n`)
     })
 
-    it('corosync-cfgtool -r tells of links that have failed', async () => {
+    it('corosync-cfgtool -r reports links that are still down', async () => {
       await cluster.links(1, 'n3', 'n3')
       assert.equal(await run('corosync-cfgtool', '-r'), 'Re-enabling all failed rings.\n')
       cluster.host(2).cut(1)

@@ -29,7 +29,7 @@ const NODE = `const { startNode } = await import('${import.meta.resolve('corosyn
   console.error('has granted a lock')`
 
 describe('the Python client', { skip: interopSkip() }, () => {
-  it('works on a socket and over TLS, while nodes freeze and die', { timeout: 300_000 }, async t => {
+  it('works over a Unix socket and over TLS, while nodes freeze and die', { timeout: 300_000 }, async t => {
     const [folder, port] = [newStateFolder('corosync-python-'), await freePort()]
     const secrets = makeSecrets(join(folder, 'secrets'), ['coord'])
     const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))

@@ -15,7 +15,7 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const PAGE = 'docs/how-to/other-languages.md'
 const EMPTY_HOST = 'ip link set lo up; for d in /run /var/lib /etc/corosync; do mount -t tmpfs tmpfs $d; done'
 
-describe('the Python client beside corosync-node', { skip: interopSkip() }, () => {
+describe('the Python client on a host with corosync-node', { skip: interopSkip() }, () => {
   const folder = newStateFolder('corosync-pip-')
   const children: Child[] = []
 
@@ -47,9 +47,10 @@ describe('the Python client beside corosync-node', { skip: interopSkip() }, () =
     rmSync(folder, { recursive: true })
   })
 
-  it('works as one copied file', async () => assert.equal(await output('python3 alone/first.py'), 'nail\n'))
+  it('works when it is copied as a single file', async () =>
+    assert.equal(await output('python3 alone/first.py'), 'nail\n'))
 
-  it('avoids that node, as corosync-services does, if the host has a daemon', async () => {
+  it('does not default to corosync-node if the host also has a daemon, like corosync-services', async () => {
     const signs = [
       'mkdir -p /var/lib/corosync/services-1',
       'touch /var/lib/corosync',
@@ -63,7 +64,7 @@ describe('the Python client beside corosync-node', { skip: interopSkip() }, () =
     }
   })
 
-  it('installs without an index, and works until SIGTERM', async () => {
+  it('installs with pip without a package index, and runs a worker until SIGTERM', async () => {
     const { version } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8'))
     assert.match(await output(exampleOf(PAGE, 'pip')), new RegExp(`installed corosync.ts.client-${version}`))
     const worker = start('corosync-services put mail ada; exec venv/bin/python work.py')

@@ -64,11 +64,11 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
     })
     after(() => cluster?.down())
 
-    it('votes on both nodes', async () => {
+    it('adds its vote on both nodes', async () => {
       for (const node of [1, 2]) await settled(node, { quorate: true, total: 3, nodes: 2 })
     })
 
-    it('decides which half goes on', async () => {
+    it('decides which half of a partition keeps quorum', async () => {
       cluster.partition([1, ARBITER], [2])
       await settled(1, { quorate: true, total: 2, nodes: 1 })
       await settled(2, { quorate: false, total: 1, nodes: 1 })
@@ -76,17 +76,17 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
       for (const node of [1, 2]) await settled(node, { quorate: true, total: 3, nodes: 2 })
     })
 
-    it('is lost, and two nodes go on without it', async () => {
+    it('is not needed for quorum while both nodes run', async () => {
       await arbiter.stop('SIGKILL')
       for (const node of [1, 2]) await settled(node, { quorate: true, total: 2, nodes: 2 })
     })
 
-    it('is missed when a node goes, too', async () => {
+    it('leaves a single surviving node without quorum while the device is down', async () => {
       await cluster.stop(2, 'SIGKILL')
       await settled(1, { quorate: false, total: 1, nodes: 1 })
     })
 
-    it('comes back, and one node has quorum with it', async () => {
+    it('restores the quorum of a single node when the device returns', async () => {
       startArbiter()
       await settled(1, { quorate: true, total: 2, nodes: 1 })
     })

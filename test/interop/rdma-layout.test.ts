@@ -8,7 +8,7 @@ import { CM_EVENTS, RDMA_CONSTANTS, RDMA_LAYOUT } from '../../src/base/sys/rdma-
 import { interopSkip } from '../support/testbed/testbed.js'
 
 describe('the RDMA binding', { skip: interopSkip() }, () => {
-  it('has the offsets, sizes and constants of the headers', () => {
+  it('matches the struct offsets, sizes and constants of the C headers', () => {
     const claims = [
       ...Object.entries(RDMA_LAYOUT).flatMap(([name, members]) =>
         Object.entries(members).map(([member, value]) =>
@@ -25,7 +25,7 @@ describe('the RDMA binding', { skip: interopSkip() }, () => {
     assert.equal(status, 0, stderr)
   })
 
-  it('finds its functions in the libraries', () => {
+  it('resolves its functions in the installed libraries', () => {
     assert.notEqual(rdma().ibv_wc_status_str(0), 0)
   })
 })

@@ -25,8 +25,8 @@ async function firstReady(node: Cluster): Promise<void> {
   }
 }
 
-describe('readiness', { skip: interopSkip() }, () => {
-  it('lets the next node stop at once, even after the loss of a volume', async t => {
+describe('the readiness check of an embedded node', { skip: interopSkip() }, () => {
+  it('passes only when the next node can safely stop, even after this node has lost its volume', async t => {
     const site = await changingCluster(t, { handOverMs: 0 })
     const [one, two, old] = await site.found(1, 2, 3)
     await old.close()
@@ -39,7 +39,7 @@ describe('readiness', { skip: interopSkip() }, () => {
     assert.equal(await three.map('orders').get('missed'), 'x'.repeat(200_000))
   })
 
-  it('follows the node list, and waits until a new node votes', async t => {
+  it('follows the node list, and passes on a new node only once that node is a voter', async t => {
     const site = await changingCluster(t, { encryption: { key: KEY } })
     const [one, two, three] = await site.found(1, 2, 3)
     const four = await site.join(4)
@@ -57,7 +57,7 @@ describe('readiness', { skip: interopSkip() }, () => {
     await firstReady(one)
   })
 
-  it('ends when a signal begins the handover', async () => {
+  it("fails once a signal starts the node's shutdown", async () => {
     const { stdout, signal } = spawnSync(process.execPath, [SIGNALLED, String(await freePort())], {
       encoding: 'utf8',
     })

@@ -5,23 +5,24 @@ import { describe, it } from 'node:test'
 import { passes } from '../support/reconnect/run.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('a client that reconnects', { skip: interopSkip(), concurrency: 4 }, () => {
+describe('a daemon client with automatic reconnection', { skip: interopSkip(), concurrency: 4 }, () => {
   it('keeps working in a busy cluster of our daemons', () => passes('restarts', 'ours', { hosts: 3 }))
   it('keeps working in a busy cluster of C daemons with coordination servers', () =>
     passes('restarts', 'c', { hosts: 3, hasServer: true }))
   it('has hundreds of channels in 64 MB of shared memory', () => passes('manyChannels', 'ours', { hasServer: true }))
-  it('keeps its watches when the release of its server changes', () =>
+  it('keeps its watches when its coordination server changes to another release', () =>
     passes('serverReleases', 'ours', { hasServer: true }))
-  it('waits for a coordination server that restarts alone', () => passes('serverOnly', 'ours'))
-  it('rejoins groups and resumes trackings of our daemon', () => passes('subscriptions', 'ours'))
-  it('rejoins groups and resumes trackings of C corosync', () => passes('subscriptions', 'c'))
-  it('times out calls, and closes during the outage', () => passes('closing', 'c'))
-  it('does the same with a coordination server', () => passes('closing', 'c', { hasServer: true }))
-  it('ends if the daemon returns as another node or in another cluster', () => passes('identity', 'c'))
-  it('reports the loss of a state that only it held', () => passes('onlyCopy', 'c'))
-  it('has lost its locks when it reports the outage', () => passes('listener', 'c'))
+  it('waits for a coordination server that restarts without its daemon', () => passes('serverOnly', 'ours'))
+  it('rejoins groups and resumes its subscriptions after our daemon restarts', () => passes('subscriptions', 'ours'))
+  it('rejoins groups and resumes its subscriptions after the C daemon restarts', () => passes('subscriptions', 'c'))
+  it('times out calls, and can be closed, during an outage', () => passes('closing', 'c'))
+  it('times out calls, and can be closed, during an outage with a coordination server', () =>
+    passes('closing', 'c', { hasServer: true }))
+  it('closes if the daemon returns as another node or in another cluster', () => passes('identity', 'c'))
+  it('reports the loss of a state of which it held the only replica', () => passes('onlyCopy', 'c'))
+  it('has already lost its locks when it reports an outage', () => passes('listener', 'c'))
   it('reports one outage if the daemon dies again during the reconnection', () => passes('flapping', 'c'))
-  it('stops a supervised process until there is a quorum again', () => passes('supervision', 'c'))
+  it('stops a supervised process until quorum returns', () => passes('supervision', 'c'))
   it('rejoins a group whose connection a running daemon has closed', () => passes('oneConnection', 'ours'))
-  it('ends the subscriptions that the next daemon does not support', () => passes('downgrade', 'ours'))
+  it('ends the subscriptions that the restarted daemon does not support', () => passes('downgrade', 'ours'))
 })

@@ -28,7 +28,7 @@ function check(...files: readonly string[]) {
   return { status, stdout, stderr }
 }
 
-describe('a recorded ring of two C daemons, a node in a program, and our daemon', { skip }, () => {
+describe('the recording of a ring of two C daemons, an embedded node and our daemon', { skip }, () => {
   let testbed: Testbed
   let peers: Peer[]
   let engineFile: string
@@ -61,7 +61,7 @@ describe('a recorded ring of two C daemons, a node in a program, and our daemon'
     for (const peer of peers) if (!peer.tracing) await peer.startTrace(LOAD)
   }
 
-  it('suffers loss, a one-way cut, a freeze, kills, and a partition under load', async () => {
+  it('covers packet loss, a one-way link failure, a freeze, kills and a partition under load', async () => {
     testbed.host(4).loss(20)
     await pause(700)
     testbed.host(4).loss(0)
@@ -90,7 +90,7 @@ describe('a recorded ring of two C daemons, a node in a program, and our daemon'
     for (const peer of peers) assert.equal(await peer.stop(), 0, `node ${peer.node}`)
   })
 
-  it('keeps every property, as far as recordings can tell', t => {
+  it('passes `corosync-sim check`', t => {
     const { status, stdout, stderr } = check(...files())
     t.diagnostic(stdout)
     assert.equal(status, 0, stdout + stderr)
@@ -114,7 +114,7 @@ describe('a recorded ring of two C daemons, a node in a program, and our daemon'
     ['a packet that is missing', /D5/, () => engineFile, /"delivered"/, drop],
   ]
   for (const [what, properties, original, event, tamper] of tamperings) {
-    it(`finds ${what}`, () => {
+    it(`fails corosync-sim check when it is altered to contain ${what}`, () => {
       const lines = readFileSync(original(), 'utf8').split('\n')
       // Find two consecutive events near the middle of the recording.
       const at = lines.findIndex(

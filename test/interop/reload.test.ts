@@ -15,7 +15,7 @@ const SETTLE_MS = 20_000
 const TOKEN_MS = 1000
 
 for (const kinds of RINGS) {
-  describe(`a reload on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`a configuration reload on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let ring: EditedRing
     let original: string[]
     before(async () => {
@@ -34,7 +34,7 @@ for (const kinds of RINGS) {
       kind === 'ours' ? [i + 1] : [],
     )
 
-    it('gives the token another timeout on every node, and the ring goes on', async () => {
+    it('changes the token timeout on every node, without a new ring', async () => {
       const rings = () => ring.cluster.log(2).match(/A new membership/g)?.length
       const before = rings()
       ring.edit(text => token(text, '2000').replace(/ *consensus: .*\n/, ''))
@@ -45,7 +45,7 @@ for (const kinds of RINGS) {
       assert.equal(rings(), before)
     })
 
-    it('is what the token is lost by from then on', async () => {
+    it('applies the new token timeout to the next token loss', async () => {
       const cluster = ring.cluster
       cluster.partition([1, 2], [3])
       const pattern = /token timed out \((\d+)ms\)/
@@ -68,7 +68,7 @@ for (const kinds of RINGS) {
       await ring.expect('runtime.config.totem.token', String(TOKEN_MS))
     })
 
-    it('changes what is logged', async () => {
+    it('changes the logging settings', async () => {
       const subsystem = '  logger_subsys {\n    subsys: CFG\n    debug: on\n  }\n'
       ring.edit(text => text.replace('timestamp: hires\n', `timestamp: hires\n${subsystem}`))
       assert.equal(await ring.reload(3), 0)
@@ -91,7 +91,7 @@ for (const kinds of RINGS) {
       await ring.expect('logging.debug', undefined)
     })
 
-    it('takes a node out, and lets it in again', async () => {
+    it('removes a node from the ring, and readmits it', async () => {
       ring.edit(text => withoutNode(text, 3), [1, 2])
       assert.equal(await ring.reload(), 0)
       await ring.expect('nodelist.node.2.nodeid', undefined, [1, 2])
@@ -105,7 +105,7 @@ for (const kinds of RINGS) {
       assert.deepEqual(await ring.cluster.host(1).joinedNodes(), [1, 2, 3])
     })
 
-    it('tells everybody the version of a file', async () => {
+    it("propagates a node's config_version to the other members", async () => {
       ring.edit(text => text.replace('version: 2\n', 'version: 2\n  config_version: 7\n'), [2])
       assert.equal(await ring.reload(), 0)
       await ring.expect('runtime.members.2.config_version', '7')
@@ -114,7 +114,7 @@ for (const kinds of RINGS) {
       assert.equal(await ring.reload(), 0)
     })
 
-    it('leaves what cannot change, and says so', async () => {
+    it('ignores settings that cannot change at run time, and logs them', async () => {
       ring.edit(text =>
         text.replace('cluster_name: testbed', 'cluster_name: other').replace('transport: udpu', 'transport: udp'),
       )
@@ -136,7 +136,7 @@ for (const kinds of RINGS) {
       assert.equal(await ring.reload(), 0)
     })
 
-    it('of a broken file changes nothing on that node, and the others have theirs', async () => {
+    it('changes nothing on a node whose file is broken, while the other nodes apply their files', async () => {
       const before = await ring.cluster.host(1).cmap('totem.')
       ring.edit(text => token(text, '1500'))
       ring.edit(text => token(text, '2s'), [1])
@@ -154,7 +154,7 @@ for (const kinds of RINGS) {
       await ring.expect('runtime.config.totem.token', String(TOKEN_MS))
     })
 
-    it('of a file that cannot be used fails, too', async () => {
+    it('fails if the file parses but has an invalid value', async () => {
       ring.edit(text => text.replace(/token: \S+/, '$&\n  token_warning: 200'), [1])
       assert.equal(await ring.reload(1), 7)
       assert.equal(await ring.key(1, 'runtime.config.totem.token_warning'), '75')
@@ -164,7 +164,7 @@ for (const kinds of RINGS) {
       await ring.expect('config.reload_status', '1', [1])
     })
 
-    it('is reported by our tool if the daemon leaves a reason in its map', async () => {
+    it('has its error printed by our corosync-cfgtool if the daemon stores a reason in cmap', async () => {
       const ourTool = () => ring.cluster.host(1).run(process.execPath, [CFGTOOL, '-R'])
       // Debian's daemon is older than this key: it keeps what a client writes, as if it had failed in part.
       const reason = ['config.reload_error_message', 'str', 'Failed to set knet ping timers']
@@ -178,7 +178,7 @@ for (const kinds of RINGS) {
       assert.equal((await ourTool()).code, 0)
     })
 
-    it('again and again from everywhere at once is answered every time', async () => {
+    it('succeeds every time when it is requested concurrently on all nodes', async () => {
       const orders = Array.from({ length: 12 }, (_, i) => ring.reload((i % 3) + 1))
       assert.deepEqual(
         (await Promise.all(orders)).filter(code => code !== 0),
@@ -189,8 +189,8 @@ for (const kinds of RINGS) {
   })
 }
 
-describe('users of a uidgid section', { skip: interopSkip() }, () => {
-  it('are let in from the reload on, and out by the next', async t => {
+describe('a user in a uidgid section', { skip: interopSkip() }, () => {
+  it('is admitted after a reload adds the section, and refused after a reload removes it', async t => {
     if (!RINGS.some(kinds => kinds.includes('ours'))) return t.skip('needs our daemon')
     const ring = new EditedRing(await ServiceCluster.form(['ours']))
     try {
@@ -211,8 +211,8 @@ describe('users of a uidgid section', { skip: interopSkip() }, () => {
   })
 })
 
-describe('timers in the map', { skip: interopSkip() }, () => {
-  it('apply at once, and are the defaults again when they are deleted', async t => {
+describe('Totem timers that are set through cmap', { skip: interopSkip() }, () => {
+  it('apply at once, and revert to their defaults when their keys are deleted', async t => {
     if (!RINGS.some(kinds => kinds.includes('ours'))) return t.skip('needs our daemon')
     const ring = new EditedRing(await ServiceCluster.form(['ours', 'c']))
     try {

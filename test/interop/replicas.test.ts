@@ -20,8 +20,8 @@ async function isClean(cluster: ReplicaCluster, say: (line: string) => void): Pr
   assert.equal(undecided, 0)
 }
 
-describe('replicas on real hosts, under faults', { skip: interopSkip() }, () => {
-  it('lose no answered command, and show nothing that is taken back', async t => {
+describe('replicas on real hosts under faults', { skip: interopSkip() }, () => {
+  it('lose no acknowledged command, and never expose a state that is later rolled back', async t => {
     const say = (line: string): void => t.diagnostic(line)
     const cluster = await ReplicaCluster.create(['inside', 'inside', 'client', 'c client', 'c client'], RING)
     try {
@@ -32,7 +32,7 @@ describe('replicas on real hosts, under faults', { skip: interopSkip() }, () => 
     }
   })
 
-  it('lose nothing with fsync when all programs are killed at once', async t => {
+  it('lose no data with fsync when all processes are killed at once', async t => {
     const say = (line: string): void => t.diagnostic(line)
     const cluster = await ReplicaCluster.create(['inside', 'client', 'c client'], RING, { isOnDisk: true })
     try {

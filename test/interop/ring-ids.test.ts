@@ -18,7 +18,7 @@ function loggedRing(host: Host): string | undefined {
   return [...host.log().matchAll(/A new membership \((\S+)\) was formed/g)].at(-1)?.[1]
 }
 
-describe('the name of a mixed ring', { skip: interopSkip() }, () => {
+describe('the ring id of a ring with a C daemon and our daemon', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let name: string
 
@@ -45,12 +45,12 @@ describe('the name of a mixed ring', { skip: interopSkip() }, () => {
   })
   after(() => testbed?.down())
 
-  it('is hexadecimal in the log of both', () => {
+  it('is the same hexadecimal text in both logs', () => {
     assert.match(name, /^a4d0001\.[0-9a-f]+$/)
     assert.equal(loggedRing(testbed.host(2)), name)
   })
 
-  it('is the same in corosync-quorumtool of both, on either daemon', async () => {
+  it('is the same in both versions of corosync-quorumtool, on either daemon', async () => {
     for (const host of testbed.hosts)
       for (const tool of ['corosync-quorumtool', bin('corosync-quorumtool')]) {
         const { stdout } = await host.run(tool, ['-s'])
@@ -58,7 +58,7 @@ describe('the name of a mixed ring', { skip: interopSkip() }, () => {
       }
   })
 
-  it('is the same in testcpg', async () => {
+  it('is printed by testcpg as in the logs', async () => {
     const program = testbed.host(1).spawn(bin('testcpg'), [])
     const shown = await until(
       'the ring in testcpg',
@@ -71,7 +71,7 @@ describe('the name of a mixed ring', { skip: interopSkip() }, () => {
     assert.equal(shown, name)
   })
 
-  it('is the same in corosync-explain', async () => {
+  it('is printed by corosync-explain as in the logs', async () => {
     const { stdout } = await testbed.host(2).run(bin('corosync-explain'), [])
     assert.ok(stdout.includes(`until ring ${name} was formed`), stdout)
   })

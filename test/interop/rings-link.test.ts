@@ -60,8 +60,8 @@ afterEach(async () => {
   if (!skip) for (const host of [a, b]) await host.end()
 })
 
-describe('two rings', { skip, timeout: 60_000 }, () => {
-  it('lose no messages from a node with one interface down, and form no new ring', async () => {
+describe('two redundant rings', { skip, timeout: 60_000 }, () => {
+  it('lose no messages from a node with one interface down, and cause no membership change', async () => {
     await open([v4(0), v4(1)], 'passive')
     await assertTalk(a, b)
     for (const link of [1, 0]) {
@@ -75,7 +75,7 @@ describe('two rings', { skip, timeout: 60_000 }, () => {
     }
   })
 
-  it('that are both down fall back to the Totem timeouts, and work when the first recovers', async () => {
+  it('fall back to the Totem timeouts when both are down, and work again when one recovers', async () => {
     await open([v4(0), v4(1)], 'active')
     await assertTalk(a, b, { copies: 2 })
     for (const link of [0, 1]) await a.ip(`link set eth${link} down`)
@@ -87,7 +87,7 @@ describe('two rings', { skip, timeout: 60_000 }, () => {
     await assertTalk(a, b)
   })
 
-  it('mark a ring without a carrier as faulty on the node that receives less on it', async () => {
+  it('have a ring without a carrier marked faulty by the node that receives fewer packets on it', async () => {
     await open([v4(0), v4(1)], 'passive')
     await assertTalk(a, b)
     await assertTalk(b, a)
@@ -101,7 +101,7 @@ describe('two rings', { skip, timeout: 60_000 }, () => {
   })
 })
 
-describe('one ring', { skip, timeout: 60_000 }, () => {
+describe('the corosync 1.x/2.x transport with a single ring', { skip, timeout: 60_000 }, () => {
   for (const [name, addresses, group] of [
     ['multicast', v4(0), '239.192.7.1'],
     ['broadcast', v4(0), '255.255.255.255'],
@@ -121,7 +121,7 @@ describe('one ring', { skip, timeout: 60_000 }, () => {
   })
 })
 
-describe('two multicast rings', { skip, timeout: 60_000 }, () => {
+describe('two redundant multicast rings', { skip, timeout: 60_000 }, () => {
   it('keep their multicast groups separate', async () => {
     const group = (ring: number) => ({ transport: 'udp' as const, group: `239.${192 + ring}.7.1` })
     await open([v4(0), v4(1)], 'active', group)

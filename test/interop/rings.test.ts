@@ -72,9 +72,9 @@ for (const rings of [
     })
     after(() => testbed?.down())
 
-    it('carry messages', talk)
+    it('deliver messages', talk)
 
-    it('go on when one is cut, and say so', async () => {
+    it('continue when one ring is cut, and report it as FAULTY', async () => {
       testbed.host(2).cut(1)
       await talk()
       const seen = await everybody('the verdict of both nodes', true)
@@ -87,14 +87,14 @@ for (const rings of [
       await converged(peers, [1, 2])
     })
 
-    it('are both used again when both work', async () => {
+    it('are both used again after the cut ring is repaired', async () => {
       testbed.host(2).heal(1)
       await everybody('the recovery', false)
       await talk()
       assert.match(testbed.host(1).log(), /Automatically recovered ring 1/)
     })
 
-    it('are re-enabled on all nodes by one', async () => {
+    it('are re-enabled on all nodes by corosync-cfgtool -r on one node', async () => {
       testbed.host(1).cut(1)
       await talk()
       await everybody('the verdict', true)

@@ -15,7 +15,7 @@ const DEFAULTS = '/etc/sysconfig/corosync'
 const DNF = ['dnf', '--assumeyes', '--releasever=9', '--setopt=reposdir=/nonexistent']
 const ZYPPER = ['zypper', '--non-interactive', '--no-refresh']
 
-describe('the rpm', { skip: interopSkip() }, () => {
+describe('the RPM package', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let copy: MachineCopy
   /** The path of the package in the copy. */
@@ -70,7 +70,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     )
   })
 
-  it('replaces corosync only on request', async () => {
+  it('replaces the corosync package only on request', async () => {
     const { code, stderr } = await copy.run('rpm', '--upgrade', rpm)
     assert.equal(code, 1)
     assert.match(stderr, /corosync conflicts with corosync-ts/)
@@ -83,7 +83,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     assert.equal(await copy.has(CONFIGURATION), false)
   })
 
-  it('has units that systemd accepts, and that read /etc/sysconfig', async () => {
+  it('has unit files that systemd accepts, and that read /etc/sysconfig', async () => {
     for (const unit of ['corosync', 'corosync-notifyd', 'corosync-services']) {
       const path = `/usr/lib/systemd/system/${unit}.service`
       assert.equal(await copy.succeeds('systemd-analyze', 'verify', '--man=no', path), '')
@@ -117,7 +117,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
     assert.match(await copy.succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
   })
 
-  it('has C libraries that enable the coordination server', async () => {
+  it('enables the coordination server when its C libraries are installed', async () => {
     const link = '/usr/lib/systemd/system/corosync.service.wants/corosync-services.service'
     assert.equal(await copy.has(link), false)
     await copy.succeeds('rpm', '--install', ...libraries)

@@ -19,7 +19,9 @@ import { interopSkip } from '../support/testbed/testbed.js'
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const [OUTSIDER, ADMINISTRATOR, SOCKET_GROUP] = [61_001, 61_002, 61_003]
 
-it('admits the group of the socket and uidgid, and only uidgid to the manager', { skip: interopSkip() }, async t => {
+it('corosync-services admits its socket group and uidgid users, but only the latter to the availability manager', {
+  skip: interopSkip(),
+}, async t => {
   const prefix = `corosync-services-access-${process.pid}-`
   const daemon = await SingleDaemon.start(prefix, { more: `uidgid {\nuid: ${ADMINISTRATOR}\n}` })
   await daemon.child.until(READY)

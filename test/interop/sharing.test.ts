@@ -115,7 +115,7 @@ for (const isHosted of [true, false]) {
       })
       after(() => sharing?.cluster.down())
 
-      it('is shown with its holder and those that wait', async () => {
+      it('is listed with its holder and its waiters', async () => {
         let text = ''
         const look = async () => {
           const { code, stdout, stderr } = await sharing.list(1)
@@ -129,7 +129,7 @@ for (const isHosted of [true, false]) {
         await until('one holder and two that wait', CHANGE_MS, look, () => text)
       })
 
-      it('goes on when its holder is killed', async () => {
+      it('passes to the next waiter when its holder is killed', async () => {
         sharing.programs.get(holder.node)!.signal('SIGKILL')
         const next = await sharing.next(holder)
         await sharing.startProgram(holder.node)
@@ -137,7 +137,7 @@ for (const isHosted of [true, false]) {
         holder = next
       })
 
-      it('goes on when its holder hangs, which finds out later', async () => {
+      it('passes to the next waiter when its holder hangs, and the old holder is notified later', async () => {
         const frozen = sharing.programs.get(holder.node)!
         frozen.signal('SIGSTOP')
         const next = await sharing.next(holder)
@@ -146,7 +146,7 @@ for (const isHosted of [true, false]) {
         holder = next
       })
 
-      it('goes on when the node of its holder is cut off', async () => {
+      it('passes to the next waiter when the node of its holder is partitioned', async () => {
         const { cluster } = sharing
         cluster.partition(
           [holder.node],
@@ -168,7 +168,7 @@ for (const isHosted of [true, false]) {
         holder = next
       })
 
-      it('goes on when the daemon of its holder is started again', async () => {
+      it('passes to the next waiter when the daemon of its holder restarts', async () => {
         const { cluster } = sharing
         await cluster.stop(holder.node, 'SIGKILL')
         const next = await sharing.next(holder)
@@ -179,7 +179,7 @@ for (const isHosted of [true, false]) {
         holder = next
       })
 
-      it('never had two holders', async () => {
+      it('never has two holders at once', async () => {
         const { held } = sharing
         assert.ok(held.length >= 5)
         for (const [i, { count }] of held.entries())
@@ -187,7 +187,7 @@ for (const isHosted of [true, false]) {
       })
 
       if (isHosted) {
-        it('leaves its count behind when no program runs', async () => {
+        it('keeps its counter increasing after all clients are killed', async () => {
           const last = sharing.held.at(-1)!
           for (const program of sharing.programs.values()) program.signal('SIGKILL')
           for (const program of sharing.programs.values()) await program.exited

@@ -8,7 +8,7 @@ import { exampleOf } from '../support/tools/page-examples.js'
 
 const LIBRARY = new URL('../../exports/index.js', import.meta.url)
 
-describe('maps and queues from other languages', { skip: interopSkip() }, () => {
+describe('access to maps and queues from the shell and Python', { skip: interopSkip() }, () => {
   let site: ShellSite
   before(async () => {
     site = await ShellSite.form(1)
@@ -22,7 +22,7 @@ describe('maps and queues from other languages', { skip: interopSkip() }, () => 
       ${code}
       await cluster.close()\nEND`)
 
-  it('runs the examples of the manual', async () => {
+  it("works as in the manual's examples", async () => {
     for (const name of ['maps', 'jobs', 'python']) {
       const code = exampleOf('docs/how-to/other-languages.md', name)
       const expected = [...code.matchAll(/ # (.*\n)/g)].map(match => match[1]).join('')
@@ -30,13 +30,13 @@ describe('maps and queues from other languages', { skip: interopSkip() }, () => 
     }
   })
 
-  it('runs the lock and elect commands of the manual', async () => {
+  it("works with the manual's lock and elect commands", async () => {
     await site.output(`printf '#!/bin/sh\\necho $0' | tee backup.sh > scheduler; chmod +x backup.sh scheduler`)
     const output = await site.output(exampleOf('docs/how-to/other-languages.md', 'locks'))
     assert.equal(output, './backup.sh\n./backup.sh\n./scheduler\n')
   })
 
-  it('shares text, JSON and bytes with Node.js and Python', async () => {
+  it('shares text, JSON and bytes with Node.js', async () => {
     await site.output(`echo 42 | $cs set --ttl 3600 m text; $cs set --json m json '{ "a": 1 }'
       head -c 300000 /dev/urandom > random; $cs set --bytes raw in < random`)
     const seen = await node(`const map = cluster.map('m')
@@ -52,12 +52,12 @@ c.call("map.set", map="raw", key="out", value=c.call("map.get", map="raw", key="
     await site.fails(`$cs set m $'\\xff' 1`, 1, /an argument is not UTF-8/)
   })
 
-  it('lists an object that is named like a command', async () => {
+  it('lists a map that has the same name as a subcommand', async () => {
     assert.equal(await site.output('$cs set lock a b; $cs lock'), 'map lock: 1 entry\n')
     assert.equal(JSON.parse(await site.output('$cs lock --json')).maps[0].name, 'lock')
   })
 
-  it('escapes a value only for a terminal', async () => {
+  it('escapes control characters in a value only on a terminal', async () => {
     assert.equal(await site.output(`$cs set m escape $'\\e[2J'; $cs get m escape`), '\x1b[2J\n')
     assert.match(await site.output(`script -qec '$cs get m escape' /dev/null`), /\\x1b\[2J/)
   })
@@ -77,7 +77,7 @@ c.call("map.set", map="raw", key="out", value=c.call("map.get", map="raw", key="
     for (const program of [watch, resumed]) assert.deepEqual([await finished(program), program.stderr], [0, ''])
   })
 
-  it('keeps a job until it is written or its command succeeds', async () => {
+  it('keeps a job queued until its value is printed or its command succeeds', async () => {
     const id = Number(await site.output('$cs put --deduplication-id x q work'))
     assert.equal(JSON.parse(await site.output('$cs put --json --deduplication-id x q 2')).id, id)
     await site.fails(`$cs take q -- sh -c 'cat /dev/stdin >&2; exit 3'`, 3, /^work\n$/)

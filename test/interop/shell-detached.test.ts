@@ -17,7 +17,9 @@ const duringCleanup = (name: string, fault: string) =>
     trap - TERM; ${fault}; exec sleep 1000) &
    until [ -e ${name}.trap ]; do sleep 0.05; done`
 
-describe('a daemon that a wrapped command has started', { skip: interopSkip() }, () => {
+describe('a detached process started under `corosync-services lock`, `take` or `elect`', {
+  skip: interopSkip(),
+}, () => {
   let site: ShellSite
   before(async () => {
     site = await ShellSite.form(1)
@@ -26,7 +28,7 @@ describe('a daemon that a wrapped command has started', { skip: interopSkip() },
 
   const isRunning = async (name: string) => (await site.output(`flock -n ${name} true || echo runs`)) === 'runs\n'
 
-  it('continues without the lock or a connection to the server', async () => {
+  it('keeps running after the command, without the lock or a connection to the server', async () => {
     const result = await site.run(`$cs lock a -- sh -c '${daemon('a')}'`)
     assert.deepEqual(result, { code: 0, stdout: '', stderr: '' })
     await site.output('$cs lock -n a -- true')
@@ -34,26 +36,26 @@ describe('a daemon that a wrapped command has started', { skip: interopSkip() },
     assert.ok(await isRunning('a'))
   })
 
-  it('continues after a failure, while the processes in the session are stopped', async () => {
+  it("keeps running after the command fails, while processes in the command's session are stopped", async () => {
     const script = `${daemon('b')}; exec 9>attached; flock 9; trap "" TERM; set -m; sleep 1000 & exit 143`
     await site.fails(`$cs lock -k 0.1 b -- bash --norc -c '${script}'`, 143, /background processes\n.*SIGKILL/)
     assert.deepEqual([await isRunning('b'), await isRunning('attached')], [true, false])
   })
 
-  it('continues if it leaves the session only after the command has exited', async () => {
+  it('keeps running if it leaves the session only after the command has exited', async () => {
     const late = 'while kill -0 $$; do sleep 0.05; done; exec setsid sleep 1000'
     await site.output(`$cs lock -k 60 c -- sh -c 'exec 9>c; flock 9; trap "" TERM; (${late}) >/dev/null 2>&1 &'`)
     assert.ok(await isRunning('c'))
   })
 
-  it('outlives its job, which it does not read, and a later job with --stop-detached', async () => {
+  it('outlives its job without reading the input, and survives a later job with --stop-detached', async () => {
     await site.output(`head -c 200000 /dev/zero | $cs put --bytes q; $cs put q second
       $cs take q -- sh -c '${daemon('first')}'
       $cs take --stop-detached q -- sh -ec 'grep second; ${daemon('second')}'`)
     assert.deepEqual([await isRunning('first'), await isRunning('second')], [true, false])
   })
 
-  it('outlives the terminal, and its resizing', async () => {
+  it('survives the resizing and closing of the terminal', async () => {
     const resize = 'trap "exit 0" WINCH; stty cols 33; while :; do sleep 0.05; done'
     await site.output(
       `export start='${daemon('tty')}; ${resize}'
@@ -89,7 +91,7 @@ describe('a daemon that a wrapped command has started', { skip: interopSkip() },
     })
   }
 
-  it('is required for a lock loss during the cleanup to override the exit status', async () => {
+  it("must exist for a lock loss during the cleanup to override the command's exit status", async () => {
     const script = `${duringCleanup('none', 'kill -KILL $(pgrep -o -P $PPID)')}; exit 7`
     await site.fails(`$cs lock -k 60 none -- sh -c '${script}'`, 7, /background processes/)
   })
@@ -99,7 +101,7 @@ describe('a daemon that a wrapped command has started', { skip: interopSkip() },
     assert.ok(await isRunning('nested'))
   })
 
-  it('outlives an inner lock, and dies with a killed outer wrapper', async () => {
+  it('outlives an inner lock, and dies when the outer wrapper is killed', async () => {
     const program = site.start(`export start='${daemon('inner')}'
       $cs elect outer -- sh -ec '$cs lock -n inner -- sh -c "$start"; echo $PPID; exec sleep 1000'; exit`)
     const [, wrapper] = await printed(program, /(\d+)\n/)

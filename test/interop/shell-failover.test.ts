@@ -11,7 +11,7 @@ const EXAMPLES = [
   'exec node "$ROOT/dist/examples/languages/printer.js"',
 ]
 
-describe('a lock that moves between nodes', { skip: interopSkip() }, () => {
+describe('a lock for shell commands in a three-node cluster', { skip: interopSkip() }, () => {
   let site: ShellSite
   before(async () => {
     site = await ShellSite.form(3)
@@ -55,7 +55,7 @@ describe('a lock that moves between nodes', { skip: interopSkip() }, () => {
     assert.equal(await finished(standby), 0)
   })
 
-  it('stops the command while its server is frozen', async () => {
+  it('stops the command while its coordination server is frozen', async () => {
     const { program } = await site.holder('frozen', { node: 2 })
     const next = await site.successor('frozen')
     const server = site.servers.get(2)!
@@ -70,7 +70,7 @@ describe('a lock that moves between nodes', { skip: interopSkip() }, () => {
     assert.equal(await finished(next), 0)
   })
 
-  it('kills the command without a grace period when its server is killed', async () => {
+  it('kills the command without a grace period when its coordination server is killed', async () => {
     const { program } = await site.holder('killed', { node: 3, options: '-k 1000' })
     site.servers.get(3)!.signal('SIGKILL')
     assert.equal(await finished(program), 124)

@@ -5,7 +5,7 @@ import { after, before, describe, it } from 'node:test'
 import { finished, printed, ShellSite } from '../support/testbed/shell-site.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () => {
+describe('a command run by `corosync-services lock`', { skip: interopSkip(), concurrency: 2 }, () => {
   let site: ShellSite
   before(async () => {
     site = await ShellSite.form(1)
@@ -15,7 +15,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
   const inState = (pid: unknown, states: string) =>
     `until [[ $(ps -o s= -p ${pid}) =~ ^${states}$ ]]; do sleep 0.05; done`
 
-  it('is killed at the end of the lease if the wrapper is stopped, and outlives the lease otherwise', async () => {
+  it('is killed when the lease ends if its wrapper process is suspended, and otherwise keeps running', async () => {
     const healthy = await site.holder('healthy')
     const { program, wrapper } = await site.holder('stopped')
     const next = await site.successor('stopped')
@@ -28,7 +28,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.equal(await finished(healthy.program), 137)
   })
 
-  it('gets its input, arguments and environment, and returns its status', async () => {
+  it('gets its input, arguments and environment, and its exit status is passed on', async () => {
     const script = `echo in | $cs lock a -- sh -c 'cat; echo "$1" >&2; exit 7' sh '--json $x'`
     assert.deepEqual(await site.run(script), { code: 7, stdout: 'in\n', stderr: '--json $x\n' })
     assert.match(await site.output('env a.b=c $cs elect a -- printenv a.b COROSYNC_FENCING_TOKEN'), /^c\n\d+\n$/)
@@ -38,7 +38,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     await site.fails('COROSYNC_SERVICES_SOCKET=none $cs lock a -- true', 125, /ENOENT; start it with/)
   })
 
-  it('returns 128 plus the number of a real-time signal that kills it', async () => {
+  it('yields exit status 128 plus the signal number when a real-time signal kills it', async () => {
     for (const signal of [34, 64]) await site.fails(`$cs lock rt -- sh -c 'kill -${signal} $$'`, 128 + signal, /^$/)
   })
 
@@ -48,7 +48,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.deepEqual(await site.run(script), { code: 0, stdout: 'shared\n', stderr: '' })
   })
 
-  it('dies with a killed wrapper, in all its groups, before the next holder starts', async () => {
+  it('dies with all its process groups when its wrapper is killed, before the next holder starts', async () => {
     const { program, wrapper, fence } = await site.holder('wrapper', { background: 'timeout 1000 sleep 1000' })
     const next = await site.successor('wrapper')
     await site.output(`kill -KILL ${wrapper}`)
@@ -57,7 +57,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.equal(await finished(program), 137)
   })
 
-  it('opens no debugger if it gets SIGUSR1 while it waits', async () => {
+  it('opens no Node.js debugger on SIGUSR1 while it waits for the lock', async () => {
     const { wrapper } = await site.holder('debugger')
     const next = await site.successor('debugger')
     next.signal('SIGUSR1')
@@ -66,7 +66,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.deepEqual([await finished(next), next.stderr], [0, ''])
   })
 
-  it('is stopped if the guard is killed', async () => {
+  it('is stopped if the guard process that supervises it is killed', async () => {
     const { program, guard } = await site.holder('guard', { options: '-k 0.1' })
     const next = await site.successor('guard')
     await site.output(`kill -KILL ${guard}`)
@@ -75,7 +75,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.match(program.stderr, /the guard process exited with SIGKILL/)
   })
 
-  it('dies if both are killed, and keeps the lock while a process survives', async () => {
+  it('dies if its wrapper and guard process are both killed, and keeps the lock while a child survives', async () => {
     const { wrapper, guard, command, child } = await site.holder('both', { background: 'set -m; sleep 1000' })
     // Stopped first, so that neither can react to the death of the other.
     await site.output(`kill -STOP ${wrapper} ${guard}; kill -KILL ${guard} ${wrapper}; ${inState(command, 'Z?')}`)
@@ -84,7 +84,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.equal(await finished(next), 0)
   })
 
-  it('leaves no background process to the next holder', async () => {
+  it('has its background processes stopped before the next holder starts', async () => {
     const { program, command } = await site.holder('background', { options: '-k 0.1' })
     const next = await site.successor('background')
     await site.output(`kill -USR2 ${command}`)
@@ -93,14 +93,14 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.match(program.stderr, /stopping its background processes.*SIGKILL.*--kill-after/s)
   })
 
-  it('leaves no daemon of another user to the next holder if the wrapper is killed', async () => {
+  it("has even another user's daemon stopped before the next holder starts, if its wrapper is killed", async () => {
     const { wrapper } = await site.holder('daemon', {
       background: 'read < <(env -i su nobody -s /bin/sh -c "setsid -f sleep 1000; echo"); sleep 1000',
     })
     await site.output(`kill -KILL ${wrapper}; $cs lock daemon -- flock -n daemon true`)
   })
 
-  it('gets the signals of the wrapper, and keeps the lock while it handles them', async () => {
+  it('receives the signals sent to its wrapper, and keeps the lock while it handles them', async () => {
     const { program, wrapper, guard, command } = await site.holder('signals')
     await site.output(`kill -TERM ${wrapper} ${guard}`)
     await printed(program, /terminated/)

@@ -26,7 +26,7 @@ async function tracker(cluster: ServiceCluster, answer: '0' | '1' | 'none'): Pro
 }
 
 for (const kinds of RINGS) {
-  describe(`ends of nodes with ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`an administrative shutdown on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let requester: Client
     before(async () => {
@@ -37,7 +37,7 @@ for (const kinds of RINGS) {
     })
     after(() => cluster?.down())
 
-    it('one that says no keeps the node', async () => {
+    it('is cancelled if one client vetoes it', async () => {
       const voters = [await tracker(cluster, '1'), await tracker(cluster, '0')]
       assert.equal(await requester.line('shutdown 0'), 'SHUTDOWN 0 rc=10')
       for (const voter of voters) await voter.waitFor('a vote', lines => lines.some(line => line.startsWith('REPLY')))
@@ -48,7 +48,7 @@ for (const kinds of RINGS) {
       for (const voter of voters) await voter.end()
     })
 
-    it('who says nothing says no, after a while that the map tells', async () => {
+    it('is cancelled if a client does not reply within the timeout set in cmap', async () => {
       const silent = await tracker(cluster, 'none')
       const began = performance.now()
       assert.deepEqual(await requester.ask('shutdown 0'), TIMED_OUT)
@@ -57,7 +57,7 @@ for (const kinds of RINGS) {
       await silent.end()
     })
 
-    it('who goes while it is asked agrees', async () => {
+    it('is still cancelled by a veto when another client dies before it replies', async () => {
       const [refusing, going] = [await tracker(cluster, '0'), await tracker(cluster, 'none')]
       const answer = requester.ask('shutdown 0')
       await going.waitFor('the question', lines => lines.includes('SHUTDOWN_ASKED flags=0'))
@@ -66,7 +66,7 @@ for (const kinds of RINGS) {
       await refusing.end()
     })
 
-    it('is asked for one at a time', async () => {
+    it('is refused while another shutdown request is pending', async () => {
       const silent = await tracker(cluster, 'none')
       const second = cluster.client(1, 'cfg')
       await second.connect()
@@ -78,11 +78,11 @@ for (const kinds of RINGS) {
       await silent.end()
     })
 
-    it('cannot be killed when it is not a member', async () => {
+    it('fails to kill a node that is not a member', async () => {
       assert.equal(await requester.line('kill 77 because'), 'KILL 77 rc=12')
     })
 
-    it('regardless, the node leaves in order, whatever the votes are', async () => {
+    it("with the 'regardless' flag makes the node leave cleanly despite a veto", async () => {
       const voter = await tracker(cluster, '0')
       // The connection may close before the reply arrives, as with the C daemon.
       const [answer] = await requester.ask('shutdown 1')
@@ -99,7 +99,7 @@ for (const kinds of RINGS) {
       await requester.end()
     })
 
-    it('killed from another node it is gone at once, without a word', async () => {
+    it('by a kill from another node makes the daemon exit at once, without a clean leave', async () => {
       cluster.start(1)
       await cluster.settled()
       const killer = cluster.client(2, 'cfg')
@@ -117,7 +117,7 @@ for (const kinds of RINGS) {
       await killer.end()
     })
 
-    it('starts again beside what was left behind, and leaves at a signal', async () => {
+    it('lets the killed daemon restart despite leftover files, and stop cleanly on a signal', async () => {
       cluster.start(1)
       await cluster.settled()
       assert.equal(await cluster.stop(1), 0)

@@ -44,8 +44,8 @@ async function queueOfSender(testbed: Testbed): Promise<{ bytes: number; drops: 
   return JSON.parse(stdout)[0]
 }
 
-describe('a flood', { skip: interopSkip() }, () => {
-  it('over knet waits for a transmit queue that is smaller than a visit of the token', async t => {
+describe('a message flood on a rate-limited link', { skip: interopSkip() }, () => {
+  it("waits for room in a transmit queue that is smaller than one token visit's data, over knet", async t => {
     const { testbed, peers } = await form(t, 'knet', ['daemon', 'daemon', 'c'])
     testbed.host(1).network('tc', shaper('eth0', 'rate 20mbit burst 96k limit 200k'))
     assert.deepEqual(await flood(peers, 60), [])
@@ -54,7 +54,7 @@ describe('a flood', { skip: interopSkip() }, () => {
     assert.match(stdout, /tx_data_retries \(u32\) = [1-9]/)
   })
 
-  it('over udpu waits for it, too', async t => {
+  it('waits for room in a small transmit queue, over udpu', async t => {
     const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon', 'c'])
     testbed.host(1).network('tc', shaper('eth0', 'rate 10mbit burst 32k limit 32k'))
     assert.deepEqual(await flood(peers, 12), [])
@@ -62,7 +62,7 @@ describe('a flood', { skip: interopSkip() }, () => {
   })
 
   for (const transport of ['knet', 'udpu'] as const) {
-    it(`over ${transport} travels along the ring if the sender's link is the limit`, async t => {
+    it(`is relayed along the ring if the sender's link is the bottleneck, over ${transport}`, async t => {
       const { testbed, peers } = await form(
         t,
         transport,
@@ -84,7 +84,7 @@ describe('a flood', { skip: interopSkip() }, () => {
     })
   }
 
-  it('over udpu does not overrun a slow port of the switch with the larger window', async t => {
+  it('does not overrun a slow switch port despite the larger flow control window, over udpu', async t => {
     const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon'])
     testbed.switchCommand('tc', shaper('v0-2', 'rate 8mbit burst 4k limit 60k'))
     assert.deepEqual(await flood(peers, 40), [])

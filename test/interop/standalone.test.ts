@@ -13,7 +13,7 @@ import { isAlive } from '../support/processes/is-alive.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 import { StandaloneSite } from '../support/tools/standalone-site.js'
 
-describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
+describe('the command-line tools with corosync-node servers', { timeout: 300_000 }, () => {
   const site = new StandaloneSite()
   const nodes = new Map<number, Child>()
   const large = 'x'.repeat(500_000)
@@ -66,7 +66,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await site.end()
   })
 
-  it('report the pause of grants in a new cluster', async () => {
+  it('report that a new cluster grants no locks during its initial waiting period', async () => {
     const node = await site.startNode(`--secrets-dir s/node --listen ${server(9)} --state-dir d9 --max-lease 600`)
     const ask = (line: string, status: number) =>
       tool(`--server ${join(site.home, 'd9/corosync-ts.sock')} ${line}`.trim(), status)
@@ -75,7 +75,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await node.stop()
   })
 
-  it('use maps and queues', async () => {
+  it('read and write maps and queues', async () => {
     await tool('set m k v')
     assert.equal(await tool('get m k'), 'v\n')
     assert.match(await tool('delete --json m other'), /"existed":false/)
@@ -88,7 +88,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     assert.match(await upgradeStep('finalize'), /already finalized/)
   })
 
-  it('add a credential that sees only its prefix, and revoke it', async () => {
+  it('add a credential that is limited to a name prefix, and revoke it', async () => {
     await client.map('shop/m').set('k', 1)
     await tool('credential add shop shop.json --role admin --prefix shop/')
     assert.equal(statSync(join(site.home, 'shop.json')).mode & 0o777, 0o600)
@@ -101,7 +101,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     assert.match(await tool('--credential-file shop.json lock shop/a -- true', 125), /revoked/)
   })
 
-  it('list a holder, and withdraw an interrupted request', async () => {
+  it('list a lock holder, and withdraw an interrupted lock request', async () => {
     const { wrapper } = await hold('lock --lease 120 a')
     assert.match(await tool(''), /lock a: held by client .*client test: on node 1 with the credential 'app'/s)
     await tool('lock -n a -- true', 1)
@@ -114,7 +114,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await wrapper.ended
   })
 
-  it('release the lock of a command whose daemon continues, over TLS and on the socket', async t => {
+  it('release the lock of a command that leaves a daemon running, over TLS and the Unix socket', async t => {
     const script = `setsid -f sh -c 'echo $$; exec sleep 300 >&-' 2>&- | cat`
     for (const target of ['', `--server ${join(site.home, 'd1/corosync-ts.sock')}`]) {
       const wrapper = site.spawn(`services ${target} lock --lease 120 deploy -- sh -c`, script)
@@ -128,7 +128,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   })
 
   // Only leases that must expire are short, and an earlier expiry has the same result.
-  it('stop a command before the next holder starts, if its wrapper is killed or frozen', async () => {
+  it('stop a command before the next lock holder starts, if its wrapper is killed or frozen', async () => {
     const [killed, frozen] = await Promise.all([hold('lock --lease 8 a'), hold('elect --lease 8 b')])
     killed.wrapper.kill('SIGKILL')
     frozen.wrapper.kill('SIGSTOP')
@@ -169,7 +169,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     assert.match(await tool('node'), /no shared item named 'node'/)
   })
 
-  it('take a backup without the availability manager, which a cluster of one restores', async () => {
+  it('take a backup that omits the availability manager, and restore it on a single node', async () => {
     for (const key of 'abcde') await client.map('large').set(key, large)
     assert.match(await tool('backup b'), /: locks, maps, queues, events, sa .*omits the availability manager/s)
     await site.run('node --restore b')
@@ -180,7 +180,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await node.stop()
   })
 
-  it('stop a command without a majority, explain that, and recover one named node', async () => {
+  it('stop a command when the majority is lost, explain why, and force the recovery of one node', async () => {
     await client.close()
     const { wrapper, pid } = await hold('lock --lease 8 d')
     await Promise.all([2, 3].map(id => nodes.get(id)!.stop()))

@@ -4,7 +4,7 @@ import { it } from 'node:test'
 import { playLifeCycle } from '../support/statefulset/life-cycle.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-it('a StatefulSet keeps every acknowledged write through its life', {
+it('the example Kubernetes StatefulSet keeps every acknowledged write throughout its life cycle', {
   skip: interopSkip(),
   timeout: 600_000,
 }, async t => {

@@ -46,14 +46,14 @@ describe('the status page', { skip: interopSkip() }, () => {
     if (folder !== undefined) writeFileSync(join(folder, name), await browser.picture())
   }
 
-  it('shows who is there', async () => {
+  it('shows the quorum, the member nodes and the groups', async () => {
     await browser.shows(/This partition is quorate\. 3 of 3 votes are here, 2 are needed\./)
     await browser.shows(/Node 3 n3\s+member/)
     await browser.shows(/orders\s+3/)
     assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'yes')
   })
 
-  it('follows a partition, and says why the membership has changed', async () => {
+  it('shows a partition, and explains why the membership has changed', async () => {
     cluster.partition([1, 2], [3])
     await browser.shows(/2 of 3 votes are here/)
     await browser.shows(/DOWN.*100\.0 %/)
@@ -76,7 +76,7 @@ describe('the status page', { skip: interopSkip() }, () => {
     }
   })
 
-  it('leaves alone what does not change: the selection, the focus, what was opened', async () => {
+  it('preserves the selection, the focus and expanded sections across updates', async () => {
     const told = `document.getElementById('about').textContent`
     const before = await browser.evaluate<string>(`
       getSelection().selectAllChildren(document.getElementById('verdict'))
@@ -92,7 +92,7 @@ describe('the status page', { skip: interopSkip() }, () => {
     ])
   })
 
-  it('says that it is old while the daemon stands still', async () => {
+  it('marks its data as stale while the daemon is frozen', async () => {
     cluster.daemon(1).signal('SIGSTOP')
     await browser.shows(/The node does not answer\. The data below is old\./)
     cluster.daemon(1).signal('SIGCONT')

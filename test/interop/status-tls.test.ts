@@ -39,8 +39,8 @@ function site(t: TestContext) {
   return { directory, client, outsider, serve, tls: { certFile: own.certFile, keyFile: own.keyFile, clientCaFile } }
 }
 
-describe('the status server with client certificates', { skip: interopSkip() }, () => {
-  it('serves clients of its authority, and only probes to others', async t => {
+describe('the HTTPS status server with client certificates', { skip: interopSkip() }, () => {
+  it('serves clients with a certificate from its CA, and only health probes to other clients', async t => {
     const { client, outsider, serve, tls } = site(t)
     const { ask, lines } = await serve({ tls })
     assert.match(lines.join(), /on https:\/\/127/)
@@ -54,7 +54,7 @@ describe('the status server with client certificates', { skip: interopSkip() }, 
     assert.equal(await ask('/readyz'), '200 ok\n')
   })
 
-  it('requires the token as well if there is one', async t => {
+  it('also requires the bearer token if one is configured', async t => {
     const { directory, client, serve, tls } = site(t)
     const tokenFile = join(directory, 'token')
     writeFileSync(tokenFile, '0123456789abcdef')
@@ -65,7 +65,7 @@ describe('the status server with client certificates', { skip: interopSkip() }, 
     assert.match(await ask('/metrics', { ...client, headers }), /^200/)
   })
 
-  it('follows a change of the authority, also for open connections and resumed sessions', async t => {
+  it('applies a change of the client CA, even to open connections and resumed sessions', async t => {
     const { client, outsider, serve, tls } = site(t)
     const { ask, server } = await serve({ tls })
     const agent = new Agent(client)
@@ -79,7 +79,7 @@ describe('the status server with client certificates', { skip: interopSkip() }, 
     assert.match(await ask('/metrics', outsider), /^200/)
   })
 
-  it('does not listen with invalid files, and names the file', async t => {
+  it('does not listen with an invalid certificate or key file, and names the file', async t => {
     const { directory, client, serve, tls } = site(t)
     const empty = join(directory, 'empty')
     writeFileSync(empty, '')

@@ -20,7 +20,7 @@ const WIDE = 1200
 const PHONE = 375
 const MARKUP = '<img src=x onerror=console.error(1)></script>'
 
-describe('the data on the status page', { skip: unless('chromium') }, () => {
+describe("the status page's section on locks, queues and maps", { skip: unless('chromium') }, () => {
   const clusters: Cluster[] = []
   const urls: string[] = []
   let browser: Chromium
@@ -53,7 +53,7 @@ describe('the data on the status page', { skip: unless('chromium') }, () => {
     await Promise.all(clusters.map(cluster => cluster.close()))
   })
 
-  it('distinguishes unknown from empty', async () => {
+  it('distinguishes an unknown state from an empty state', async () => {
     const port = await freePort()
     await start(1, port)
     await browser.open(urls[0]!)
@@ -64,7 +64,7 @@ describe('the data on the status page', { skip: unless('chromium') }, () => {
     await fits('empty')
   })
 
-  it('is shown before the ring', async () => {
+  it('is shown above the details of the ring', async () => {
     await node(2).lock('invoice/2041')
     for (const id of [1, 3]) await lockInSession(node(id), `worker-${id}`, 'billing', 'invoice/2041')
     await lockInSession(node(2), 'cron', '', 'backup')
@@ -88,7 +88,7 @@ describe('the data on the status page', { skip: unless('chromium') }, () => {
     await fits('narrow', PHONE, 1700)
   })
 
-  it('has no names by default, and never values', async () => {
+  it('hides names by default, and never shows values', async () => {
     await node(2).channel('news')
     const all = async (url: string) =>
       (

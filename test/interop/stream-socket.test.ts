@@ -25,8 +25,8 @@ async function connectAs(daemon: SingleDaemon, uid: number, groups: number[] = [
   return (await daemon.run('--input-type=module', '-e', program)).stdout.trim()
 }
 
-describe('the stream socket', { skip: interopSkip() }, () => {
-  it("admits uidgid on the native engine, even if another user has taken a client's directory", async t => {
+describe("the daemon's IPC stream socket", { skip: interopSkip() }, () => {
+  it("admits uidgid users on the native engine, even if another user has taken a client's directory", async t => {
     const prefix = `stream-native-${process.pid}-`
     const daemon = await SingleDaemon.start(prefix, { more: UIDGID })
     t.after(() => daemon.end())
@@ -40,7 +40,7 @@ describe('the stream socket', { skip: interopSkip() }, () => {
     await daemon.child.until(/Denied connection attempt from 61001:61001/)
   })
 
-  it('admits only its group on the portable engine, and only in its network namespace', async t => {
+  it('admits only ipc_group members on the portable engine, and only in its network namespace', async t => {
     const more = `${UIDGID}system {\nipc_group: ${GROUP}\n}\n`
     const daemon = await SingleDaemon.start(`stream-portable-${process.pid}-`, {
       more,

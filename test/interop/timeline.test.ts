@@ -58,7 +58,7 @@ const OVERLAPS = `(() => {
     .map(([other]) => text + ' / ' + other))
 })()`
 
-describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS }, () => {
+describe("the simulator's HTML timeline of a partition and a merge", { skip, timeout: DEADLINE_MS }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-timeline-'))
   let page: Chromium
 
@@ -96,7 +96,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     assert.deepEqual(names, ['node 1', 'node 2', 'node 3'])
   })
 
-  it('gives the sides different colours, and the merged ring one', async () => {
+  it('colours the sides of the partition differently, and the merged ring uniformly', async () => {
     const lanes: Seen[][] = []
     for (const lane of [1, 2, 3]) {
       const phases = await page.evaluate<Seen[]>(phasesOf(lane))
@@ -114,7 +114,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     assert.match(one[1]!.label, /Operational in 1\.[0-9a-f]+/)
   })
 
-  it('shows the fault with its sides, and what the nodes concluded', async () => {
+  it('shows the partition with its sides, and the failures that the nodes detected', async () => {
     const faults = await page.evaluate<string[]>(
       `[...document.querySelectorAll('[data-lane="cluster"] [data-item^="f"]')].map(each => each.querySelector('text').textContent)`,
     )
@@ -143,7 +143,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     }
   })
 
-  it('lets no two names cover each other, at any zoom', async () => {
+  it('has no overlapping labels at any zoom level', async () => {
     for (let zoom = 0; zoom < 4; zoom++) {
       assert.deepEqual(await page.evaluate(OVERLAPS), [], `zoom ${zoom}`)
       await page.evaluate(`document.querySelector('[aria-label="Zoom in"]').click()`)
@@ -153,7 +153,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     await page.frame()
   })
 
-  it('is selected by keys: faults, then the lanes below, forth and back', async () => {
+  it('lets the arrow keys select faults and the lanes below them', async () => {
     await page.evaluate(`document.querySelector('.scroll').focus()`)
     await page.press('ArrowRight')
     assert.match(await page.evaluate(SELECTED), /^cluster, Partition \{1 2\} \| \{3\}/)
@@ -181,7 +181,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     assert.equal(await page.evaluate(FOCUSED), await page.evaluate(SELECTED))
   })
 
-  it('zooms and pans by keys and wheel, and shows the whole run again', async () => {
+  it('zooms and pans with keys and the mouse wheel, and resets to the whole run', async () => {
     const whole = await page.evaluate<number>(SHOWN)
     await page.press('+')
     const nearer = await page.evaluate<number>(SHOWN)
@@ -202,7 +202,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     assert.match(await page.evaluate(DETAILS), /Select anything/)
   })
 
-  it('is selected by the pointer and by the story', async () => {
+  it('lets the mouse or a line of the event log select an item', async () => {
     const middle = (selector: string) =>
       page.evaluate<{ x: number; y: number }>(`(() => {
         const box = document.querySelector('${selector}').getBoundingClientRect()
@@ -220,7 +220,7 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
     assert.match(await page.evaluate(SELECTED), /^node 3, Declared failed: Declares 1 2 failed: no consensus/)
   })
 
-  it('takes no text for markup, and complains of nothing', async () => {
+  it('never interprets text as markup, and logs no browser errors', async () => {
     assert.equal(await page.evaluate(`document.querySelectorAll('img, .line b, header b').length`), 0)
     assert.equal(await page.evaluate(`window.broken === undefined`), true)
     assert.equal(await page.evaluate(`document.title`), HOSTILE)
@@ -233,11 +233,11 @@ describe('the timeline of a partition and a merge', { skip, timeout: DEADLINE_MS
   })
 })
 
-describe('the timeline of a storm', { skip, timeout: DEADLINE_MS }, () => {
+describe("the simulator's HTML timeline of a run with many faults", { skip, timeout: DEADLINE_MS }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-timeline-'))
   after(() => rmSync(folder, { recursive: true, force: true }))
 
-  it('stays readable and small: what is too close together is drawn as one', async () => {
+  it('stays readable and small by merging items that are too close together', async () => {
     // Short faults, close upon each other, on many nodes.
     const faults = Array.from({ length: 60 }, (_, i) => ({
       atMs: 1500 + i * 100,

@@ -50,8 +50,8 @@ async function until(programs: readonly Child[], pattern: RegExp): Promise<RegEx
   return pattern.exec(outputOf(programs))!
 }
 
-describe('programs that work together', { skip: unless('loopback network') }, () => {
-  it('are short', () => {
+describe('the example programs in examples/together', { skip: unless('loopback network') }, () => {
+  it('stay within a line limit', () => {
     for (const name of readdirSync(SOURCES)) {
       const code = readFileSync(new URL(name, SOURCES), 'utf8')
         .split('\n')
@@ -60,12 +60,12 @@ describe('programs that work together', { skip: unless('loopback network') }, ()
     }
   })
 
-  it('chat, also with one that comes later', async () => {
+  it('deliver chat messages, even to a process that joins later', async () => {
     const programs = await start(['chat'], ['hello\n', ''])
     for (const program of programs) await until([program], /^node 1: hello$/m)
   })
 
-  it('count together, and print one at a time', async () => {
+  it('share a counter, and print one at a time under a lock', async () => {
     // The first requests may time out while the cluster is still starting, so the programs keep competing.
     const programs = await start(
       ['counter', 'printer'],
@@ -76,7 +76,7 @@ describe('programs that work together', { skip: unless('loopback network') }, ()
     await until(programs, /was not free within 3000 ms: process \d+ on node \d/)
   })
 
-  it('have one leader, and take over its leadership and its job when it is killed', async () => {
+  it('elect one leader, and take over its leadership and its job when it is killed', async () => {
     const jobs = Array.from({ length: 100 }, (_, i) => `${i}\n`).join('')
     const programs = await start(['election', 'jobs'], [jobs, '', ''])
     const [, node] = await until(programs, /node (\d) works in term/)

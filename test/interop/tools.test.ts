@@ -29,7 +29,9 @@ const ALL = [
 ]
 
 function repeats(tools: 'c' | 'ours', kinds: readonly DaemonKind[], setups: readonly ToolSetup[]): void {
-  describe(`${tools === 'c' ? "Debian's" : 'our'} tools with ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`${tools === 'c' ? "Debian's" : 'our'} tools with ${ringTitle(kinds)} match the recorded transcripts`, {
+    skip: interopSkip(),
+  }, () => {
     for (const setup of setups) {
       it(setup.scenario.files.join(', '), async t => {
         const run = await repeat(kinds, setup, tools)

@@ -163,14 +163,14 @@ describe("tshark's corosync dissectors", { skip }, () => {
     return verdicts(file)
   }
 
-  it('would complain: a 1.x join is decoded, a cut one is malformed', () => {
+  it('decode a 1.x join message, and flag a truncated one as malformed', () => {
     const [whole, cut] = examine('control.pcap', [JOIN_1X, JOIN_1X.subarray(0, 40)])
     assert.match(whole!.protocols, /:corosync_totemnet:corosync_totemsrp$/)
     assert.equal(whole!.complaint, '')
     assert.match(cut!.complaint, /Malformed/)
   })
 
-  it('treat our packets as those of real nodes, without complaint', () => {
+  it('treat our packets like those of C nodes, without warnings', () => {
     const theirs = ['udpu-join-leave', 'udpu-cpg-loss', 'udpu-recovery-encap', 'udp-partition-leave'].flatMap(name =>
       loadCapture(name).datagrams.map(datagram => datagram.payload),
     )

@@ -39,7 +39,7 @@ async function deviceSite(): Promise<CheckpointSite> {
   return new CheckpointSite(cluster, true)
 }
 
-describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
+describe('SA Forum checkpoints', { skip: interopSkip(), concurrency: true }, () => {
   for (const [title, create, hasDevice] of [
     ["on two nodes with the manuals' file", manualsSite, false],
     ['on two nodes with a quorum device', deviceSite, true],
@@ -89,7 +89,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
         assert.match(await site.ask(2, 'write stale'), /^error [56]$/)
       })
 
-      it('are served by the node that continued, even when it starts alone', async () => {
+      it('are served by the node that ran last, even when it restarts alone', async () => {
         await site.cutPower(2)
         await site.boot(1)
         assert.equal(await site.read(1), 'latest')
@@ -100,7 +100,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
   }
 
   describe('with two_node', () => {
-    it('continue on both sides of a partition, and the discarded writes are reported', async t => {
+    it('stay writable on both sides of a partition, and writes that the merge discards are reported', async t => {
       const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], { quorum: 'two_node: 1' }))
       t.after(() => site.cluster.down())
       // The replicas merge after the daemons. Until then, a side does not wait for a slow server of the other.
@@ -134,7 +134,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
     })
   })
 
-  describe('with a member list of three, whose nodes set their own ids', () => {
+  describe('with a three-member udpu list and no nodelist', () => {
     it('need a majority of the members', async t => {
       const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours', 'ours']))
       t.after(() => site.cluster.down())
@@ -157,7 +157,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
 })
 
 describe('the availability manager', { skip: interopSkip() }, () => {
-  it("starts an application with the manuals' file", async t => {
+  it('starts an application with the two-node configuration of corosync 1.x', async t => {
     const cluster = await ServiceCluster.create(['ours', 'ours'])
     t.after(() => cluster.down())
     writeOldFiles(cluster, () => MULTICAST, 'amf {\n  mode: enabled\n}')

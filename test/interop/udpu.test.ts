@@ -9,8 +9,8 @@ const ring = { transport: 'udpu', totem: SHORT_TIMERS } as const
 describeCombination({ kinds: ['ours', 'c', 'c'], ring, faults: 15, seed: 1 })
 describeCombination({ kinds: ['c', 'ours', 'ours'], ring, faults: 5, seed: 2 })
 
-describe('a ring with the fast path', { skip: interopSkip() }, () => {
-  it('turns it off while a C node is a member, and keeps one order', async t => {
+describe('a udpu ring with `fast_path: yes`', { skip: interopSkip() }, () => {
+  it('disables the fast path while a C node is a member, and keeps one total order', async t => {
     const { testbed, peers } = await createCluster(['c', 'ours', 'dgram', 'daemon'])
     t.after(() => testbed.down())
     testbed.configure({ ...ring, totem: `${SHORT_TIMERS}  fast_path: yes\n` })

@@ -5,4 +5,6 @@ import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testUpgradeFrom } from '../support/releases/upgrade.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the previous release', { skip: interopSkip() }, () => testUpgradeFrom(PREVIOUS_RELEASE, 'daemons'))
+describe('compatibility with the previous release', { skip: interopSkip() }, () =>
+  testUpgradeFrom(PREVIOUS_RELEASE, 'daemons'),
+)

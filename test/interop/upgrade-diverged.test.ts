@@ -60,15 +60,15 @@ for (const name of ['durable', 'maps'] as const) {
     [1, ''],
     [2, ''],
   ] as const) {
-    describe(`in the mode '${name}', node ${odd} has diverged ${missed ? 'and lacks a write' : 'in its log only'}`, () => {
+    describe(`in the mode '${name}', a replica on node ${odd} that has diverged ${missed ? 'and lacks a write' : 'in its log only'}`, () => {
       const diverged = () => diverge(MODES[name], odd, missed)
       const outcomes = (ofOdd: string) => NODES.map(node => (node === odd ? ofOdd : `serves a${missed}cde`))
 
-      it('and serves under 0.3.0', () => {
+      it('keeps serving under 0.3.0', () => {
         diverged().assertOutcomes(...outcomes('serves acde'))
       })
 
-      it('and halts if it is upgraded first, or with all others at once', () => {
+      it('halts if it is upgraded first, or together with all other nodes', () => {
         for (const how of ['close', 'kill'] as const) {
           const first = diverged().stop([odd], how).start([odd], NEW)
           first.assertOutcomes(...outcomes('halted'))
@@ -81,7 +81,7 @@ for (const name of ['durable', 'maps'] as const) {
         }
       })
 
-      it('and no order of a rolling upgrade overwrites an upgraded replica or ends without a majority', () => {
+      it('overwrites no upgraded replica, and leaves a majority, in any order of a rolling upgrade', () => {
         for (const order of ORDERS)
           for (const how of ['close', 'kill'] as const)
             for (const changesRing of [false, true]) upgrade(diverged(), order, how, changesRing)
@@ -90,8 +90,8 @@ for (const name of ['durable', 'maps'] as const) {
   }
 }
 
-describe('beside a replica of 0.3.0', () => {
-  it('an upgraded majority waits for an older replica that has the longest log, and continues without it', () => {
+describe('in a cluster that mixes this release with 0.3.0', () => {
+  it('an upgraded majority waits for an older replica with a longer, diverged log, which halts once upgraded', () => {
     const others = new DivergedCluster(releases, MODES.maps).write(1, 'bcd').stop(NODES)
     const cluster = new DivergedCluster(releases, MODES.maps).write(2, 'VWXYZ').stop(NODES).newRing()
     cluster.takeDisk(1, others).takeDisk(3, others).start([2]).start([1, 3], NEW)
@@ -99,14 +99,14 @@ describe('beside a replica of 0.3.0', () => {
     cluster.stop([2]).start([2], NEW).assertOutcomes('serves abcd', 'halted', 'serves abcd')
   })
 
-  it('each release commits on the reports of the other, also after a rollback', () => {
+  it('each release commits on the acknowledgements of the other, even after a rollback', () => {
     const cluster = new DivergedCluster(releases, MODES.maps).stop([1, 2]).start([1], NEW).write(3, 'b').write(1, 'c')
     cluster.start([2], NEW).stop([3]).start([3], NEW).stop([1]).write(2, 'd').stop([3]).start([3]).write(3, 'e')
     assert.equal(cluster.acknowledged, 'bcde')
   })
 
   for (const [name, mode] of Object.entries(MODES)) {
-    it(`no single fault or restart as either release loses a write in the mode '${name}'`, () => {
+    it(`no single fault or restart with either release loses a write in the mode '${name}'`, () => {
       assert.equal(searchBounds(mode, releases, 'running', { faults: 1 }), undefined)
     })
   }

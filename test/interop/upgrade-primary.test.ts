@@ -5,4 +5,4 @@ import { testPrimaryUpgrade } from '../support/releases/primary.js'
 import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the previous release', { skip: interopSkip() }, () => testPrimaryUpgrade(PREVIOUS_RELEASE))
+describe('compatibility with the previous release', { skip: interopSkip() }, () => testPrimaryUpgrade(PREVIOUS_RELEASE))

@@ -104,7 +104,7 @@ for (const kinds of RINGS) {
       }
 
     it(
-      'three nodes: one isolated, two killed, one back',
+      'gives quorum only to a majority of three nodes, through a partition, kills and a restart',
       votes(3, '', async votes => {
         await votes.are([1, 2, 3], '3/3/2 Q')
         await votes.split([1, 2], [3])
@@ -120,7 +120,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'two_node: waits for all, survives death and split, can be told not to wait',
+      'with two_node waits for both nodes unless overridden, and then survives a death or a partition',
       votes(
         2,
         LINES({ two_node: 1 }),
@@ -150,7 +150,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'last_man_standing with wait_for_all',
+      'with last_man_standing and wait_for_all lowers expected votes after nodes die',
       votes(3, LINES({ last_man_standing: 1, last_man_standing_window: WINDOW_MS, wait_for_all: 1 }), async votes => {
         const flags = 'WaitForAll LastManStanding'
         await votes.are([1, 2, 3], `3/3/2 Q ${flags}`)
@@ -170,7 +170,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'auto_tie_breaker with the lowest of two',
+      'with auto_tie_breaker keeps quorum on the lower node id when two nodes are partitioned',
       votes(2, LINES({ auto_tie_breaker: 1 }), async votes => {
         await votes.are([1, 2], '2/2/2 Q AutoTieBreaker')
         await votes.split([1], [2])
@@ -184,7 +184,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'auto_tie_breaker with a list, and wait_for_all',
+      'with wait_for_all and an auto_tie_breaker_node list decides partitions as the C daemon does',
       votes(3, LINES({ auto_tie_breaker: 1, auto_tie_breaker_node: '2 3', wait_for_all: 1 }), async votes => {
         const flags = 'WaitForAll AutoTieBreaker'
         await votes.are([1, 2, 3], `3/3/2 Q ${flags}`)
@@ -198,7 +198,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'allow_downscale and orderly stops',
+      'with allow_downscale lowers expected votes when nodes stop cleanly',
       votes(3, LINES({ allow_downscale: 1 }), async votes => {
         await votes.are([1, 2, 3], '3/3/2 Q AllowDownscale')
         assert.equal(await votes.cluster.stop(3), 0)
@@ -211,7 +211,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'expected votes and votes changed at run time',
+      'applies run-time changes of expected votes and node votes',
       votes(3, '', async votes => {
         const tool = async (node: number, ...args: string[]) =>
           (await votes.cluster.host(node).run('corosync-quorumtool', args)).code
@@ -246,7 +246,7 @@ for (const kinds of RINGS) {
     const device = `  device {\n    model: test\n    votes: 1\n    timeout: ${DEVICE_TIMEOUT_MS}\n    sync_timeout: ${SYNC_TIMEOUT_MS}\n  }\n`
 
     it(
-      'a quorum device: votes, silence, a split with and without polls',
+      "counts a quorum device's vote only while the device polls, including during a partition",
       votes(2, device, async votes => {
         const clients = await Promise.all([1, 2].map(node => connectedDevice(votes.cluster, node)))
         const [one, two] = clients as [Client, Client]
@@ -288,7 +288,7 @@ for (const kinds of RINGS) {
 
 for (const kinds of RINGS) {
   describe(`dynamic linear voting on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
-    it('half of the last primary membership is primary, less is not', async () => {
+    it('keeps a partition primary if it has at least half of the last primary membership', async () => {
       const cluster = await ServiceCluster.form(kinds, { quorum: '  provider: corosync_ykd\n' })
       try {
         const votes = new Votes(cluster)

@@ -16,7 +16,9 @@ const CHANGE_MS = 60_000
 
 const KINDS = allC(['ours', 'c', 'c', 'ours', 'c'])
 
-describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: interopSkip() }, () => {
+describe(`coordination state replicated on three of five nodes, on ${ringTitle(KINDS)},`, {
+  skip: interopSkip(),
+}, () => {
   let cluster: ServiceCluster
   const counts = new Map<number, HostProcess>()
 
@@ -68,7 +70,7 @@ describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: int
   })
   after(() => cluster?.down())
 
-  it('is what the maps of all daemons say', async () => {
+  it('has its shared_state settings in the cmap of both kinds of daemon', async () => {
     for (const node of [1, 2]) {
       const { stdout } = await cluster.host(node).run('corosync-cmapctl', ['nodelist.node.'])
       const lines = stdout.split('\n').filter(line => line.includes('shared_state'))
@@ -79,11 +81,11 @@ describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: int
     }
   })
 
-  it('is there for programs of the others', async () => {
+  it('is available to clients on the nodes without a replica', async () => {
     await locks(5)
   })
 
-  it('needs neither the others nor one of the three', async () => {
+  it('stays available after both nodes without a replica and one replica have died', async () => {
     for (const node of [4, 5]) await cluster.stop(node, 'SIGKILL')
     await cluster.settled([1, 2, 3])
     await locks(1)
@@ -92,7 +94,7 @@ describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: int
     for (const node of [1, 2]) await says(counts.get(node)!, /^voters 1 2 3$/m)
   })
 
-  it('moves to another node with the files', async () => {
+  it('moves to another node when shared_state is changed and reloaded', async () => {
     leaveOut(3, 5)
     cluster.start(4)
     await cluster.settled([1, 2, 4])

@@ -5,4 +5,4 @@ import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testWorkerUpgrade } from '../support/releases/workers.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('the previous release', { skip: interopSkip() }, () => testWorkerUpgrade(PREVIOUS_RELEASE))
+describe('compatibility with the previous release', { skip: interopSkip() }, () => testWorkerUpgrade(PREVIOUS_RELEASE))

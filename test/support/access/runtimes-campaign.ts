@@ -104,9 +104,9 @@ async function checkClient(runtime: readonly string[], [ipv4, ipv6, wrongIpv4, w
   assert.deepEqual(JSON.parse(client.stdout), Object.fromEntries(expected))
 }
 
-describe('TLS', () => {
+describe('TLS across JavaScript runtimes', () => {
   for (const [name, runtime] of runtimes) {
-    it(`with a listener on ${name}`, async t => {
+    it(`works with a server on ${name}`, async t => {
       const nodes = await Promise.all(listeners.map(async listen => ({ listen, port: await freePort() })))
       const server = start(runtime, 'server.mjs', nodes)
       t.after(() => server.stop())
@@ -116,7 +116,7 @@ describe('TLS', () => {
     })
   }
 
-  it(`is refused on Node.js ${REFUSED_VERSION}, with the versions that work`, async () => {
+  it(`is refused on Node.js ${REFUSED_VERSION}, with a message that names the supported versions`, async () => {
     for (const file of ['server.mjs', 'client.mjs'])
       await start(installNode(REFUSED_VERSION), file, []).until(/Error: corosync-ts needs Node\.js/)
   })

@@ -26,7 +26,7 @@ const CPU_LIMIT_MS = 300_000
 const SEEDS = 500
 
 export function testBrokenRules(histories: HistoryMutantTask['histories'], rules: readonly BrokenRule[]): void {
-  describe('the checks detect a mutant in which', { concurrency: 2 }, () => {
+  describe('random test histories detect an injected bug in which', { concurrency: 2 }, () => {
     for (const { words, change, fault: expected, focus, firstSeed } of rules) {
       it(words, async t => {
         const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS, focus, firstSeed }

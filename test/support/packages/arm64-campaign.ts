@@ -49,7 +49,7 @@ describe('the arm64 packages under qemu-user', () => {
   })
   after(() => testbed?.down())
 
-  it('name their architecture, and have the same program', () => {
+  it('declare their architecture, and contain the same program in deb and rpm', () => {
     const rpm = buildPackage('rpm', testbed.directory, '--arch', 'arm64')
     assert.equal(run('dpkg-deb', ['--field', deb, 'Architecture']), 'arm64\n')
     assert.equal(run('rpm', ['-qp', '--queryformat', '%{ARCH}', rpm]), 'aarch64')
@@ -69,12 +69,12 @@ describe('the arm64 packages under qemu-user', () => {
     await members('1,2')
   })
 
-  it('serve their tools, and carry messages', async () => {
+  it('run their tools against their daemon, and deliver messages', async () => {
     await tool('cpgverify', '-i', '50')
     assert.match(await tool('corosync-quorumtool'), /^Quorate: +Yes$/m)
   })
 
-  it('leave the ring when they are stopped', async () => {
+  it('run a daemon that leaves the ring cleanly on SIGTERM', async () => {
     assert.equal(await arm.daemon!.stop('SIGTERM', WAIT_MS), 0)
     await members('2')
   })

@@ -60,7 +60,7 @@ async function callRoute(server: Child): Promise<void> {
   assert.equal(await response.text(), 'counted', server.stderr)
 }
 
-describe('a stateDir survives a crash', () => {
+describe("an application's stateDir survives a crash", () => {
   before(async () => {
     write('package.json', '{ "private": true }')
     write('main.mjs', `${COUNTER_SOURCE}countStart()`)
@@ -70,17 +70,17 @@ describe('a stateDir survives a crash', () => {
   })
   after(() => rmSync(top, { recursive: true }))
 
-  it('in a bundle of webpack', async t => {
+  it('in a webpack bundle', async t => {
     await run('npx', 'webpack', './main.mjs', '--target=node', '--mode=production')
     t.diagnostic(await deploy('dist', 'main.js'))
   })
 
-  it('in a bundle of Rollup', async t => {
+  it('in a Rollup bundle', async t => {
     await run('npx', 'rollup', 'main.mjs', '--plugin=node-resolve', '--inlineDynamicImports', '--file=rollup/main.mjs')
     t.diagnostic(await deploy('rollup', 'main.mjs'))
   })
 
-  it('in a server bundle of Vite', async t => {
+  it('in a Vite server bundle', async t => {
     write('vite.config.mjs', 'export default { ssr: { noExternal: true } }')
     await run('npx', 'vite', 'build', '--ssr', 'main.mjs', '--outDir', 'vite')
     t.diagnostic(await deploy('vite', 'main.mjs'))

@@ -19,12 +19,12 @@ const MANIFESTS = join(RECIPES, 'statefulset.yaml')
 requireTools(TOOLS)
 
 describe('the Containerfile', () => {
-  it('passes dockerfile-utils', () => {
+  it('passes `dockerfile-utils lint`', () => {
     assert.equal(run('npx', ['--yes', 'dockerfile-utils@0.16.3', 'lint', join(RECIPES, 'Containerfile')]).trim(), '')
   })
 })
 
-describe('Compose', () => {
+describe('Docker Compose', () => {
   for (const name of ['compose.yaml', 'compose.daemon.yaml']) {
     it(`accepts ${name}`, () => {
       const command = ['AUTHKEY=/authkey', 'docker-compose', '-f', join(RECIPES, name), 'config', '--format', 'json']
@@ -66,12 +66,12 @@ describe('the Kubernetes API server', () => {
   })
   after(() => plane?.down())
 
-  it('refuses a misspelled field, and a pod that is not restricted', async () => {
+  it('rejects an example manifest with a misspelled field, or with a pod that violates PodSecurity', async () => {
     assert.match(await applyEdited('podManagementPolicy', 'podManagement'), /unknown field/)
     assert.match(await applyEdited('runAsNonRoot: true', 'runAsNonRoot: false'), /violate PodSecurity/)
   })
 
-  it('accepts the manifests without a warning', async () => {
+  it('accepts the example manifests without a warning', async () => {
     const { code, stdout, stderr } = await kubectl(
       'apply',
       '--validate=strict',

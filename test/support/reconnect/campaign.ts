@@ -12,7 +12,7 @@ function add(title: string, ...args: Parameters<typeof passes>): void {
   if (pattern.test(title)) it(title, () => passes(...args))
 }
 
-describe('a client that reconnects', { concurrency: 2 }, () => {
+describe('a daemon client with automatic reconnection', { concurrency: 2 }, () => {
   add('10 000 channels', 'tenThousandChannels', 'ours', { hasServer: true })
   for (const kind of ['ours', 'c'] as const) {
     for (const hasServer of [false, true]) {

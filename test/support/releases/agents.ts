@@ -75,7 +75,7 @@ export async function writeAgents(release: Release, folder: string): Promise<voi
 }
 
 export function testStoredAgents(folder: string, reader: () => Promise<Release>): void {
-  it('has the monitor settings and the node that is confirmed down, and starts the service when the agents return', async t => {
+  it('the availability manager restores monitor settings and a confirmed-down node, and then starts its service', async t => {
     const nodes = await nodesOnCopy(t, await reader(), folder, { part: 'agents' })
     await nodes.startAll()
     await nodes.ready()

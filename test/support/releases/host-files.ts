@@ -90,7 +90,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     return { programs, host }
   }
 
-  it('accepts the credential files over TLS, with their roles, prefixes and revocations', async t => {
+  it("an earlier release's credential files work over TLS, with their roles, prefixes and revocations", async t => {
     const { programs, host } = programsOnCopy(t)
     await startDaemon(programs)
     const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
@@ -102,7 +102,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
   })
 
   if (releaseHas(version, 'pipelinedWrites')) {
-    it('has the pipelined writes, and the copy of the credentials in the locks', async t => {
+    it("an earlier release's pipelined writes, and the credentials stored with its locks, are restored", async t => {
       const { programs, host } = programsOnCopy(t)
       await startDaemon(programs, PIPELINING)
       const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
@@ -115,7 +115,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     })
   }
 
-  it('starts no empty state on a host whose marker names another directory', async t => {
+  it("the coordination server starts no empty state if the host's marker file names another directory", async t => {
     const { programs, host } = programsOnCopy(t)
     await startDaemon(programs)
     const server = await programs.start('corosync-services serve', SERVING)
@@ -126,7 +126,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     )
   })
 
-  it('renews the certificate, which the old credential files then accept from a standalone node', async t => {
+  it("a standalone node with a renewed certificate is accepted by an earlier release's credential files", async t => {
     const { programs } = programsOnCopy(t)
     assert.match(await programs.services('init secrets --renew'), /for n1\.example\.org, localhost/)
     const ring = `--node-id 1 --nodes 127.0.0.1 --ring-port ${await freePort()}`

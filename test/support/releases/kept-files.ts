@@ -15,7 +15,9 @@ import { assertNothingSetAside, Nodes, WAIT } from './nodes.js'
 import { loadRelease, previousBuild, THIS_BUILD } from './release.js'
 
 export function testKeptFiles(): void {
-  it('0.3.0 leaves a diverged log that is kept, and opens that directory again', { timeout: 200_000 }, async t => {
+  it('0.3.0 reopens a state directory in which this release has set a diverged log aside, and leaves that log', {
+    timeout: 200_000,
+  }, async t => {
     const build = previousBuild('0.3.0')
     // Unlike the bundle, these modules expose the core.
     const library = await import(join(build, 'dist/src/index.js'))

@@ -131,14 +131,14 @@ export function testStoredPrimary(folder: string, build: () => string): void {
     assertNothingDamaged(stateDir)
   }
 
-  it('serves alone on the node that has stopped last', async t => {
+  it('a stored YKD primary component serves again on the node that stopped last, without its peers', async t => {
     const [nodes, cluster] = await startAlone(t, 'closed', 3)
     await nodes.ready()
     await checkData(nodes, cluster)
   })
 
   for (const [part, event] of Object.entries({ closed: 'has stopped first', killed: 'was killed with the others' })) {
-    it(`waits for the stored primary on a node that ${event}, and has the data after a forced recovery`, async t => {
+    it(`a node that ${event} waits for the stored primary component, and has the data after a forced recovery`, async t => {
       const [nodes, cluster, lines] = await startAlone(t, part, 1)
       const isOutside = async () =>
         !(await cluster.serviceStatus()).some(({ isReady }) => isReady) && lines.some(line => OUTSIDE.test(line))
@@ -184,7 +184,7 @@ export function testPrimaryUpgrade(version: ReleasedVersion): void {
     assertNothingDamaged(site.folder)
   })
 
-  it(`an upgraded primary component keeps its data beside a new, busy host that runs ${version}`, async t => {
+  it(`an upgraded primary component keeps its data when a new, busy host that runs ${version} joins`, async t => {
     const previous = previousBuild(version)
     const site = new PrimarySite(await Testbed.create({ hosts: NODES.length }))
     t.after(() => site.testbed.down())

@@ -71,7 +71,9 @@ export function testRollbackFiles(version: ReleasedVersion): void {
   const hasAgents = releaseHas(version, 'runStates')
   const hasPrimary = releaseHas(version, 'primaryComponent')
 
-  describe(`${version}, on files that were written with the hold`, { timeout: 300_000 }, () => {
+  describe(`release ${version}, on files that this release wrote with the feature level held back,`, {
+    timeout: 300_000,
+  }, () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
     const reader = () => loadRelease(previousBuild(version))
     before(async () => {
@@ -88,7 +90,7 @@ export function testRollbackFiles(version: ReleasedVersion): void {
     if (hasAgents) testStoredAgents(folder, reader)
     if (hasPrimary) testStoredPrimary(folder, () => previousBuild(version))
 
-    it('refuses them on all nodes after the switch, and leaves them unchanged', async t => {
+    it('refuses the files on all nodes once the level has been raised, and leaves them unchanged', async t => {
       const upgraded = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'closed' })
       await upgraded.startAll()
       await upgraded.ready()

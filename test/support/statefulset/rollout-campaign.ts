@@ -121,7 +121,7 @@ for (const [manifest, name, first] of [
     const [low, middle, high] = pods.names
     const file = join(RECIPES, manifest)
 
-    it('starts all pods before any is ready', async () => {
+    it('starts all pods without waiting for any to be ready', async () => {
       await plane.output('apply', '--validate=strict', '--warnings-as-errors', '-f', file)
       for (const pod of pods.names) await pods.report(pod, 'unready')
       for (const pod of pods.names) await pods.report(pod, 'ready')
@@ -141,7 +141,7 @@ for (const [manifest, name, first] of [
 
     if (name === 'app') return
 
-    it('keeps a pod that is not ready unless the others are a reachable majority', async () => {
+    it('does not replace an unready pod unless the other pods are a reachable majority', async () => {
       await pods.changeTemplate()
       await pods.report(low, 'unready')
       await pods.report(middle, 'unready')
@@ -153,7 +153,7 @@ for (const [manifest, name, first] of [
       await pods.report(low, 'ready')
     })
 
-    it('keeps a ready pod whose check fails, or that the disruption budget protects', async () => {
+    it('does not replace a ready pod whose pre-stop check fails, or that the disruption budget protects', async () => {
       writeFileSync(plane.path(`bin/${high}`), 'the certificate has expired')
       await pods.stalls(/may not stop: the certificate has expired/, [])
       rmSync(plane.path(`bin/${high}`))
@@ -165,12 +165,12 @@ for (const [manifest, name, first] of [
       await budget(1)
     })
 
-    it('waits for minReadySeconds before each pod', async () => {
+    it('waits for minReadySeconds before it replaces each pod', async () => {
       await pods.changeTemplate(4)
       await pods.completes([high, middle, low], 4000)
     })
 
-    it('takes over a StatefulSet with rolling updates', async () => {
+    it('takes over a StatefulSet that was created with the RollingUpdate strategy', async () => {
       await plane.output('delete', `statefulset/${name}`, '--wait=false')
       const rolling = readFileSync(file, 'utf8').replace('type: OnDelete', 'type: RollingUpdate')
       writeFileSync(plane.path('rolling.yaml'), rolling)

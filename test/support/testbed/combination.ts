@@ -82,7 +82,7 @@ export function describeCombination(combination: Combination): void {
     })
     after(() => testbed?.down())
 
-    it('forms', async () => {
+    it('forms with all nodes', async () => {
       for (const peer of peers) peer.start()
       for (const peer of peers) await hasFullRing(peer, peers.length)
     })
@@ -101,7 +101,7 @@ export function describeCombination(combination: Combination): void {
 
     for (const lossy of [false, true]) {
       for (const [bytes, count, lossyCount] of LOADS) {
-        it(`carries ${bytes} B both ways${lossy ? ` with ${LOSS_PERCENT} % loss` : ''}`, async t => {
+        it(`delivers ${bytes} B messages in both directions${lossy ? ` with ${LOSS_PERCENT} % loss` : ''}`, async t => {
           if (lossy) someC.host.loss(LOSS_PERCENT)
           try {
             const amount = lossy ? lossyCount : count
@@ -126,7 +126,7 @@ export function describeCombination(combination: Combination): void {
       })
     })
 
-    it('sees every node leave in order', async () => {
+    it('lets every node leave cleanly, one after the other', async () => {
       for (const [i, peer] of peers.entries()) {
         assert.equal(await peer.stop(), 0)
         const rest = peers.slice(i + 1)

@@ -61,12 +61,12 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
     })
     after(() => testbed?.down())
 
-    it('forms', async () => {
+    it('forms with all nodes', async () => {
       for (const each of peers) each.start()
       await converged(peers, ALL, SETTLE_MS)
     })
 
-    it('delivers messages of both in one order', async () => {
+    it('delivers the messages of C nodes and our node in one total order', async () => {
       const senders = [peer(own), peer(others[0]!)]
       const largest = (sender: Peer) => (version === '1.4' && sender.node !== own ? LARGEST_FROM_14 : Infinity)
       for (const [bytes, count] of LOADS) {
@@ -84,7 +84,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
     })
 
     if (ring.rrp !== undefined) {
-      it('continues without ring 1, notices it, and takes it back', async () => {
+      it('marks a cut redundant ring 1 as faulty, and recovers it automatically', async () => {
         testbed.host(own).cut(1)
         await Promise.all(peers.map(each => ringsShow(each, /FAULTY/)))
         await converged(peers, ALL, SETTLE_MS)
@@ -93,7 +93,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
         await converged(peers, ALL, SETTLE_MS)
       })
 
-      it('continues without ring 0, and takes it back when told', async () => {
+      it('marks a cut redundant ring 0 as faulty, and re-enables it on corosync-cfgtool -r', async () => {
         testbed.host(others[0]!).cut(0)
         await Promise.all(peers.map(each => ringsShow(each, /FAULTY/)))
         testbed.host(others[0]!).heal(0)
@@ -105,7 +105,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
 
     for (const victim of [own, others[0]!]) {
       const name = victim === own ? 'ours' : 'a legacy node'
-      it(`goes on when ${name} is killed, and takes it back`, async () => {
+      it(`continues when ${name} is killed, and readmits it`, async () => {
         await peer(victim).kill()
         const rest = ALL.filter(node => node !== victim)
         await converged(allBut(victim), rest, SETTLE_MS)
@@ -113,7 +113,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
         await converged(peers, ALL, SETTLE_MS)
       })
 
-      it(`takes ${name} back after it stood still`, async () => {
+      it(`readmits ${name} after it was frozen`, async () => {
         peer(victim).engine.signal('SIGSTOP')
         await pause(FROZEN_MS)
         peer(victim).engine.signal('SIGCONT')
@@ -121,7 +121,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
       })
     }
 
-    it('falls apart without the network, and comes together again', async () => {
+    it('splits when our node is disconnected, and merges again', async () => {
       for (let link = 0; link < testbed.links; link++) testbed.host(own).cut(link)
       await converged(allBut(own), others, SETTLE_MS)
       await converged([peer(own)], [own], SETTLE_MS)
@@ -142,7 +142,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
       })
     }
 
-    it('sees ours leave', async () => {
+    it('continues after our node leaves cleanly', async () => {
       assert.equal(await peer(own).stop(), 0)
       await converged(allBut(own), others, SETTLE_MS)
     })

@@ -152,7 +152,7 @@ for (const transport of ['knet', 'udpu']) {
       assert.doesNotMatch(node(WINDOWS).log, /"level":"(error|crit)"|chmod/)
     })
 
-    it('refuses a Unix socket, and a second node on its port or in its directory', async () => {
+    it('refuses to listen on a Unix socket, and refuses a second node on its port or in its directory', async () => {
       const second = new Member(testbed.host(WINDOWS))
       const same = options(WINDOWS)
       try {
@@ -167,7 +167,7 @@ for (const transport of ['knet', 'udpu']) {
       }
     })
 
-    it('loses its lock when it is killed, and catches up', async () => {
+    it('loses its lock when it is killed, and catches up after a restart', async () => {
       const fence = await node(WINDOWS).call('lock', 'first')
       await kill(WINDOWS)
       assert.ok((await node(1).call('lock', 'first')) > fence)
@@ -185,7 +185,7 @@ for (const transport of ['knet', 'udpu']) {
       await agreed()
     })
 
-    it('returns after a partition, and works with packet loss', async () => {
+    it('rejoins after a partition, and works despite packet loss', async () => {
       const host = testbed.host(WINDOWS)
       host.cut()
       await Promise.all([ring(1, 2), ring(WINDOWS)])

@@ -149,7 +149,7 @@ const HISTORIES: Record<string, (ring: Parked) => void> = {
   'F5 in a round that was never started': ring => ring.fast.roundCompleted(ring.lender, 1),
 }
 
-describe('the checkers of the fast path find', () => {
+describe("the simulator's checker of the Totem fast path (rules F1 to F5, and D8) finds", () => {
   for (const [title, write] of Object.entries(HISTORIES)) {
     it(title, () => {
       const ring = new Parked()
