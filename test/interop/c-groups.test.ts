@@ -113,12 +113,12 @@ describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
   })
 
   for (const [name, title] of Object.entries({
-    membership: 'join, iterate, leave and rejoin, and check their arguments',
+    membership: 'join, list, leave and rejoin groups, and check their arguments',
     sizes: 'send messages of any size and in any number of parts',
     polling: 'keep the descriptor readable exactly while events are pending',
-    callbacks: 'let a callback dispatch and finalize',
+    callbacks: 'let a callback call dispatch and finalize',
     cancellation: 'keep a handle usable after its dispatch thread is cancelled',
-    forking: 'pass handles to a child, and deliver its last messages before its leave',
+    forking: 'pass handles to a forked child, and deliver its last messages before its leave event',
     quorum: 'report quorum and votes as corosync 1.4 does',
   }))
     it(title, async () => {

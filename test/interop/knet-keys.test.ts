@@ -210,7 +210,7 @@ const REPLAY = fileURLToPath(new URL('../support/captures/replay-datagrams.js', 
  * of a restarted node, and old packets for new ones. So only traffic from after its formation is replayed to it.
  */
 const SESSIONS = [
-  { kinds: ['c', 'daemon', 'c'], from: 'its formation on' },
+  { kinds: ['c', 'daemon', 'c'], from: 'the formation of the ring' },
   { kinds: ['daemon', 'daemon', 'daemon'], from: 'its beginning' },
 ] as const
 

@@ -47,7 +47,7 @@ const LOADS = [
 
 RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row) => {
   const ring: KnetRing = { compression, mode, crypto, path, links, ip, kinds }
-  const title = `${kinds.join(', ')} over ${links} ${mode} of IPv${ip}, ${crypto}, ${compression}, path ${path}`
+  const title = `a knet ring (${kinds.join(', ')}; links: ${links} ${mode}; IPv${ip}; ${crypto}; ${compression}; MTU ${path})`
   describe(title, { skip: interopSkip() }, () => {
     let testbed: Testbed
     let peers: Peer[]

@@ -16,7 +16,7 @@ import type { Testbed } from '../support/testbed/testbed.js'
 
 const CLEAR = '  secauth: off\n'
 const RINGS: readonly [string, LegacyRing][] = [
-  ['udp in the clear', { transport: 'udp', totem: CLEAR }],
+  ['unencrypted udp', { transport: 'udp', totem: CLEAR }],
   ['udpu with the default security', { transport: 'udpu' }],
   ['broadcast', { transport: 'broadcast', totem: CLEAR }],
   ['two rings, passive', { transport: 'udp', rrp: 'passive', totem: CLEAR }],

@@ -108,10 +108,10 @@ describe('the recording of a ring of two C daemons, an embedded node and our dae
   })
 
   const tamperings: [string, RegExp, () => string, RegExp, (lines: string[], at: number) => void][] = [
-    ['two messages that change places', /B6|D4/, () => peers[0]!.traceFiles[0]!, /"message"/, swap],
-    ['a message that is missing', /D2/, () => peers[0]!.traceFiles[0]!, /"message"/, drop],
-    ['two packets that change places', /D5|D7/, () => engineFile, /"delivered"/, swap],
-    ['a packet that is missing', /D5/, () => engineFile, /"delivered"/, drop],
+    ['two swapped messages', /B6|D4/, () => peers[0]!.traceFiles[0]!, /"message"/, swap],
+    ['a missing message', /D2/, () => peers[0]!.traceFiles[0]!, /"message"/, drop],
+    ['two swapped packets', /D5|D7/, () => engineFile, /"delivered"/, swap],
+    ['a missing packet', /D5/, () => engineFile, /"delivered"/, drop],
   ]
   for (const [what, properties, original, event, tamper] of tamperings) {
     it(`fails corosync-sim check when it is altered to contain ${what}`, () => {

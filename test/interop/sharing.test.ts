@@ -103,7 +103,7 @@ function heldBy(node: number, { stdout }: HostProcess): Held[] {
 
 for (const isHosted of [true, false]) {
   for (const kinds of ringsOfOurs(isHosted ? ['ours', 'c', 'c'] : ['ours', 'ours', 'ours'])) {
-    const title = `a lock on ${ringTitle(kinds)}${isHosted ? ', with hosts of shared services' : ''}`
+    const title = `a lock on ${ringTitle(kinds)}${isHosted ? ' with coordination servers' : ''}`
     describe(title, { skip: interopSkip() }, () => {
       let sharing: Sharing
       let holder: Held

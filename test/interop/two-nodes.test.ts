@@ -41,7 +41,7 @@ async function deviceSite(): Promise<CheckpointSite> {
 
 describe('SA Forum checkpoints', { skip: interopSkip(), concurrency: true }, () => {
   for (const [title, create, hasDevice] of [
-    ["on two nodes with the manuals' file", manualsSite, false],
+    ['on two nodes with the configuration of corosync 1.x', manualsSite, false],
     ['on two nodes with a quorum device', deviceSite, true],
   ] as const) {
     describe(title, { concurrency: false }, () => {

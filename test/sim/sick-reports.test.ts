@@ -103,7 +103,7 @@ describe('a node that stalls the ring without leaving it', () => {
 describe('crash loop detection', () => {
   for (const [how, faults] of [
     ['with death notices', repeat({ kind: 'crash', host: 1, forMs: 1000 }, 5, 2000)],
-    ['that is faster than the timeouts', repeat(powerOff(1, 1000), 5, 2000)],
+    ['even if it restarts before any timeout expires', repeat(powerOff(1, 1000), 5, 2000)],
   ] as const) {
     it(`reports a node that crashes repeatedly, ${how}`, () => {
       const { named, logs } = observe({ nodes: 3, gapMs: 3000 }, faults, 10_000)

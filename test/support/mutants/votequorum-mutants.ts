@@ -48,7 +48,7 @@ const without =
 
 /** The faults that are also detectable on whole nodes. */
 export const BREAKS: Readonly<Record<string, Break>> = {
-  'the quorum falls whenever votes go': ({ state }) => {
+  'the quorum threshold drops whenever votes are lost': ({ state }) => {
     replace(
       state,
       'calculate',
@@ -57,25 +57,26 @@ export const BREAKS: Readonly<Record<string, Break>> = {
           old(true, ...rest),
     )
   },
-  'nobody is believed to be quorate': service => rewriteFlags(service, flags => flags & ~NodeFlag.QUORATE),
+  'the quorate flag of every node is ignored': service => rewriteFlags(service, flags => flags & ~NodeFlag.QUORATE),
   'a late poll has no consequences': ({ device }) => {
     replace(device, 'pollOverdue', () => () => {
       device.deadline = Number.POSITIVE_INFINITY
       device.awaited = false
     })
   },
-  'what is read at run time is not told': service => replace(service, 'sendNodeInfo', () => () => {}),
+  'run-time configuration changes are not sent to other nodes': service =>
+    replace(service, 'sendNodeInfo', () => () => {}),
 }
 
 export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
   ...Object.fromEntries(Object.entries(BREAKS).map(([name, breakIt]) => [name, broken(breakIt)])),
-  'half of the votes is a quorum': broken(({ state }) => {
+  'half of the votes suffice for quorum': broken(({ state }) => {
     replace(state, 'calculate', old => (...args) => {
       const { quorum, total } = old(...args)
       return { quorum: Math.max(1, quorum - (state.highestExpected % 2 === 0 ? 1 : 0)), total }
     })
   }),
-  'the quorum never falls': broken(({ state }) => {
+  'the quorum threshold never drops': broken(({ state }) => {
     replace(
       state,
       'calculate',
@@ -84,9 +85,9 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
           old(false, ...rest),
     )
   }),
-  'two_node is not known': broken(({ state }) => freeze(state, 'twoNode', false)),
-  'nobody waits for all': broken(({ state }) => replace(state, 'setWaiting', old => () => old(false))),
-  'who waits for all waits for ever': broken(({ state }) => replace(state, 'setWaiting', old => () => old(true))),
+  'two_node is ignored': broken(({ state }) => freeze(state, 'twoNode', false)),
+  'wait_for_all never waits': broken(({ state }) => replace(state, 'setWaiting', old => () => old(false))),
+  'wait_for_all waits forever': broken(({ state }) => replace(state, 'setWaiting', old => () => old(true))),
   'the window of last_man_standing never ends': broken(service => {
     replace(service, 'expire', old => now => {
       const recalculate = service.state.recalculate.bind(service.state)
@@ -97,27 +98,31 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
       service.state.recalculate = recalculate
     })
   }),
-  'the tie breaker does not look who is there': broken(({ state }) => replace(state, 'isMember', () => () => true)),
-  'a list of tie breakers forgets who was there before': broken(({ state }) => freeze(state, 'previousMembers', [])),
-  'downscaling is not known': broken(({ state }) => freeze(state, 'allowDownscale', false)),
-  'the barrier is not set': broken(({ state }) => freeze(state, 'barrier', 0)),
-  'a device always votes': broken(({ state }) => replace(state, 'totalVotes', old => () => old(true))),
-  'a synchronisation does not wait for the device': broken(({ device }) => {
+  'the tie-breaker ignores which nodes are members': broken(({ state }) =>
+    replace(state, 'isMember', () => () => true),
+  ),
+  'a tie-breaker list ignores the previous membership': broken(({ state }) => freeze(state, 'previousMembers', [])),
+  'allow_downscale is ignored': broken(({ state }) => freeze(state, 'allowDownscale', false)),
+  'the expected votes barrier is never set': broken(({ state }) => freeze(state, 'barrier', 0)),
+  'a quorum device always votes': broken(({ state }) => replace(state, 'totalVotes', old => () => old(true))),
+  'synchronisation does not wait for the quorum device': broken(({ device }) => {
     replace(device, 'syncBegins', old => () => {
       old()
       device.awaited = false
     })
   }),
   'the master does not win': broken(({ state }) => freeze(state, 'masterWins', false)),
-  'everybody is believed to wait': broken(service => rewriteFlags(service, flags => flags | NodeFlag.WFA_STATUS)),
-  'who leaves is counted on': broken(service => rewriteFlags(service, flags => flags & ~NodeFlag.LEAVING)),
-  'who is gone is counted on': broken(service => {
+  'every node is treated as waiting under wait_for_all': broken(service =>
+    rewriteFlags(service, flags => flags | NodeFlag.WFA_STATUS),
+  ),
+  'the leaving flag of a node is ignored': broken(service => rewriteFlags(service, flags => flags & ~NodeFlag.LEAVING)),
+  'dead nodes are still counted as members': broken(service => {
     replace(service.sync, 'init', old => (transitional, members, ring) => {
       old(transitional, members, ring)
       for (const node of service.state.nodes) if (node.state === NodeState.DEAD) node.state = NodeState.MEMBER
     })
   }),
-  'new nodes stand at the end of the list': broken(({ state }) => {
+  'new nodes are appended at the end of the node list': broken(({ state }) => {
     replace(state, 'add', old => nodeId => {
       const node = old(nodeId)
       state.nodes.splice(state.nodes.indexOf(node), 1)
@@ -125,7 +130,7 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
       return node
     })
   }),
-  'programs do not hear of expected votes': broken(({ library }) => {
+  'clients are not notified of changed expected votes': broken(({ library }) => {
     replace(library, 'expectedVotesChanged', () => () => {})
   }),
   'expected votes are not remembered': without('tracking'),

@@ -46,7 +46,7 @@ const SETTLE_MS = 20_000
 const FROZEN_MS = 3000
 
 export function describeLegacyCombination({ version, ours, ring, security, faults = 0 }: LegacyCombination): void {
-  const title = `${version}, ours ${ours}, ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}, ${security}, ${ring.rrp ?? 'one ring'}`
+  const title = `a ring of corosync ${version} and our node (${ours} id, ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}, ${security}, ${ring.rrp ?? 'one ring'})`
   describe(title, { skip: legacySkip(version) }, () => {
     let testbed: Testbed
     let peers: (LegacyPeer | LegacyRingMember)[]

@@ -91,7 +91,7 @@ describe('a simulator scenario file', () => {
     ['no node ids', s => delete s.nodeIds, /^nodeIds: is missing$/],
     ['too many nodes', s => s.nodeIds.push(...Array(381).keys()), /^nodeIds: expected 1 to 384 entries, found 385$/],
     [
-      'a node id twice',
+      'a duplicate node id',
       s => {
         s.nodeIds = [1, 2, 3, 2]
       },
@@ -106,7 +106,7 @@ describe('a simulator scenario file', () => {
       /^engine: expected one of node, ring, found "steam"$/,
     ],
     [
-      'a fault in no list',
+      'faults that are not a list',
       s => {
         s.faults = { 0: s.faults[0] }
       },
@@ -120,21 +120,25 @@ describe('a simulator scenario file', () => {
       /^faults\[0\]\.fault\.kind: expected one of partition, .*, found "meteor"$/,
     ],
     [
-      'a fault on nobody',
+      'a fault on a host that does not exist',
       s => {
         s.faults[0].fault.host = 4
       },
       /^faults\[0\]\.fault\.host: expected a whole number from 0 to 3, found 4$/,
     ],
-    ['a fault without its time', s => delete s.faults[0].fault.forMs, /^faults\[0\]\.fault\.forMs: is missing$/],
+    ['a fault without a duration', s => delete s.faults[0].fault.forMs, /^faults\[0\]\.fault\.forMs: is missing$/],
     [
-      'a field of another fault',
+      'a field that belongs to another kind of fault',
       s => {
         s.faults[0].fault.sides = []
       },
       /^faults\[0\]\.fault\.sides: unknown field$/,
     ],
-    ['a host on both sides', s => s.faults[1].fault.sides[1].push(0), /^faults\[1\]\.fault\.sides: 0 occurs twice$/],
+    [
+      'a host on both sides of a partition',
+      s => s.faults[1].fault.sides[1].push(0),
+      /^faults\[1\]\.fault\.sides: 0 occurs twice$/,
+    ],
     [
       'an unknown state',
       s => {
@@ -150,7 +154,7 @@ describe('a simulator scenario file', () => {
       /^faults\[1\]\.atMs: expected a number from 0 to 86400000, found -1$/,
     ],
     [
-      'no fault at all',
+      'null in place of a fault',
       s => {
         s.faults[1].fault = null
       },
@@ -164,35 +168,35 @@ describe('a simulator scenario file', () => {
       /^conditions\.loss: expected a number from 0 to 1, found 1.5$/,
     ],
     [
-      'text for a number',
+      'text in place of a number',
       s => {
         s.workload.gapMs = '5'
       },
       /^workload\.gapMs: expected a number from .*, found "5"$/,
     ],
     [
-      'a number for a flag',
+      'a number in place of a boolean',
       s => {
         s.bigEndian[2] = 1
       },
       /^bigEndian\[2\]: expected true or false, found 1$/,
     ],
     [
-      'a crooked ring',
+      'a ring buffer size that is not a power of two',
       s => {
         s.workload.slow = { takeMs: 1, takeEvents: 1, ringBytes: 3000, maxQueuedBytes: 0 }
       },
       /^workload\.slow\.ringBytes: expected a power of two, found 3000$/,
     ],
     [
-      'an unknown machine',
+      'an unknown state machine',
       s => {
         s.workload.replicas = { machine: 'turing', majority: true, gapMs: 5, churn: 0, chunkBytes: 100 }
       },
       /^workload\.replicas\.machine: expected one of keyValue, queue, found "turing"$/,
     ],
     [
-      'replicas that answer when committed, without a majority',
+      'replicas that acknowledge on commit but require no majority',
       s => {
         s.workload.replicas = {
           machine: 'queue',
@@ -206,14 +210,14 @@ describe('a simulator scenario file', () => {
       /^workload\.replicas\.committed: needs the majority$/,
     ],
     [
-      'replicas on disk that answer when a command is applied',
+      'durable replicas that acknowledge before commit',
       s => {
         s.workload.replicas = { machine: 'queue', majority: true, diskMs: 3, gapMs: 5, churn: 0, chunkBytes: 100 }
       },
       /^workload\.replicas\.diskMs: needs replicas that acknowledge on commit$/,
     ],
     [
-      'programs that wait for safe packets',
+      'a safe delivery workload on the full-node engine',
       s => {
         s.engine = 'node'
         s.workload.safe = true
@@ -221,21 +225,21 @@ describe('a simulator scenario file', () => {
       /^workload\.safe: needs the engine ring$/,
     ],
     [
-      'a disk damaged in a way that is none',
+      'disk damage with an unknown field',
       s => {
         s.faults[0].fault.disk = { kind: 'lost', bytes: 3 }
       },
       /^faults\[0\]\.fault\.disk\.bytes: unknown field$/,
     ],
     [
-      'a clock that stands still',
+      'a clock rate of zero',
       s => {
         s.clockRates = [1, 0, 1, 1]
       },
       /^clockRates\[1\]: expected a number from 0\.5 to 2, found 0$/,
     ],
     [
-      'a misconfigured host without a number where one is due',
+      'null in place of a numeric setting of a misconfigured host',
       s => {
         s.misconfigured = [{ host: 1, totem: { windowSize: null } }]
       },
@@ -250,7 +254,7 @@ describe('a simulator scenario file', () => {
       /^faults\[0\]\.fault\.link: expected a whole number from 0 to 1, found 2$/,
     ],
     [
-      'redundant rings on the wire of 3.x',
+      'redundant rings with the 3.x wire protocol',
       s => {
         s.rings = { mode: 'active' }
       },
@@ -264,7 +268,7 @@ describe('a simulator scenario file', () => {
       /^totem\.speed: unknown field$/,
     ],
     [
-      'a name of every object',
+      'a parameter named like an Object.prototype property',
       s => {
         s.totem.toString = 3
       },

@@ -100,14 +100,14 @@ describe("the simulator's slow CPG client", () => {
 
   const broken: [name: string, change: Change, message: RegExp][] = [
     [
-      'an event that does not come',
+      'a missing event',
       delivering((channel, nodeId, pid, buf, off, len) => {
         if (buf[0] !== 7) channel.deliver(nodeId, pid, buf, off, len)
       }),
       /not the next one/,
     ],
     [
-      'an event that comes twice',
+      'a duplicated event',
       delivering((channel, ...message) => {
         channel.deliver(...message)
         if (message[2][0] === 7) channel.deliver(...message)
@@ -115,14 +115,14 @@ describe("the simulator's slow CPG client", () => {
       /not the next one/,
     ],
     [
-      'an event of other bytes',
+      'an event with altered bytes',
       delivering((channel, nodeId, pid, buf, off, len) => {
         channel.deliver(nodeId, pid, buf[0] === 7 ? new Uint8Array(len) : buf, off, len)
       }),
       /not the next one/,
     ],
     [
-      'an event of another sender',
+      'an event with the wrong sender',
       delivering((channel, nodeId, pid, ...bytes) => channel.deliver(nodeId, pid + 1, ...bytes)),
       /not the next one/,
     ],

@@ -117,7 +117,7 @@ describe('a source code mutation', () => {
     out.join(' ');`
 
   const cases: readonly (readonly [string, Change, string])[] = [
-    ['without edits changes nothing', [], 'first 4 some'],
+    ['changes nothing if it has no edits', [], 'first 4 some'],
     ['skips a statement', skip('first'), '4 some'],
     ['moves a statement', moveAfter('first', 'last'), '4 some first'],
     ['forces the condition of an if', force('test', false), 'first some'],
@@ -125,8 +125,8 @@ describe('a source code mutation', () => {
     ['forces the condition of a conditional expression', force('choice', false), 'first 4 none'],
     ['replaces a value, whatever the precedence around it', set('factor', '$it + 1'), 'first 6 some'],
     ['removes a filter', unfiltered('list'), 'first 2 4 some'],
-    ['reuses the parts of a statement', rewrite('test', 'if (!$1) $2'), 'first 6 some'],
-    ['nests its edits', [...set('factor', '5'), ...rewrite('loop', '$it $it')], 'first 10 10 some'],
+    ['can rewrite a statement by reusing its parts', rewrite('test', 'if (!$1) $2'), 'first 6 some'],
+    ['applies nested edits', [...set('factor', '5'), ...rewrite('loop', '$it $it')], 'first 10 10 some'],
   ]
   for (const [name, change, result] of cases) {
     it(name, () => assert.equal(runInNewContext(applyChange(SOURCE, change)), result))

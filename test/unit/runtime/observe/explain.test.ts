@@ -266,21 +266,21 @@ describe('the explanation of why a node does not join', () => {
     refusals: [{ cause, from: '10.0.0.3', listedAs: 3, count: 9, last: 0 }],
   })
   const cases: readonly [string, JoiningFacts, RegExp][] = [
-    ['has another key', refused('key'), /another key/],
-    ['has the id of this node', refused('own id'), /nodeid as this node/],
-    ['speaks another protocol', refused('version'), /another protocol.*totem\.wire/],
+    ['reports a different key', refused('key'), /another key/],
+    ['reports that it has the id of the local node', refused('own id'), /nodeid as this node/],
+    ['reports a different wire protocol', refused('version'), /another protocol.*totem\.wire/],
     [
-      'sends from elsewhere',
+      'reports a source address that is not in the nodelist',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.9', nodeId: 3, count: 9, last: 0 }] },
       /an address that is not in the nodelist/,
     ],
     [
-      'has the id of another',
+      'reports that it uses the id of another node',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.3', listedAs: 3, nodeId: 2, count: 9, last: 0 }] },
       /claims to be node 2/,
     ],
     [
-      'does not seal, though some of its packets look sealed',
+      'reports missing encryption, even if some of its packets look encrypted',
       {
         ...facts,
         refusals: (['key', 'unsealed'] as const).map(cause => ({
@@ -293,33 +293,57 @@ describe('the explanation of why a node does not join', () => {
       },
       /does not encrypt its packets/,
     ],
-    ['is not listed here', refused('unknown node'), /is missing from the nodelist of this node/],
-    ['is listed by name', { ...refused('key'), addresses: ['n3'] }, /another key/],
     [
-      'is not to blame for another that uses its id',
+      'reports that it is missing from the local nodelist',
+      refused('unknown node'),
+      /is missing from the nodelist of this node/,
+    ],
+    [
+      'reports a different key for a node that is listed by host name',
+      { ...refused('key'), addresses: ['n3'] },
+      /another key/,
+    ],
+    [
+      'does not blame it when another node uses its id',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.2', listedAs: 2, nodeId: 3, count: 9, last: 0 }] },
       /its daemon is not running/,
     ],
-    ['has just started', { ...facts, links: [{ ...link, pingsHeard: 3, pongs: 1 }] }, /has just started or stopped/],
     [
-      'was killed a moment ago',
+      'reports that it has just started',
+      { ...facts, links: [{ ...link, pingsHeard: 3, pongs: 1 }] },
+      /has just started or stopped/,
+    ],
+    [
+      'reports that it has just stopped without leaving the ring',
       { ...facts, departure: 'ended', links: [{ ...link, connected: true, pingsSent: 2 }] },
       /stopped without leaving/,
     ],
-    ['does not hear this one', { ...facts, links: [{ ...link, pingsHeard: 3 }] }, /receives none from this node/],
     [
-      'answers, but its ring does not',
+      'reports that it receives no packets from the local node',
+      { ...facts, links: [{ ...link, pingsHeard: 3 }] },
+      /receives none from this node/,
+    ],
+    [
+      'reports that it answers pings but takes no part in forming the ring',
       { ...facts, links: [{ ...link, connected: true }] },
       /does not take part in forming the ring/,
     ],
     [
-      'is held for failed by another',
+      'reports that another node has declared it failed',
       { ...facts, links: [{ ...link, connected: true }], departure: 'refused', refusedBy: 2 },
       /declared failed by node 2/,
     ],
-    ['has left in order', { ...facts, departure: 'left' }, /left cleanly, and has sent nothing since\.$/],
-    ['does not run', facts, /its host answers: its daemon is not running/],
-    ['has no host', { ...facts, hostAnswers: false }, /its host does not answer/],
+    [
+      'reports that it has left cleanly',
+      { ...facts, departure: 'left' },
+      /left cleanly, and has sent nothing since\.$/,
+    ],
+    [
+      'reports that its host answers but its daemon is not running',
+      facts,
+      /its host answers: its daemon is not running/,
+    ],
+    ['reports that its host does not answer', { ...facts, hostAnswers: false }, /its host does not answer/],
   ]
   for (const [name, given, expected] of cases) {
     it(name, () => assert.match(explainAbsence(given).summary, expected))

@@ -79,10 +79,14 @@ describe('the evidence for a membership change', () => {
 
 describe('the explanation of a lost node', () => {
   const cases: readonly [string, Partial<LinkReading>, string][] = [
-    ['whose host refuses its pings has ended', { connected: false, down: 'unreachable' }, 'ended'],
-    ['of which nothing comes is silent', { connected: false, down: 'no-answer' }, 'silent'],
-    ['that still pings does not hear this one', { connected: false, down: 'no-answer', pings: 14 }, 'deaf'],
-    ['that answers pings, but no joins, is stuck', { pings: 14, pongs: 14 }, 'stuck'],
+    ['reports it as exited if its host refuses pings', { connected: false, down: 'unreachable' }, 'ended'],
+    ['reports it as silent if no packet arrives from it', { connected: false, down: 'no-answer' }, 'silent'],
+    [
+      'reports that it cannot receive if it still sends pings but answers none',
+      { connected: false, down: 'no-answer', pings: 14 },
+      'deaf',
+    ],
+    ['reports it as stuck if it answers pings but no join messages', { pings: 14, pongs: 14 }, 'stuck'],
   ]
   for (const [name, change, departure] of cases) {
     it(name, () => {

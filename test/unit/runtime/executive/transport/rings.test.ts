@@ -47,10 +47,10 @@ const faulty = (node: MadeUpNode) => node.loop.transport.rings()!.map(ring => ri
 
 describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
   for (const [name, options] of [
-    ['one ring, 1.4 in the clear', { rings: 1, mode: 'none', wire: '1.4' }],
-    ['two passive rings, sealed', { rings: 2, mode: 'passive', security: sealed(7) }],
-    ['two active rings in the clear', { rings: 2, mode: 'active', wire: '1.4' }],
-    ['two active rings, sealed, without offload', { rings: 2, mode: 'active', security: sealed(7), offload: false }],
+    ['one ring, 1.4, unencrypted', { rings: 1, mode: 'none', wire: '1.4' }],
+    ['two passive rings, encrypted', { rings: 2, mode: 'passive', security: sealed(7) }],
+    ['two active rings, unencrypted', { rings: 2, mode: 'active', wire: '1.4' }],
+    ['two active rings, encrypted, without offload', { rings: 2, mode: 'active', security: sealed(7), offload: false }],
   ] as const) {
     it(`delivers messages ahead of the token that was sent after them: ${name}`, async () => {
       const { a, b } = await pair(options)
