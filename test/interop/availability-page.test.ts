@@ -73,7 +73,7 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
     }
   })
 
-  it('is linked from the status page, and renders names as text', async () => {
+  it('is linked from the status page, and escapes HTML in names', async () => {
     await page.shows(/Applications that fail over/)
     await page.open(await page.evaluate(`document.getElementById('applications').href`))
     await page.shows(/Running, with standbys\./)

@@ -148,7 +148,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await program.exited, 5)
     })
 
-    it('SAM warns an unhealthy process, and kills it before the next one starts', async () => {
+    it('SAM sends a warning signal to an unhealthy process, and kills it before it starts a replacement', async () => {
       const { run, send, next, program } = sam()
       await run(`initialize 1500 ${RESTART};register;signal ${SIGUSR1};catch ${SIGUSR1};callback 1`)
       const pid = await run('pid')

@@ -99,7 +99,7 @@ describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurren
     await assert.rejects(back.removeNode(3), /node 3 is the last voter/)
   })
 
-  it('follows a node to a new address without a majority, and stores the address', async t => {
+  it("learns a node's new address even without a majority, and stores it", async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [one, two, three] = await site.found(1, 2, 3)
     await one.addNode({ nodeId: 9, address: '127.0.0.9', sharedState: false })
@@ -110,7 +110,7 @@ describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurren
     assert.equal(one.nodeList()[2]!.address, '127.0.0.33')
   })
 
-  it('follows two nodes that have swapped their addresses', async t => {
+  it('learns the new addresses of two nodes that have swapped them', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [one] = await site.found(1)
     const joined = [await site.join(2), await site.join(3)]

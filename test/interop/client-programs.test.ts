@@ -73,7 +73,7 @@ console.log('following')
 for await (const { key } of changes) console.log(key)
 `
 
-describe('an application that uses corosync-ts/client', { skip: interopSkip(), timeout: 3 * WAIT_MS }, () => {
+describe('the corosync-ts/client package', { skip: interopSkip(), timeout: 3 * WAIT_MS }, () => {
   const site = new StandaloneSite()
   const secrets = makeSecrets(join(site.home, 'secrets'))
   const otherCa = makeSecrets(join(site.home, 'other')).ca

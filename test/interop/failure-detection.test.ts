@@ -108,7 +108,7 @@ for (const [name, config] of RINGS) {
     })
 
     if (isKnet) {
-      it('keeps a daemon whose firewall rejects one link', async () => {
+      it('keeps a daemon as a member when its firewall rejects packets on one link', async () => {
         const before = rings()
         const chain = 'chain input { type filter hook input priority 0; iifname eth0 udp dport 5405 reject; }'
         cluster.host(3).network('nft', ['-f', '-'], `table inet wall { ${chain}; }\n`)

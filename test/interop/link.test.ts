@@ -36,7 +36,7 @@ afterEach(async () => {
   if (!skip) for (const host of [a, b]) await host.end()
 })
 
-describe('a network interface of the UDP transport', { skip, timeout: 60_000 }, () => {
+describe('a network interface', { skip, timeout: 60_000 }, () => {
   it('that goes down is detected at once, and traffic stops until it is up again', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))

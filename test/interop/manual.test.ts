@@ -23,7 +23,7 @@ async function save(file: string, page: string, name: string): Promise<void> {
   writeFileSync(join(PROJECT, file), exampleOf(page, name).replace('5405', `${await freePort()}`))
 }
 
-describe('the README', { timeout: 120_000 }, () => {
+describe('the guide to embedded nodes', { timeout: 120_000 }, () => {
   for (const [name, output] of [
     ['library', '{ pages: 3 }\n'],
     ['more', 'send mail\nhello\n'],

@@ -116,7 +116,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.match(await succeeds('node', '-e', failing), /at parseCommandLine \(file:.*\/dist\/src\/.*\.js:\d+:\d+\)/)
   })
 
-  it('starts nothing if startup is disabled, and reports that', async () => {
+  it('starts no daemon if startup is disabled, and reports that it is disabled', async () => {
     await succeeds('sed', '-i', 's/^START=.*/START=no/', '/etc/default/corosync')
     assert.match(await succeeds('/etc/init.d/corosync', 'start'), /not started: \/etc\/default\/corosync says START=no/)
     assert.equal((await run('/etc/init.d/corosync', 'status')).code, 3)

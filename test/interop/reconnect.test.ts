@@ -6,10 +6,12 @@ import { passes } from '../support/reconnect/run.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 describe('a daemon client with automatic reconnection', { skip: interopSkip(), concurrency: 4 }, () => {
-  it('keeps working in a busy cluster of our daemons', () => passes('restarts', 'ours', { hosts: 3 }))
-  it('keeps working in a busy cluster of C daemons with coordination servers', () =>
+  it('keeps working through daemon restarts in a busy cluster of our daemons', () =>
+    passes('restarts', 'ours', { hosts: 3 }))
+  it('keeps working through restarts in a busy cluster of C daemons with coordination servers', () =>
     passes('restarts', 'c', { hosts: 3, hasServer: true }))
-  it('has hundreds of channels in 64 MB of shared memory', () => passes('manyChannels', 'ours', { hasServer: true }))
+  it('keeps hundreds of event channels open within 64 MB of shared memory', () =>
+    passes('manyChannels', 'ours', { hasServer: true }))
   it('keeps its watches when its coordination server changes to another release', () =>
     passes('serverReleases', 'ours', { hasServer: true }))
   it('waits for a coordination server that restarts without its daemon', () => passes('serverOnly', 'ours'))

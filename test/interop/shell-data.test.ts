@@ -62,7 +62,7 @@ c.call("map.set", map="raw", key="out", value=c.call("map.get", map="raw", key="
     assert.match(await site.output(`script -qec '$cs get m escape' /dev/null`), /\\x1b\[2J/)
   })
 
-  it('watches a prefix, resumes after a revision, and exits when the pipe closes', async () => {
+  it('can watch a key prefix, resume after a revision, and exit when the output pipe closes', async () => {
     await site.output('$cs set w a1 old')
     const watch = site.start('exec $cs watch --json --require-quorum w a')
     await printed(watch, /"value":"old"/)

@@ -96,7 +96,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     await site.fails(`$cs lock -k 60 none -- sh -c '${script}'`, 7, /background processes/)
   })
 
-  it('outlives two nested locks', async () => {
+  it('keeps running after two nested lock commands have ended', async () => {
     await site.output(`$cs lock outer -- $cs lock inner -- sh -c '${daemon('nested')}'`)
     assert.ok(await isRunning('nested'))
   })

@@ -127,7 +127,7 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
     await fits('stale')
   })
 
-  it("comes from a daemon's coordination server, and is stale while that is frozen or dead", async t => {
+  it("gets its data from a daemon's coordination server, and is stale while the server is frozen or dead", async t => {
     const address = `127.0.0.1:${await freePort()}`
     const daemon = await SingleDaemon.start(`status-usage-${process.pid}-`, {
       more: `system {\nstatus_listen: ${address}\n}`,

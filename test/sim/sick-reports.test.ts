@@ -121,7 +121,7 @@ describe('crash loop detection', () => {
 describe('a removal by remove_slow_nodes', () => {
   const SLOW = { nodes: 3, totem: { removesSlowNodes: true } }
 
-  it('causes a warning at a reload, until the node is back', () => {
+  it('makes a configuration reload warn that it missed the node, until the node rejoins', () => {
     const warningsAt = (ms: number) => observe(SLOW, [pause(1, 1000)], ms).reports.map(missedReloadWarning)
     assert.match(warningsAt(900)[0]!, /did not reach node 2, which is kept out/)
     assert.match(warningsAt(1300)[1]!, /did not reach the other nodes, because this node is kept out/)

@@ -26,7 +26,7 @@ async function exportsIn(folder: string) {
 describe('private class members in the JavaScript bundles', async () => {
   const { withPlainMembers } = await import(`${DIST}../scripts/private-members.mjs`)
 
-  it('become properties with the same values, on the same lines', () => {
+  it('are compiled to plain properties, without changing values or line numbers', () => {
     const text = `class Base {
       static #count = 0;
       #given;

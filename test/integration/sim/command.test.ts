@@ -73,7 +73,7 @@ describe('corosync-sim run', () => {
     assert.deepEqual([status, /refused\.json/.test(stderr)], [2, true], stderr)
   })
 
-  it('runs replica histories, saves its progress, and prints one history', async () => {
+  it('simulates replicated state, saves its progress, and prints the history of one seed', async () => {
     const state = join(folder, 'replicas.json')
     const first = await simulate('replicas', '--histories', '2', '--resume', state)
     assert.equal(first.status, 0, first.stderr)
@@ -174,7 +174,7 @@ describe('corosync-sim replay', () => {
     assert.match(await lines('--debug'), /debug \[TOTEM\] entering GATHER/)
   })
 
-  it('draws a seed as one HTML file', async () => {
+  it('renders the run of a seed as one HTML timeline', async () => {
     const file = join(folder, 'run.html')
     const { status, stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'crash', '--html', file)
     assert.equal(status, 0)

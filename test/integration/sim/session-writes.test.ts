@@ -61,7 +61,7 @@ describe('a client that loses its lock in an outage', () => {
       await assert.rejects(client.map('m').set('n', 2), { name: 'ResultUnknownError', message: /lock 'a' was lost/ })
     }))
 
-  it('sends the writes that it makes in reaction to the loss', () =>
+  it('still sends the writes that the application makes in reaction to the lost lock', () =>
     play(async ({ client, cut }) => {
       const [{ signal }] = [await client.lock('a'), await client.lock('b')]
       cut(25_000)
@@ -72,7 +72,7 @@ describe('a client that loses its lock in an outage', () => {
     }))
 })
 
-it('a client on a slow link keeps its lock through transfers that outlast the lease', () =>
+it('a client on a slow link keeps its lock during data transfers that take longer than the lease', () =>
   play(async ({ client, network }) => {
     const [lock, map] = [await client.lock('a'), client.map('m', { bytes: true })]
     network.windowBytes = 500
@@ -121,7 +121,7 @@ describe('account transfers under a lock, with simulated faults,', () => {
       await assert.doesNotReject(new SessionHistory(seed, undefined, TRANSFERS).run(), `seed ${seed}`)
   })
 
-  it('are not lost with a lock for each account', async () => {
+  it('are not lost when each account has its own lock', async () => {
     for (let seed = 1; seed <= 6; seed++)
       await assert.doesNotReject(new SessionHistory(seed, undefined, SET_TRANSFERS).run(), `seed ${seed}`)
   })

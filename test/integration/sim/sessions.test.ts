@@ -63,7 +63,7 @@ describe("a client's lock with a TTL", () => {
       return deployment.runIn(process, () => client.lock('a', { ttlMs: 500 }, () => scheduler.sleep(450)))
     }))
 
-  it('is timed by a clock that does not drift away while the client is busy', () =>
+  it("is timed by an estimate of the server's clock that does not drift while the client is busy", () =>
     play(({ stage: { deployment, scheduler } }, { client, process }) =>
       deployment.runIn(process, async () => {
         const leadMs = (): number => client.lockService.access.now()! / 1000 - scheduler.now

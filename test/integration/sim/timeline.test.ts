@@ -273,7 +273,7 @@ describe('the timeline of a long simulator run', () => {
     assert.equal(data.limits.length, 3, data.limits.join('\n'))
   })
 
-  it('counts its packets in wider buckets, and loses none', () => {
+  it('aggregates packets into wider time buckets without losing any', () => {
     const counter = new TrafficCounter(100)
     let time = 0
     for (let i = 0; i < 20_000; i++) {
@@ -303,7 +303,7 @@ describe('the timeline of a long simulator run', () => {
 describe("the HTML file of the simulator's timeline", () => {
   const evil = '</script><script>alert(1)</script><!-- <img src=x onerror=alert(2)> " \' & \u2028'
 
-  it('embeds any text as data', () => {
+  it('embeds arbitrary text as data, never as markup or script', () => {
     const data: TimelineData = {
       ...collected([
         [1, 1, { kind: 'text', text: evil }],
@@ -333,7 +333,7 @@ describe("the HTML file of the simulator's timeline", () => {
     assert.equal(jsonForHtml([1.23456789, 7, '1.23456789<']), '[1.234568,7,"1.23456789\\u003c"]')
   })
 
-  it('refuses a script that would close its own element', () => {
+  it('refuses to embed a script that contains </script>', () => {
     assert.throws(() => timelineHtml(collected([[1, 0, END]]), 'const a = "</script>"'), /end its own element/)
   })
 })

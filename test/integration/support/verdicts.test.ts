@@ -25,14 +25,14 @@ for (const [name, change, expected] of CASES) {
   })
 }
 
-it('a mutant in an endless loop is stopped at its CPU limit', async t => {
+it('mutation testing stops a mutant in an endless loop at its CPU limit', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-mutant-'))
   t.after(() => rmSync(folder, { recursive: true }))
   writeFileSync(join(folder, 'worker.js'), 'for (;;);')
   await assert.rejects(askMutant(join(folder, 'worker.js'), {}, 1000), /SIG(KILL|XCPU); its CPU limit is 1000 ms/)
 })
 
-it('a mutant whose test does not run is reported as BROKEN', async () => {
+it('mutation testing reports a mutant as BROKEN if its test does not run', async () => {
   const { result, detail } = await verdictOf({ ...MUTATION, test: { ...MUTATION.test, name: 'no such test' } })
   assert.equal(result, 'BROKEN', detail)
 })

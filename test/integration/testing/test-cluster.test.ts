@@ -98,7 +98,7 @@ describe('a simulated cluster from createTestCluster', () => {
 })
 
 describe('the virtual clock of a test cluster', () => {
-  it('ignores real time, and expires locks, waits and entries when it is advanced', async t => {
+  it('ignores real time, and expires locks, timeouts and map entries when it is advanced', async t => {
     const cluster = await start(t)
     const [began, ring] = [cluster.now(), cluster.node(1).ring]
     const lock = await cluster.node(1).lock('a', { ttlMs: 2 })
@@ -117,7 +117,7 @@ describe('the virtual clock of a test cluster', () => {
     assert.deepEqual([cluster.now() - began, held.signal.aborted, cluster.node(1).ring], [20_002, false, ring])
   })
 
-  it('need not advance for a call to be committed, wherever the token is held', async t => {
+  it('need not advance for a write to commit, whichever node holds the Totem token', async t => {
     const cluster = await start(t)
     for (const idleMs of [0, 100, 1000, 3000]) {
       for (const node of cluster.nodes) {

@@ -176,7 +176,7 @@ for (const transport of ['knet', 'udpu']) {
       await agreed()
     })
 
-    it('completes the majority when a Linux node is killed', async () => {
+    it('forms a majority with the surviving Linux node when the other is killed', async () => {
       await kill(1)
       await ring(2, WINDOWS)
       await node(WINDOWS).call('lock', 'first')

@@ -16,7 +16,7 @@ function check(ledger: Ledger, ...keys: number[]): string {
 }
 
 describe('the history checker of the corosync-node operations tests', () => {
-  it('finds a lost write, unless it was acknowledged after the read', () => {
+  it('finds a lost write, unless it was acknowledged only after the verifying read', () => {
     assert.equal(check(ledgerWith(10, 110), 10), '')
     assert.match(check(ledgerWith(10, 20), 10), /lost, such as 20$/)
   })

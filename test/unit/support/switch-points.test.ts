@@ -132,14 +132,14 @@ describe('a source code mutation', () => {
     it(name, () => assert.equal(runInNewContext(applyChange(SOURCE, change)), result))
   }
 
-  it('fails when its marker is missing or duplicated', () => {
+  it('fails to apply when its marker comment is missing or duplicated', () => {
     const markers = ['a.js', 'b.js'].map(file => ({ rule: 'twice', file }))
     assert.throws(() => fileOfRule(markers, 'other'), /'other' has 0 markers/)
     assert.throws(() => fileOfRule(markers, 'twice'), /'twice' has 2 markers: a.js, b.js/)
     assert.throws(() => applyChange(SOURCE, moveAfter('first', 'other')), /'other' has no marker/)
   })
 
-  it('fails when it does not fit the marked code', () => {
+  it('fails to apply when it does not fit the marked code', () => {
     assert.throws(() => applyChange(SOURCE, force('loop', true)), /without a value/)
     assert.throws(() => applyChange(SOURCE, set('factor', '$2')), /has no \$2/)
   })

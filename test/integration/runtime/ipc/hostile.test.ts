@@ -158,7 +158,7 @@ describe('the IPC server', () => {
       }
     }
 
-    it('its files, and logs each access to truncated memory', () => {
+    it('its shared memory files, and logs each access to truncated memory', () => {
       // Each ring's header and data, in the steps in which the server reads or writes there. No event is sent in three
       // of four steps, and the first 4096 bytes of data hold what the others use.
       assert.ok(cutOff >= 20, `${cutOff}`)
@@ -215,7 +215,7 @@ describe('the IPC server', () => {
     assert.equal(server.logs.length, logged)
   })
 
-  it('disconnects a client that leaves too many events unread, and frees them', async () => {
+  it('disconnects a client that leaves too many events unread, and frees those events', async () => {
     const client = await connect()
     client.put(EVENTS, events(12, 1_000_000))
     client.ring()
@@ -258,7 +258,7 @@ describe('the IPC server', () => {
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')
   })
 
-  it('drops the oldest silent connections when there are too many', async () => {
+  it('drops the oldest connections that have sent no handshake when there are too many', async () => {
     const silent: RawStream[] = []
     for (let i = 0; i < HANDSHAKES_MAX; i++) {
       // A complete handshake shows that the server has emptied its listen backlog, which holds 128 connections.
@@ -287,7 +287,7 @@ describe('the IPC server', () => {
     for (const path of [own, others, moved]) rmSync(path, { recursive: true, force: true })
   })
 
-  it('tolerates deleted files', async () => {
+  it('tolerates a client that deletes its shared memory files', async () => {
     const client = await connect()
     rmSync(dirname(client.handshake.request), { recursive: true })
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')

@@ -62,7 +62,7 @@ describe('the shared memory directories of IPC connections', () => {
     await next.stop()
   })
 
-  it('are kept if their marker is missing, or names another container or process', async () => {
+  it('are kept if their owner marker is missing, or names another container or process', async () => {
     await kill()
     const path = header()
     const bytes = readFileSync(path)

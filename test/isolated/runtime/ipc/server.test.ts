@@ -471,7 +471,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(taken + client.event.headerWord(RingHeader.semaphore), total)
     })
 
-    it('refuses only the multicasts of a client with many unread events, until it reads', async () => {
+    it('refuses multicasts, but no other requests, from a client with many unread events until it reads', async () => {
       const limit = 400_000
       server.closeAll()
       server = create({ waitingEventBytes: { each: limit, all: limit } })

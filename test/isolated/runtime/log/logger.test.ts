@@ -101,7 +101,7 @@ describe('the logger', () => {
     assert.match(file('log'), /^.*of main\n$/)
   })
 
-  it('rejects a file that it cannot open with the message of the C daemon, and keeps its settings', () => {
+  it('reports a log file that it cannot open as the C daemon does, and keeps its previous settings', () => {
     logger.configure({ ...base, global: { ...global, toFile: true, logFile: join(folder, 'log') } })
     const path = join(folder, 'missing', 'log')
     assert.throws(
@@ -133,7 +133,7 @@ describe('the logger', () => {
     assert.match(datagrams[0] ?? '', /^<27>.* corosync\[42\]: parser error: a\.conf:2: Line too long$/)
   })
 
-  it('records all lines with the blackbox on, and only logged lines with it off', () => {
+  it('passes all lines to the flight recorder with `blackbox: on`, and only logged lines otherwise', () => {
     const texts = () => logger.recorder.read().records.map(({ message }) => message)
     logger.configure(base)
     logger.log('trace', 'MAIN', 'nobody takes this')

@@ -43,7 +43,7 @@ describe('a log line for the terminal', () => {
     const early = new Date(2025, 0, 2, 3, 4, 5, 6).getTime()
     assert.equal(terminalLine(record({ timeMs: early, message: 'x' }), style), 'Jan 02 03:04:05.006 notice  [MAIN  ] x')
   })
-  it('names the file and line with fileline, and the function with function_name', () => {
+  it('shows the source file and line with `fileline`, and the function with `function_name`', () => {
     const callers = [{ file: 'file:///opt/dist/src/sync/sync.js', line: 123, column: 9, name: 'enterBarrier' }]
     const line = (more: Partial<LineStyle>) =>
       terminalLine(record({ subsystem: 'SYNC', message: 'text', callers }), { ...style, timestamp: 'off', ...more })
@@ -93,7 +93,7 @@ describe('a log datagram for syslog', () => {
     assert.match(syslogLine(record({ level: 'emerg' }), style, 'kern', 1), /^<0>/)
     assert.match(syslogLine(record({ level: 'info' }), style, 'ftp', 1), /^<94>/)
   })
-  it('sends debug as info and trace as debug', () => {
+  it('maps the level debug to info, and trace to debug', () => {
     assert.match(syslogLine(record({ level: 'debug' }), style, 'daemon', 1), /^<30>/)
     assert.match(syslogLine(record({ level: 'trace' }), style, 'daemon', 1), /^<31>/)
   })

@@ -22,7 +22,7 @@ describe('batches of frames for UDP segmentation offload', () => {
     assert.deepEqual(shape([1400, 1400, 1400]), ['3x1400=4200'])
   })
 
-  it('end with a shorter frame', () => {
+  it('are closed by a frame that is shorter than the preceding ones', () => {
     assert.deepEqual(shape([1400, 1400, 100, 100, 50]), ['3x1400=2900', '2x100=150'])
   })
 

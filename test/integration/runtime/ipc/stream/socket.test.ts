@@ -167,7 +167,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(rig.posts, upTo(50))
     })
 
-    it('serves the last requests of a client that has left during a synchronisation', async () => {
+    it('serves the last requests of a client that disconnected while a new ring was synchronising', async () => {
       const rig = await start()
       const { requests, close } = await rawHandle(path)
       rig.server.setRate('echo', 'off2')
@@ -285,7 +285,7 @@ for (const engine of ENGINES) {
       await open()
     })
 
-    it('does not remove a socket that has replaced its own', async () => {
+    it("does not remove another server's socket that has replaced its own", async () => {
       const first = await start()
       rmSync(path)
       await start()

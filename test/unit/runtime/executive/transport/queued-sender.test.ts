@@ -279,7 +279,7 @@ describe('data that a node relays along the ring', () => {
     assert.deepEqual([host.sent, host.failed.length], [['1:3', '1:4'], 2])
   })
 
-  it('gets a longer queue only on a link that empties it quickly', () => {
+  it('may fill a longer transmit queue only on a link that drains it quickly', () => {
     for (const [ms, sent] of [
       [RELAY_DRAIN_MS, ['1:1', '1:2']],
       [RELAY_DRAIN_MS + 1, ['1:1']],

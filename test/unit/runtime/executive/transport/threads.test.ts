@@ -22,9 +22,9 @@ function exchange(pair: EncryptedPair, lengths: readonly number[], token: boolea
   )
 }
 
-describe('a transport with totem.threads', { skip: unless('binding') }, () => {
+describe("the transport's encryption threads (totem.threads)", { skip: unless('binding') }, () => {
   for (const wire of ['2.4', '1.4'] as const) {
-    it(`sends messages in order, before a token or at the end of an event loop turn, on wire ${wire}`, async t => {
+    it(`send messages in order, before a token or at the end of an event loop turn, on wire ${wire}`, async t => {
       const pair = await EncryptedPair.open({ wire, threads: 1, offload: true })
       t.after(() => pair.close())
       assert.match(pair.lines.join(), /totem\.threads/)
@@ -32,7 +32,7 @@ describe('a transport with totem.threads', { skip: unless('binding') }, () => {
     })
   }
 
-  it('keeps the order of large and small knet packets, and follows changes of the key', async t => {
+  it('keep the order of large and small knet packets, and follow key changes', async t => {
     const pair = await EncryptedPair.open({ wire: '3', threads: 1, offload: true })
     t.after(() => pair.close())
     assert.match(pair.lines.join(), /totem\.threads/)
@@ -56,7 +56,7 @@ describe('a transport with totem.threads', { skip: unless('binding') }, () => {
     }
   })
 
-  it('starts no thread if the value is 0', async t => {
+  it('are not started if the setting is 0', async t => {
     const pair = await EncryptedPair.open({ wire: '2.4', threads: 0, offload: true })
     t.after(() => pair.close())
     assert.doesNotMatch(pair.lines.join(), /totem\.threads/)
