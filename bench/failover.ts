@@ -9,13 +9,14 @@ import { fileURLToPath } from 'node:url'
 import { ADDRESS, CLIENT, RedisSite } from '../test/support/failover/redis-site.js'
 import { interopSkipReason, pause, until } from '../test/support/testbed/testbed.js'
 import type { ServerSeen } from './failover/client.js'
-import { KEEPALIVED, startKeepalived } from './failover/keepalived.js'
+import { KEEPALIVED, startKeepalived, startTunedKeepalived } from './failover/keepalived.js'
 import {
   type StartManager,
   startOurs,
   startPacemaker,
   startUnfenced,
   startUnfencedEarlier,
+  startWithDefaultTimers,
 } from './failover/managers.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -55,7 +56,9 @@ const MANAGERS = {
   ours: startOurs,
   Pacemaker: startPacemaker,
   unfenced: startUnfenced,
+  'unfenced, defaults': startWithDefaultTimers,
   keepalived: startKeepalived,
+  'keepalived, tuned': startTunedKeepalived,
   earlier: startOurs,
   'earlier, unfenced': startUnfencedEarlier,
 } satisfies Record<string, StartManager>
@@ -111,7 +114,7 @@ async function measure(side: Side, nodeFault: Fault): Promise<Sample[]> {
       samples.push({ side, fault, recoveryMs: firstReplyMs - faultMs, outageMs: firstReplyMs - previousReplyMs })
       console.error(JSON.stringify(samples.at(-1)))
     }
-    if (side !== 'keepalived') assert.deepEqual(site.violations, [], 'two hosts had the address')
+    if (!side.startsWith('keepalived')) assert.deepEqual(site.violations, [], 'two hosts had the address')
     return samples
   } finally {
     await site.down()
@@ -166,18 +169,23 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
   },
   keepalived: {
     place: 'keepalived',
-    sides: ['unfenced', 'keepalived'],
+    sides: ['unfenced, defaults', 'keepalived', 'unfenced', 'keepalived, tuned'],
     faults: ['corosync is killed', 'the host loses power', 'the public cable is pulled'],
     needed: [KEEPALIVED],
     table(samples) {
-      const rows = this.faults.map(fault =>
-        row(
-          fault.replace('corosync', 'the daemon'),
-          timesOf(samples, 'unfenced', fault),
-          timesOf(samples, 'keepalived', fault),
-        ),
-      )
-      return markdownTable(['fault', 'ours, s', 'keepalived, s', 'ratio'], rows)
+      const rowsOf = (timers: string, ours: Side, theirs: Side): string[][] =>
+        this.faults.map(fault =>
+          row(
+            `${timers}: ${fault.replace('corosync', 'the daemon')}`,
+            timesOf(samples, ours, fault),
+            timesOf(samples, theirs, fault),
+          ),
+        )
+      const rows = [
+        ...rowsOf('defaults', 'unfenced, defaults', 'keepalived'),
+        ...rowsOf('tuned', 'unfenced', 'keepalived, tuned'),
+      ]
+      return markdownTable(['timers and fault', 'ours, s', 'keepalived, s', 'ratio'], rows)
     },
   },
 }

@@ -1,19 +1,23 @@
-// keepalived for the failover benchmark, with its default timers. Redis already runs on all nodes, which is its best
-// case.
+// keepalived for the failover benchmark. Redis already runs on all nodes, which is its best case.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ADDRESS } from '../../test/support/failover/redis-site.js'
+import { ADDRESS, type RedisSite } from '../../test/support/failover/redis-site.js'
 import type { StartManager } from './managers.js'
 
 export const KEEPALIVED = '/usr/sbin/keepalived'
 
-export const startKeepalived: StartManager = async site => {
+export const startKeepalived: StartManager = site => start(site, '')
+
+/** A standby takes over after 3.6 intervals without an advertisement, which matches the guide's `token: 700`. */
+export const startTunedKeepalived: StartManager = site => start(site, 'version 3\nadvert_int 0.2\n')
+
+async function start(site: RedisSite, timers: string): ReturnType<StartManager> {
   for (const node of site.nodes) {
     const host = site.host(node)
     const file = join(host.directory, 'keepalived.conf')
     const instance = `interface eth0\nvirtual_router_id 1\npriority ${110 - 5 * node}\nvirtual_ipaddress {\n${ADDRESS}/24\n}`
-    writeFileSync(file, `vrrp_instance redis {\n${instance}\n}\n`)
+    writeFileSync(file, `vrrp_instance redis {\n${timers}${instance}\n}\n`)
     host.spawn('redis-server', ['--requirepass', 'change-me', '--save', ''])
     host.daemon = host.spawn(KEEPALIVED, ['--dont-fork', '--vrrp', '--no-syslog', '--use-file', file])
     // Nodes that start together may both become the master.

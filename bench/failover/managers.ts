@@ -57,14 +57,21 @@ export const startUnfenced: StartManager = async site => {
   return () => site.whole()
 }
 
-/** Releases before 0.3.0 lack the key `probe`, and infer its value. */
-export const startUnfencedEarlier: StartManager = site => {
-  for (const node of site.nodes) {
-    const file = join(site.host(node).directory, 'etc/corosync/amf.conf')
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/^ *probe = .*\n/gm, ''))
+/** Runs the guide's service without the lines of one of its files that match. */
+function startWithout(name: string, lines: RegExp): StartManager {
+  return site => {
+    for (const node of site.nodes) {
+      const file = join(site.host(node).directory, 'etc/corosync', name)
+      writeFileSync(file, readFileSync(file, 'utf8').replace(lines, ''))
+    }
+    return startUnfenced(site)
   }
-  return startUnfenced(site)
 }
+
+export const startWithDefaultTimers: StartManager = startWithout('corosync.conf', /^ *token(_coefficient)?: .*\n/gm)
+
+/** Releases before 0.3.0 lack the key `probe`, and infer its value. */
+export const startUnfencedEarlier: StartManager = startWithout('amf.conf', /^ *probe = .*\n/gm)
 
 /** Converts `NAME=VALUE ...` to CIB nvpair elements. */
 export function nvpairs(id: string, pairs: string): string {
