@@ -1,9 +1,12 @@
 // Generates the figures of README.md. Each is a cell of a recorded table, so the two cannot disagree.
-// In: the text of docs/reference/performance.md. Out: Markdown.
+// In: the text of docs/reference/performance.md. Out: Markdown. Tables of different runs are refused.
 
-import { markdownTable, measuredTable, PERFORMANCE_PAGE } from './page.js'
+import { markdownTable, measuredTable, measuredText, PERFORMANCE_PAGE } from './page.js'
+import { provenanceIn } from './provenance.js'
 import { CHART_FILE, CHART_TITLE } from './sick/chart.js'
 import { LOADS, type Load } from './wire/rows.js'
+
+export const README_COMMAND = 'npm run bench -- --only readme'
 
 /** A row is found by the start of its title. */
 type Cell = readonly [row: string, column: string]
@@ -17,6 +20,8 @@ interface Answer {
   readonly ours: Cell
   readonly peer: 'C daemon' | 'etcd'
   readonly theirs: Cell
+  /** The row with the CPU time of the servers for each write, in the same columns. */
+  readonly cpuRow?: string
 }
 
 function ofWire(title: string, load: Load, unit: string = LOADS[load][1]): Answer {
@@ -34,7 +39,7 @@ function ofWire(title: string, load: Load, unit: string = LOADS[load][1]): Answe
 
 function ofKnet(size: string): Answer {
   return {
-    title: `Messages of ${size}, after a warm-up`,
+    title: `Messages of ${size} from one sender, after a warm-up`,
     place: 'knet-sealed',
     section: 'over-encrypted-knet',
     unit: 'a second',
@@ -44,19 +49,14 @@ function ofKnet(size: string): Answer {
   }
 }
 
-function overTls(title: string, column: string, unit: string): Answer {
-  return {
-    title,
-    place: 'network-clients',
-    section: 'clients-over-tls',
-    unit,
-    ours: ['corosync-ts, warm', column],
-    peer: 'etcd',
-    theirs: ['etcd, warm', column],
-  }
+const ETCD_SECTIONS = { 'network-clients': 'clients-over-tls', everyday: 'an-everyday-load', delay: 'network-delay' }
+
+function ofEtcd(title: string, place: keyof typeof ETCD_SECTIONS, row: string, unit: string): Answer {
+  const section = ETCD_SECTIONS[place]
+  return { title, place, section, unit, ours: [row, 'corosync-ts'], peer: 'etcd', theirs: [row, 'etcd'] }
 }
 
-/** Three nodes with default settings and equal guarantees; daemons use encrypted knet. */
+/** Three nodes with default settings and equal guarantees. */
 export const ANSWERS: readonly Answer[] = [
   ofWire('Latency at 10 messages a second, on a new ring', 'light', 'µs'),
   ofKnet('64 B'),
@@ -64,37 +64,60 @@ export const ANSWERS: readonly Answer[] = [
   ofWire('CPU of an idle daemon', 'idle'),
   ofWire('Memory of an idle daemon', 'memory'),
   {
-    title: 'One durable write on an embedded node, unencrypted, after a warm-up',
-    place: 'durable',
-    section: 'durable-writes',
-    unit: 'ms',
-    ours: ['corosync-ts', '100 B, one at a time, ms'],
-    peer: 'etcd',
-    theirs: ['etcd', '100 B, one at a time, ms'],
+    ...ofEtcd('Durable writes from 64 clients, steady state', 'network-clients', '64 clients: writes/s', 'a second'),
+    cpuRow: '64 clients: CPU of all servers',
   },
   {
-    title: 'An isolated durable write over TLS',
-    place: 'everyday',
-    section: 'an-everyday-load',
-    unit: 'ms',
-    ours: ['isolated write', 'corosync-ts'],
-    peer: 'etcd',
-    theirs: ['isolated write', 'etcd'],
+    ...ofEtcd('A durable write from one busy client, steady state', 'network-clients', 'one client: write, ms', 'ms'),
+    cpuRow: 'one client: CPU of all servers',
   },
-  overTls('Durable writes over TLS from 64 clients, after a warm-up', '64 clients, writes/s', 'a second'),
+  {
+    ...ofEtcd('A durable write at 20 a second, on a new cluster', 'everyday', 'isolated write, ms', 'ms'),
+    cpuRow: 'CPU of all nodes for each write, ms',
+  },
+  ofEtcd(
+    'An isolated durable write with 1 ms of delay between servers, after a warm-up',
+    'delay',
+    '3 nodes, 1 ms: isolated write',
+    'ms',
+  ),
+  ofEtcd('Memory of a server', 'everyday', 'resident memory of a node', 'MB'),
 ]
 
-/** An answer whose cells the page lacks is left out. */
+/** The places of the tables that README.md quotes, including that of the chart. */
+export const README_PLACES: readonly string[] = [...new Set(['sick', ...ANSWERS.map(({ place }) => place)])]
+
+/** Throws unless all tables name the same run, commit and machine. */
+function sharedProvenance(page: string): { line: string; peers: readonly string[] } {
+  const all = README_PLACES.map(place => provenanceIn(measuredText(page, place) ?? ''))
+  const [first] = all
+  const odd = all.findIndex(
+    each => !each || each.run !== first!.run || each.ours !== first!.ours || each.machine !== first!.machine,
+  )
+  if (odd >= 0) throw new Error(`the table '${README_PLACES[odd]}' is from another run: use \`${README_COMMAND}\``)
+  const peers = [...new Set(all.flatMap(each => each!.peers))]
+  const { ours, machine, run } = first!
+  return { line: `One run of \`${README_COMMAND}\`, ${run}: ${[ours, ...peers].join(', ')}; ${machine}.`, peers }
+}
+
+function figureOf(page: string, place: string, [row, column]: Cell): string {
+  const figure = [...measuredTable(page, place)].find(([name]) => name.startsWith(row))?.[1].get(column)
+  if (!figure) throw new Error(`the table '${place}' has no figure for '${row}' in the column '${column}'`)
+  return figure
+}
+
 export function readmeFigures(page: string): string {
-  const rows = ANSWERS.flatMap(({ title, place, section, unit, ours, peer, theirs }) => {
-    const table = [...measuredTable(page, place)]
-    const [own, other] = [ours, theirs].map(([row, column]) =>
-      table.find(([name]) => name.startsWith(row))?.[1].get(column),
-    )
-    return own && other
-      ? [[`[${title}](${PERFORMANCE_PAGE}#${section})`, `${own} ${unit}`, `${peer}: ${other} ${unit}`]]
-      : []
+  const { line, peers } = sharedProvenance(page)
+  const rows = ANSWERS.map(({ title, place, section, unit, ours, peer, theirs, cpuRow }) => {
+    const text = (cell: Cell): string =>
+      `${figureOf(page, place, cell)} ${unit}${cpuRow ? ` (CPU: ${figureOf(page, place, [cpuRow, cell[1]])} ms)` : ''}`
+    const name = peers.find(each => each.startsWith(peer)) ?? peer
+    return [`[${title}](${PERFORMANCE_PAGE}#${section})`, text(ours), `${name}: ${text(theirs)}`]
   })
-  const chart = `[![${CHART_TITLE}](${CHART_FILE})](${PERFORMANCE_PAGE}#one-sick-node)`
-  return `${chart}\n\n${markdownTable(['three nodes; daemons use encrypted knet', 'corosync-ts', 'compared with'], rows)}`
+  return [
+    markdownTable(['three nodes, encrypted', 'corosync-ts', 'compared with'], rows),
+    'The rows with etcd compare `corosync-node` and its client with etcd and its Go client. CPU is that of all three servers for each write.',
+    `[![${CHART_TITLE}](${CHART_FILE})](${PERFORMANCE_PAGE}#one-sick-node)`,
+    line,
+  ].join('\n\n')
 }

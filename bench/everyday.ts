@@ -1,5 +1,5 @@
 // Compares three standalone nodes with three etcd servers under an everyday load: one call now and then, on code that
-// V8 has not optimised, and again after a warm-up. Both clusters run at once. See store.ts for the prerequisites.
+// V8 has not optimised, and again after a warm-up. Both clusters run at once.
 
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -8,30 +8,21 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { makeSecrets } from '../test/support/access/secrets.js'
 import { refuse, wholeNumber } from './command-line.js'
-import {
-  CALL_INTERVAL_MS,
-  type CalledSystem,
-  elapsedMs,
-  isolatedCalls,
-  keyOf,
-  type Round,
-  tableOfRounds,
-} from './isolated-calls.js'
+import { CALL_INTERVAL_MS, type CalledSystem, isolatedCalls, type Round, tableOfRounds } from './isolated-calls.js'
+import { buildEtcdClient, LoadClient, SYSTEMS, warmUp } from './load-client.js'
 import { readOptions } from './options.js'
 import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median, residentMegabytes, sentDatagrams } from './readings.js'
 import { recordTable } from './record.js'
-import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
-import { type LoadClient, loadEtcdClient, openClient } from './tls-clients.js'
+import { checkDirectory, DISK, end } from './store.js'
 import { startTlsServers, type TlsServers } from './tls-servers.js'
 
-const SYSTEMS = ['ours', 'etcd'] as const
 const DEFAULT_MAX_LEASE_S = 30
 const POLL_MS = 10
 
 const options = readOptions({
-  rounds: { type: 'string', default: '3' },
+  rounds: { type: 'string', default: '1' },
   calls: { type: 'string', default: '300' },
   /** The seconds between the start and the load. */
   idle: { type: 'string', default: '20' },
@@ -47,11 +38,10 @@ const idleSeconds = wholeNumber('idle', options.idle, 0)
 const warmUpWrites = wholeNumber('warm-up', options['warm-up'], 0)
 const flags = options['no-fast-path'] ? ['--no-fast-path'] : []
 if (options.write && flags.length > 0) refuse('--write records only the default settings')
-const blocker = etcdBlocker()
+const blocker = buildEtcdClient()
 if (blocker !== undefined) refuse(blocker)
 checkDirectory(options.directory)
 await expectQuiet(options.write)
-loadEtcdClient()
 
 const folder = mkdtempSync(join(options.directory, 'corosync-everyday-'))
 const secrets = makeSecrets(join(folder, 'secrets'), ['localhost'])
@@ -73,34 +63,32 @@ async function measureLoad(
   title: string,
   kind: 'write' | 'read',
   clusters: TlsServers[],
-  clients: LoadClient[][],
+  clients: LoadClient[],
 ): Promise<Round> {
-  const systems = clients.map(
-    (each, i): CalledSystem => ({
-      pids: clusters[i]!.processes.map(({ pid }) => pid!),
-      call: number => elapsedMs(() => each[number % each.length]![kind](keyOf(number))),
-    }),
-  )
+  const systems = clients.map((client, i): CalledSystem => {
+    const { processes, addresses } = clusters[i]!
+    return {
+      pids: processes.map(({ pid }) => pid!),
+      call: async number => (await client.run({ kind, servers: [addresses[number % addresses.length]!] })).medianMs,
+    }
+  })
   const before = sentDatagrams()
   const round = await isolatedCalls(title, systems, calls)
   // etcd uses TCP.
   return { ...round, [`datagrams for each ${title}`]: [(sentDatagrams() - before) / calls, Number.NaN] }
 }
 
-/** The writes go one at a time, because V8 optimises the code of a batch only after thousands of batches. */
-async function measureWarm(clusters: TlsServers[], clients: LoadClient[][]): Promise<Round> {
+async function measureWarm(clusters: TlsServers[], clients: LoadClient[]): Promise<Round> {
   if (warmUpWrites === 0) return {}
-  await Promise.all(
-    clients.map(async each => {
-      for (let number = 0; number < warmUpWrites; number++) await each[number % each.length]!.write(keyOf(number))
-    }),
-  )
+  const systems = clients.map((client, i) => ({ client, servers: clusters[i]!.addresses }))
+  await warmUp(systems, warmUpWrites)
   return measureLoad(`write after ${warmUpWrites} others`, 'write', clusters, clients)
 }
 
 async function measureRound(): Promise<Round> {
   const clusters: TlsServers[] = []
-  const clients: LoadClient[][] = SYSTEMS.map(() => [])
+  const access = { ca: secrets.ca, token: secrets.app.token }
+  const clients = await Promise.all(SYSTEMS.map(system => LoadClient.start(system, access)))
   const startsMs: number[] = []
   try {
     const idle = sleep(idleSeconds * 1000)
@@ -110,9 +98,7 @@ async function measureRound(): Promise<Round> {
       clusters.push(servers)
       for (const address of servers.addresses) {
         await untilListening(servers, address)
-        const client = await openClient({ system, ca: secrets.ca, token: secrets.app.token }, address)
-        clients[i]!.push(client)
-        await client.write('first')
+        await clients[i]!.run({ kind: 'write', servers: [address] })
         startsMs[i] ??= performance.now() - startedAt
       }
       // The rest of one cluster's start must not slow that of the other.
@@ -129,7 +115,7 @@ async function measureRound(): Promise<Round> {
       ...(await measureWarm(clusters, clients)),
     }
   } finally {
-    await Promise.all(clients.flat().map(client => client.close()))
+    await Promise.all(clients.map(client => client.close()))
     await Promise.all(clusters.flatMap(({ processes }) => processes.map(child => end(child))))
   }
 }
@@ -138,7 +124,7 @@ try {
   const rounds: Round[] = []
   while (rounds.length < roundCount) rounds.push(await measureRound())
   const load = `${calls} writes and ${calls} reads, one every ${CALL_INTERVAL_MS} ms, from ${idleSeconds} s after the start`
-  const method = `medians of ${roundCount} rounds of ${load}`
+  const method = roundCount === 1 ? load : `medians of ${roundCount} rounds of ${load}`
   const table = tableOfRounds(['corosync-ts', 'etcd'], rounds)
   console.log(`${methodLine(method, ['etcd'])}\n\n${table}`)
   if (options.write) recordTable('everyday', method, table)

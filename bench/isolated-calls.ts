@@ -50,13 +50,16 @@ export async function elapsedMs(work: () => PromiseLike<unknown>): Promise<numbe
   return performance.now() - start
 }
 
+export function figureText(figure: number): string {
+  if (Number.isNaN(figure)) return '-'
+  return figure.toFixed(figure >= 100 ? 0 : figure >= 20 ? 1 : figure >= 1 ? 2 : 3)
+}
+
 /** The medians of the rounds, and the ratio of the first system to the second. */
 export function tableOfRounds(systems: readonly [string, string], rounds: readonly Round[]): string {
   const rows = Object.keys(rounds[0]!).map(title => {
     const [first = 0, second = 0] = systems.map((_, i) => median(rounds.map(round => round[title]![i]!)))
-    const figures = [first, second].map(figure =>
-      Number.isNaN(figure) ? '-' : figure.toFixed(figure >= 100 ? 0 : figure >= 20 ? 1 : 2),
-    )
+    const figures = [first, second].map(figureText)
     return [title, ...figures, second > 0 ? (first / second).toFixed(2) : '-']
   })
   return markdownTable(['figure', ...systems, 'ratio'], rows)

@@ -1,41 +1,42 @@
 // Compares clients over TLS with those of etcd: three servers each, on one disk, with encrypted traffic between them.
-// Then it measures what idle sessions cost a node. See store.ts for the prerequisites.
+// Then it measures what idle sessions cost a node.
 
-import { fork } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { makeSecrets } from '../test/support/access/secrets.js'
 import { refuse, wholeNumber } from './command-line.js'
-import type { ClientLoad, ClientReading } from './network-client-process.js'
+import { figureText, type Round, tableOfRounds } from './isolated-calls.js'
+import { buildEtcdClient, type ClientLoad, LoadClient, type System, spreadOver } from './load-client.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
-import { median, memoryKibibytes, processorSeconds } from './readings.js'
+import { mean, median, memoryKibibytes, processorSeconds } from './readings.js'
 import { recordTable } from './record.js'
-import { checkDirectory, DISK, end, etcdBlocker } from './store.js'
+import { checkDirectory, DISK, end } from './store.js'
 import { startTlsServers, type TlsServers } from './tls-servers.js'
 
-const CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.url))
-const IDS = [1, 2, 3]
+const NAMES = ['corosync-ts', 'etcd'] as const
+const NODES = 3
 const CLIENTS = 64
-const PHASES = ['just started', 'warm', 'steady']
-/** V8 optimises the code that runs once for each batch only after many thousands of batches. */
-const SINGLE_WRITE_PERIODS = 30
-/** The steady state can be measured repeatedly, which evens out the machine's speed. */
-const STEADY_PASSES = 3
-
-type System = ClientLoad['system']
-type Run = (load: Pick<ClientLoad, 'kind' | 'clients' | 'seconds'> & Partial<ClientLoad>) => Promise<ClientReading>
 
 interface Running extends TlsServers {
-  readonly run: Run
+  readonly client: LoadClient
+}
+
+/** The figures of one system under one load. The CPU times are for each call. */
+interface Cost {
+  readonly medianMs: number
+  readonly perSecond: number
+  readonly serversCpuMs: number
+  readonly clientCpuMs: number
 }
 
 const options = readOptions({
-  rounds: { type: 'string', default: '3' },
+  /** As many passes warm up as are measured. V8 optimises the code of a batch only after thousands of batches. */
+  passes: { type: 'string', default: '8' },
+  /** The duration of each load in a pass is proportional to this. */
   seconds: { type: 'string', default: '2' },
   sessions: { type: 'string', default: '5000' },
   /** A new cluster grants no lock for this many seconds. The default leaves the clients their default lease. */
@@ -44,12 +45,12 @@ const options = readOptions({
   write: { type: 'boolean', default: false },
 })
 const seconds = Number(options.seconds)
-const rounds = wholeNumber('rounds', options.rounds, 0)
+const passCount = wholeNumber('passes', options.passes, 0)
+if (passCount % 2 !== 0) refuse('--passes must be even')
 const sessions = wholeNumber('sessions', options.sessions, 0)
 const leaseSeconds = wholeNumber('max-lease', options['max-lease'], 1)
-const blocker = etcdBlocker()
-if (blocker !== undefined && options.write) refuse(blocker)
-if (blocker !== undefined) console.error(`left out: etcd: ${blocker}`)
+const blocker = passCount > 0 ? buildEtcdClient() : undefined
+if (blocker !== undefined) refuse(blocker)
 checkDirectory(options.directory)
 await expectQuiet(options.write)
 
@@ -57,133 +58,122 @@ const folder = mkdtempSync(join(options.directory, 'corosync-clients-'))
 const secrets = makeSecrets(join(folder, 'secrets'), ['localhost'])
 
 async function withSystem<Result>(system: System, use: (running: Running) => Promise<Result>): Promise<Result> {
+  const client = await LoadClient.start(system, { ca: secrets.ca, token: secrets.app.token })
   const started = startTlsServers(system, folder, leaseSeconds)
-  const client = fork(CLIENT)
-  const exit = new Promise<never>((_, reject) => client.once('exit', () => reject(new Error('the client has exited'))))
-  const run: Run = load => {
-    client.send({ system, servers: started.addresses, ca: secrets.ca, token: secrets.app.token, ...load })
-    return new Promise(resolve => client.once('message', resolve))
-  }
   try {
-    return await Promise.race([exit, Promise.resolve(started.leader?.()).then(() => use({ ...started, run }))])
+    await started.leader?.()
+    return await use({ ...started, client })
   } finally {
-    await Promise.all([client, ...started.processes].map(child => end(child)))
+    await Promise.all([client.process, ...started.processes].map(child => end(child)))
   }
 }
 
-/**
- * For each system and phase: the rate of many clients, and the latencies of a write and a lock, on average and at best.
- * The systems take turns at each load, because the speed of a shared machine changes within a minute.
- */
-async function measureSpeed(systems: readonly Running[]): Promise<number[][][]> {
-  const inTurns = async (load: Parameters<Run>[0], server?: number): Promise<ClientReading[]> => {
-    const readings: ClientReading[] = []
-    for (const { run, addresses } of systems)
-      readings.push(await run({ ...load, servers: server === undefined ? addresses : [addresses[server]!] }))
-    return readings
-  }
-  const latencies = async (kind: 'write' | 'lock'): Promise<number[][]> => {
-    const byServer: ClientReading[][] = []
-    for (const server of IDS.keys()) byServer.push(await inTurns({ kind, clients: 1, seconds: seconds / 3 }, server))
-    return systems.map((_, i) => {
-      const times = byServer.map(readings => readings[i]!.medianMs)
-      return [times.reduce((sum, ms) => sum + ms) / times.length, Math.min(...times)]
-    })
-  }
-  const measure = async (): Promise<number[][]> => {
-    const many = await inTurns({ kind: 'write', clients: CLIENTS, seconds })
-    const few = await inTurns({ kind: 'write', clients: IDS.length, inFlight: CLIENTS, seconds: seconds / 2 })
-    const writes = await latencies('write')
-    const locks = await latencies('lock')
-    return systems.map((_, i) => [many[i]!.perSecond, few[i]!.perSecond, ...writes[i]!, ...locks[i]!])
-  }
-  const cold = await measure()
-  await inTurns({ kind: 'write', clients: CLIENTS, seconds: 3 * seconds })
-  await inTurns({ kind: 'write', clients: IDS.length, seconds: 2 * seconds })
-  const warm = await measure()
-  for (const server of IDS.keys())
-    await inTurns({ kind: 'write', clients: 1, seconds: (SINGLE_WRITE_PERIODS * seconds) / IDS.length }, server)
-  const steady: number[][][] = []
-  while (steady.length < STEADY_PASSES) steady.push(await measure())
-  return systems.map((_, i) => [cold[i]!, warm[i]!, columnMedians(steady.map(pass => pass[i]!))])
+async function costOf({ client, processes }: Running, load: ClientLoad): Promise<Cost> {
+  const cpuMs = (children: TlsServers['processes']): number =>
+    children.reduce((sum, { pid }) => sum + 1000 * processorSeconds(pid!), 0)
+  // Opening the connections is not measured.
+  await client.run({ ...load, seconds: 0 })
+  const [serversBefore, clientBefore] = [cpuMs(processes), cpuMs([client.process])]
+  const { calls, medianMs, perSecond } = await client.run(load)
+  const serversCpuMs = (cpuMs(processes) - serversBefore) / calls
+  return { medianMs, perSecond, serversCpuMs, clientCpuMs: (cpuMs([client.process]) - clientBefore) / calls }
 }
 
-function columnMedians(rows: readonly number[][]): number[] {
-  return rows[0]!.map((_, i) => median(rows.map(row => row[i]!)))
-}
-
-/** Starts the last system first, so that the first one is measured right after its start. */
-function measureRound(systems: readonly System[], running: readonly Running[] = []): Promise<number[][][]> {
-  if (systems.length === 0) return measureSpeed(running)
-  return withSystem(systems.at(-1)!, started => measureRound(systems.slice(0, -1), [started, ...running]))
+/** The systems take turns at each load, because the speed of a shared machine changes within a minute. */
+async function measurePass(systems: readonly Running[]): Promise<Round> {
+  const inTurns = async (loadOf: (addresses: readonly string[]) => ClientLoad): Promise<Cost[]> => {
+    const costs: Cost[] = []
+    for (const system of systems) costs.push(await costOf(system, loadOf(system.addresses)))
+    return costs
+  }
+  const atEachServer = async (kind: ClientLoad['kind'], seconds: number): Promise<Cost[][]> => {
+    const byServer: Cost[][] = []
+    for (let server = 0; server < NODES; server++)
+      byServer.push(await inTurns(addresses => ({ kind, servers: [addresses[server]!], seconds })))
+    return systems.map((_, i) => byServer.map(costs => costs[i]!))
+  }
+  const many = await inTurns(addresses => ({ kind: 'write', servers: spreadOver(addresses, CLIENTS), seconds }))
+  const few = await inTurns(servers => ({ kind: 'write', servers, inFlight: CLIENTS, seconds: seconds / 2 }))
+  const writes = await atEachServer('write', seconds / 2)
+  const locks = await atEachServer('lock', seconds / 6)
+  const means = (all: Cost[][], key: keyof Cost): number[] => all.map(costs => mean(costs.map(cost => cost[key])))
+  const fastest = (all: Cost[][]): number[] => all.map(costs => Math.min(...costs.map(cost => cost.medianMs)))
+  return {
+    [`${CLIENTS} clients: writes/s`]: many.map(cost => cost.perSecond),
+    [`${CLIENTS} clients: CPU of all servers for each write, ms`]: many.map(cost => cost.serversCpuMs),
+    [`${CLIENTS} clients: CPU of the clients for each write, ms`]: many.map(cost => cost.clientCpuMs),
+    [`${CLIENTS} in flight on ${NODES} connections: writes/s`]: few.map(cost => cost.perSecond),
+    'one client: write, ms': means(writes, 'medianMs'),
+    'one client: write at the fastest server, ms': fastest(writes),
+    'one client: CPU of all servers for each write, ms': means(writes, 'serversCpuMs'),
+    'one client: CPU of the client for each write, ms': means(writes, 'clientCpuMs'),
+    'one client: lock and release, ms': means(locks, 'medianMs'),
+    'one client: lock and release at the fastest server, ms': fastest(locks),
+  }
 }
 
 /** The worst node's share of a core, without and with sessions, and its memory for each session that it serves. */
-async function measureIdle({ run, processes }: Running): Promise<string[]> {
+async function measureIdle({ client, addresses, processes }: Running): Promise<string[]> {
   const pids = processes.map(({ pid }) => pid!)
   const cpuPercent = async (over: number): Promise<string> => {
     const before = pids.map(processorSeconds)
     await sleep(over * 1000)
     return ((Math.max(...pids.map((pid, i) => processorSeconds(pid) - before[i]!)) / over) * 100).toFixed(1)
   }
-  await run({ kind: 'lock', clients: 1, seconds: 0 })
+  await client.run({ kind: 'lock', servers: addresses.slice(0, 1) })
   const empty = await cpuPercent(leaseSeconds / 4)
   const before = pids.map(pid => memoryKibibytes(pid, 'VmRSS'))
-  await run({ kind: 'hold', clients: sessions, seconds: leaseSeconds })
+  await client.run({ kind: 'hold', servers: spreadOver(addresses, sessions), seconds: leaseSeconds })
   await sleep(leaseSeconds * 500)
   // Long enough to include the rare major garbage collections in their true share.
   const loaded = await cpuPercent(5 * leaseSeconds)
   const kilobytes = Math.max(...pids.map((pid, i) => memoryKibibytes(pid, 'VmRSS') - before[i]!)) * 1.024
-  return [empty, loaded, (kilobytes / (sessions / IDS.length)).toFixed(0)]
+  return [empty, loaded, (kilobytes / (sessions / NODES)).toFixed(0)]
 }
 
-function report(name: string, method: string, columns: readonly string[], rows: readonly string[][]): void {
-  const table = markdownTable(columns, rows)
+function report(name: string, method: string, table: string): void {
   console.log(`\n${method}; ${machine()}\n\n${table}`)
   if (options.write) recordTable(name, method, table)
 }
 
+/** Shows whether the warm-up is complete: the first pass, and then the median of each quarter of all passes. */
+function warmUpTable(passes: readonly Round[]): string {
+  const length = passCount / 2
+  const periods = [passes.slice(0, 1), ...[0, 1, 2, 3].map(i => passes.slice(i * length, (i + 1) * length))]
+  const rows = [`${CLIENTS} clients: writes/s`, 'one client: write, ms'].flatMap(title =>
+    NAMES.map((name, i) => [
+      `${name}, ${title}`,
+      ...periods.map(period => figureText(median(period.map(pass => pass[title]![i]!)))),
+    ]),
+  )
+  const halves = ['warm-up', 'measured'].flatMap(phase => [`${phase}, first half`, `${phase}, second half`])
+  return markdownTable(['over time', 'first pass', ...halves], rows)
+}
+
 async function compareSpeed(): Promise<void> {
-  const systems: readonly System[] = blocker === undefined ? ['ours', 'etcd'] : ['ours']
-  const readings = systems.map((): number[][][] => [])
-  const text = (figures: readonly number[]): string[] => figures.map(figure => figure.toFixed(figure > 100 ? 0 : 2))
-  for (let round = 0; round < rounds; round++) {
-    for (const [i, phases] of (await measureRound(systems)).entries()) {
-      readings[i]!.push(phases)
-      console.log(`${systems[i]}: ${phases.map(text).join('; ')}`)
-    }
-  }
-  const rows = PHASES.flatMap((phase, at) => {
-    const [ours, etcd] = readings.map(all => columnMedians(all.map(each => each[at]!)))
-    const figures = { 'corosync-ts': ours!, ...(etcd && { etcd, ratio: ours!.map((figure, i) => figure / etcd[i]!) }) }
-    return Object.entries(figures).map(([name, row]) => [`${name}, ${phase}`, ...text(row)])
-  })
-  const columns = [
-    'system',
-    `${CLIENTS} clients, writes/s`,
-    'the same on 3 connections',
-    'one write, ms',
-    'write at the fastest server',
-    'lock and release, ms',
-    'lock at the fastest server',
-  ]
-  const phases = `warm after ${5 * seconds} s of writes, and steady after ${SINGLE_WRITE_PERIODS * seconds} s more of single writes`
-  report('network-clients', `medians of ${rounds} rounds; ${phases}`, columns, rows)
+  const passes: Round[] = []
+  await withSystem('etcd', etcd =>
+    withSystem('ours', async ours => {
+      while (passes.length < 2 * passCount) passes.push(await measurePass([ours, etcd]))
+    }),
+  )
+  const method = `medians of ${passCount} passes of ${(7 * seconds) / 2} s for each system, after ${passCount} to warm up`
+  report('network-clients', method, `${tableOfRounds(NAMES, passes.slice(passCount))}\n\n${warmUpTable(passes)}`)
 }
 
 async function compareIdle(): Promise<void> {
-  const rows = [[`${sessions} on ${IDS.length} nodes`, ...(await withSystem('ours', measureIdle))]]
+  const rows = [[`${sessions} on ${NODES} nodes`, ...(await withSystem('ours', measureIdle))]]
   const columns = [
     'idle sessions',
     'CPU without them, % of a core',
     'CPU with them, %',
     'memory for each connection, KB',
   ]
-  report('idle-sessions', `the worst node, over ${5 * leaseSeconds} s`, columns, rows)
+  report('idle-sessions', `the worst node, over ${5 * leaseSeconds} s`, markdownTable(columns, rows))
 }
 
 try {
-  if (rounds > 0) await compareSpeed()
+  if (passCount > 0) await compareSpeed()
   if (sessions > 0) await compareIdle()
 } finally {
   rmSync(folder, { recursive: true, force: true })

@@ -1,10 +1,16 @@
-// Describes what a table was measured with: the command, the versions of all systems, and the machine.
+// Describes what a table was measured with: the command, the versions of all systems, the machine, and the run.
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { cpus, release } from 'node:os'
 import { CHECKOUT } from './checkout.js'
 import { benchCommand } from './options.js'
+
+/** Passes the start of a run of several tables to the process of each. */
+export const RUN_VARIABLE = 'COROSYNC_BENCH_RUN'
+
+/** The time at which this run began, which identifies it. */
+export const RUN: string = process.env[RUN_VARIABLE] ?? `${new Date().toISOString().slice(0, 19).replace('T', ' ')} UTC`
 
 const VERSION_COMMANDS = {
   corosync: ['corosync', '-v'],
@@ -39,5 +45,18 @@ function ourVersion(): string {
 
 /** The line above a table. `how` is the method, such as `medians of 7 rounds in turns`. */
 export function methodLine(how: string, peers: readonly Product[], command: string = benchCommand()): string {
-  return `\`${command}\`: ${how}; ${[ourVersion(), ...peers.map(versionOf)].join(', ')}; ${machine()}.`
+  return `\`${command}\`: ${how}; ${[ourVersion(), ...peers.map(versionOf)].join(', ')}; ${machine()}; run of ${RUN}.`
+}
+
+export interface Provenance {
+  readonly ours: string
+  readonly peers: readonly string[]
+  readonly machine: string
+  readonly run: string
+}
+
+/** Parses the `methodLine` in a text. */
+export function provenanceIn(text: string): Provenance | undefined {
+  const [, ours, peers, machine, run] = /; (corosync-ts \S+ \(.*?\))([^;]*); ([^;]*); run of (.*)\.$/m.exec(text) ?? []
+  return run === undefined ? undefined : { ours: ours!, peers: peers!.split(', ').slice(1), machine: machine!, run }
 }

@@ -8,6 +8,10 @@ export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0
 }
 
+export function mean(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / values.length
+}
+
 /** The resident memory of a process, in megabytes. */
 export function residentMegabytes(pid: number): number {
   return memoryKibibytes(pid, 'VmRSS') / 1000

@@ -5,11 +5,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { replaceFile } from '../src/cli/replace-file.js'
-import { readmeFigures } from './answers.js'
+import { README_COMMAND, README_PLACES, readmeFigures } from './answers.js'
 import { CHECKOUT } from './checkout.js'
 import { benchCommand } from './options.js'
 import { ANSWERS_PLACE, PERFORMANCE_PAGE, withMeasured } from './page.js'
-import { methodLine } from './provenance.js'
+import { methodLine, RUN_VARIABLE } from './provenance.js'
 import { CHART_FILE, sickChart } from './sick/chart.js'
 import { TABLES } from './tables.js'
 
@@ -20,17 +20,21 @@ export const isTrial = process.env[TRIAL_VARIABLE] !== undefined
 
 const PAGES = process.env[TRIAL_VARIABLE] ?? fileURLToPath(CHECKOUT)
 
-/**
- * Writes a table into its place in the performance page, below its method (`how`) and the versions. Regenerates the
- * figures and the chart of README.md.
- */
+/** Writes a table into its place in the performance page, below its method (`how`) and the versions. */
 export function recordTable(place: string, how: string, table: string): void {
   const entry = TABLES.find(({ places }) => places.includes(place))
   if (entry === undefined) throw new Error(`no table of bench/tables.ts has the place '${place}'`)
+  if (README_PLACES.includes(place) && process.env[RUN_VARIABLE] === undefined)
+    throw new Error(`README.md quotes this table, so only \`${README_COMMAND}\` records it`)
   const method = methodLine(how, entry.peers ?? [], benchCommand(entry.name, entry.options))
-  const [path, readme, chart] = [join(PAGES, PERFORMANCE_PAGE), join(PAGES, 'README.md'), join(PAGES, CHART_FILE)]
-  const page = withMeasured(readFileSync(path, 'utf8'), place, `${method}\n\n${table}`)
-  replaceFile(path, page)
+  const path = join(PAGES, PERFORMANCE_PAGE)
+  replaceFile(path, withMeasured(readFileSync(path, 'utf8'), place, `${method}\n\n${table}`))
+}
+
+/** Regenerates the figures and the chart of README.md. Throws unless their tables are from one run. */
+export function recordReadme(pages: string): void {
+  const [readme, chart] = [join(pages, 'README.md'), join(pages, CHART_FILE)]
+  const page = readFileSync(join(pages, PERFORMANCE_PAGE), 'utf8')
   replaceFile(readme, withMeasured(readFileSync(readme, 'utf8'), ANSWERS_PLACE, readmeFigures(page)))
   mkdirSync(dirname(chart), { recursive: true })
   writeFileSync(chart, sickChart(page))

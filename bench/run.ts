@@ -6,24 +6,28 @@ import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { README_PLACES } from './answers.js'
 import { CHECKOUT } from './checkout.js'
+import { firstLine } from './command-line.js'
 import { keepFigures, measureTable } from './measure-table.js'
 import { PERFORMANCE_PAGE } from './page.js'
+import { RUN, RUN_VARIABLE } from './provenance.js'
 import { becomesQuiet } from './quiet.js'
-import { TRIAL_VARIABLE } from './record.js'
+import { recordReadme, TRIAL_VARIABLE } from './record.js'
 import { type BenchTable, TABLES } from './tables.js'
 
 const ROOT = fileURLToPath(CHECKOUT)
 const TRIAL = join(ROOT, 'dist/bench-trial')
-/** The longest table, `network-clients`, takes about 15 minutes. */
-const LIMIT_MS = 25 * 60_000
+/** The longest table, `sick`, takes about 8 minutes. */
+const LIMIT_MS = 15 * 60_000
 const MINUTE_MS = 60_000
+const README_TABLES = TABLES.filter(({ places }) => places.some(place => README_PLACES.includes(place)))
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
 Measures the tables of docs/reference/performance.md and writes them there: about an hour.
 
-  --only NAME,...   only these tables
+  --only NAME,...   only these tables; 'readme' stands for those that README.md quotes
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
   --quick           a trial of a few minutes: tiny rounds, on any machine, into copies of the pages in dist/bench-trial
 
@@ -59,13 +63,19 @@ if (options.help) {
 }
 const waitMs = Number(options.wait) * MINUTE_MS
 if (!(waitMs >= 0)) fail('--wait is a number of minutes')
-const names = options.only?.split(',')
+const names = options.only
+  ?.split(',')
+  .flatMap(name => (name === 'readme' ? README_TABLES.map(table => table.name) : name))
 const unknown = names?.find(name => !TABLES.some(table => table.name === name))
 if (unknown !== undefined) fail(`no table '${unknown}'; there are ${TABLES.map(({ name }) => name).join(', ')}`)
 const chosen = TABLES.filter(({ name }) => names?.includes(name) ?? true)
+const quoted = chosen.filter(table => README_TABLES.includes(table))
+const hasReadme = quoted.length === README_TABLES.length
+if (quoted.length > 0 && !hasReadme && !options.quick)
+  fail(`README.md quotes '${quoted[0]!.name}', and all its figures must be from one run: use --only readme`)
 
 const pages = options.quick ? TRIAL : ROOT
-const environment = { ...process.env }
+const environment: NodeJS.ProcessEnv = { ...process.env, [RUN_VARIABLE]: RUN }
 if (options.quick) {
   mkdirSync(join(TRIAL, 'docs/reference'), { recursive: true })
   for (const page of ['README.md', PERFORMANCE_PAGE]) copyFileSync(join(ROOT, page), join(TRIAL, page))
@@ -90,7 +100,8 @@ function measure({ program, options: own = [], quick, places }: BenchTable): Pro
 const leftOut: string[] = []
 const began = performance.now()
 const secondsSince = (then: number) => `${Math.round((performance.now() - then) / 1000)} s`
-for (const table of chosen) {
+const queue = [...chosen]
+for (const [turn, table] of queue.entries()) {
   process.stdout.write(`${table.name.padEnd(16)}${table.what} ... `)
   const isQuiet = options.quick || (await becomesQuiet(waitMs, interrupted.signal))
   if (interrupted.signal.aborted) break
@@ -99,11 +110,19 @@ for (const table of chosen) {
   if (interrupted.signal.aborted) break
   if (!isQuiet) keepFigures(pages, table.places)
   console.log(reason === undefined ? secondsSince(started) : `left out after ${secondsSince(started)}: ${reason}`)
-  if (reason !== undefined) leftOut.push(`${table.name}: ${reason}`)
+  if (reason === undefined) continue
+  // One table that fails would cost README.md the whole run, so it gets a second turn.
+  if (hasReadme && quoted.includes(table) && turn < chosen.length) queue.push(table)
+  else leftOut.push(`${table.name}: ${reason}`)
 }
 if (interrupted.signal.aborted) {
   console.error('\ninterrupted; the tables that were measured before are in the page')
   process.exit(1)
+}
+try {
+  if (hasReadme) recordReadme(pages)
+} catch (error) {
+  leftOut.push(`README.md: ${firstLine(error)}`)
 }
 console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, PERFORMANCE_PAGE)}`)
 if (leftOut.length > 0) {

@@ -37,7 +37,7 @@ export interface StoreOptions {
 }
 
 export interface StoreLoad {
-  /** `lock` acquires and releases a lock repeatedly. */
+  /** `lock` acquires and releases a lock repeatedly. Only for ours. */
   readonly kind?: 'write' | 'lock'
   readonly bytes: number
   readonly inFlight: number
@@ -75,7 +75,7 @@ interface StoreClient {
   put(key: number, value: Uint8Array): Promise<unknown>
   putAll?(keys: readonly number[], value: Uint8Array): Promise<unknown>
   /** Acquires and releases a lock that would also be released if its owner failed. */
-  lock(): Promise<unknown>
+  lock?(): Promise<unknown>
 }
 
 const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<StoreClient>>> = {
@@ -98,21 +98,13 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
   async etcd({ endpoints, clients }) {
     const { Etcd3 } = createRequire(join(clients, 'package.json'))('etcd3')
     const client = new Etcd3({ hosts: endpoints.map(endpoint => `http://${endpoint}`) })
-    const lease = client.lease(60)
-    const leaseId = await lease.grant()
+    await client.get('k0')
     return {
       put: (key, value) => client.put(`k${key}`).value(Buffer.from(value)),
       putAll: (keys, value) =>
         client.kv.txn({
           success: keys.map(key => ({ request_put: { key: Buffer.from(`k${key}`), value: Buffer.from(value) } })),
         }),
-      // All locks share one lease, which halves the work compared with the library's own lock.
-      async lock() {
-        const put = client.put('lock').value('').lease(leaseId)
-        const { succeeded } = await client.if('lock', 'Create', '==', 0).then(put).commit()
-        if (!succeeded) throw new Error('the lock is held')
-        await client.delete().key('lock').exec()
-      },
     }
   },
 }
@@ -125,7 +117,7 @@ async function measure(client: StoreClient, { kind, bytes, inFlight, seconds }: 
   let next = 0
   async function write(): Promise<void> {
     for (let now = performance.now(); now < end; ) {
-      if (kind === 'lock') await client.lock()
+      if (kind === 'lock') await client.lock!()
       else await client.put(next++ % KEYS, value)
       const done = performance.now()
       times.push(done - now)

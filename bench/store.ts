@@ -1,6 +1,6 @@
 // What the comparisons with etcd share: their prerequisites, and the handle of a store-process.ts.
 //
-//   npm install --prefix DIR etcd3     the client of etcd; COROSYNC_BENCH_CLIENTS=DIR
+//   npm install --prefix DIR etcd3     the Node.js client of etcd; COROSYNC_BENCH_CLIENTS=DIR
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { existsSync, statfsSync } from 'node:fs'
@@ -15,7 +15,7 @@ const STORE = fileURLToPath(new URL('./store-process.js', import.meta.url))
 export const DISK = '/var/tmp'
 const TMPFS_MAGIC = 0x01021994
 
-/** Returns the reason why etcd cannot be measured, or undefined if it can. */
+/** Returns the reason why etcd cannot be measured with its Node.js client, or undefined if it can. */
 export function etcdBlocker(): string | undefined {
   if (clients === '') return 'COROSYNC_BENCH_CLIENTS is not set'
   const missing = missingEtcd()

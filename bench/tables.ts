@@ -18,8 +18,8 @@ export interface BenchTable {
 }
 
 const QUICK_LOAD = ['--rounds', '1', '--seconds', '0.1']
+const QUICK_WIRE = ['--nodes', '3', '--seconds', '1']
 
-/** The tables that README.md quotes come first. */
 export const TABLES: readonly BenchTable[] = [
   {
     name: 'sick',
@@ -31,10 +31,29 @@ export const TABLES: readonly BenchTable[] = [
   },
   {
     name: 'wire',
-    what: 'new rings, idle daemons, and slow and long links, beside C',
+    what: 'new rings and idle daemons, beside C',
     program: 'wire',
-    quick: ['--nodes', '3', '--seconds', '1'],
-    places: ['wire', 'links', 'delayed-ring'],
+    options: ['--rows', 'light,cold,idle,memory'],
+    quick: QUICK_WIRE,
+    places: ['wire'],
+    peers: ['corosync'],
+  },
+  {
+    name: 'links',
+    what: 'a flood over slow links, beside C',
+    program: 'wire',
+    options: ['--rows', 'one,start'],
+    quick: QUICK_WIRE,
+    places: ['links'],
+    peers: ['corosync'],
+  },
+  {
+    name: 'delayed-ring',
+    what: 'messages in a large ring with a network delay, beside C',
+    program: 'wire',
+    options: ['--rows', 'delayed,fast-path'],
+    quick: ['--seconds', '1'],
+    places: ['delayed-ring'],
     peers: ['corosync'],
   },
   {
@@ -42,7 +61,7 @@ export const TABLES: readonly BenchTable[] = [
     what: 'messages over encrypted knet, beside C',
     program: 'ring',
     options: ['--transport', 'knet', '--offload', 'off,on'],
-    quick: [...QUICK_LOAD, '--sizes', '64'],
+    quick: [...QUICK_LOAD, '--sizes', '64,65536'],
     places: ['knet-sealed'],
     peers: ['corosync'],
   },
@@ -50,7 +69,7 @@ export const TABLES: readonly BenchTable[] = [
     name: 'everyday',
     what: 'isolated writes and reads over TLS, the start and the memory, beside etcd',
     program: 'everyday',
-    quick: ['--rounds', '1', '--calls', '3', '--idle', '0', '--warm-up', '30'],
+    quick: ['--calls', '3', '--idle', '0', '--warm-up', '30'],
     places: ['everyday'],
     peers: ['etcd'],
   },
@@ -58,7 +77,7 @@ export const TABLES: readonly BenchTable[] = [
     name: 'delay',
     what: 'writes, reads and locks over TLS with a network delay between the servers, beside etcd',
     program: 'delay',
-    quick: ['--rows', '3x1', '--calls', '1', '--idle', '0'],
+    quick: ['--rows', '3x1', '--calls', '1', '--warm-up', '30'],
     places: ['delay'],
     peers: ['etcd'],
   },
@@ -80,11 +99,20 @@ export const TABLES: readonly BenchTable[] = [
   },
   {
     name: 'network-clients',
-    what: 'writes and locks over TLS beside etcd, and the cost of idle sessions',
+    what: 'writes and locks over TLS in the steady state, beside etcd',
     program: 'network-clients',
-    quick: [...QUICK_LOAD, '--sessions', '6', '--max-lease', '2'],
-    places: ['network-clients', 'idle-sessions'],
+    options: ['--sessions', '0'],
+    quick: ['--passes', '2', '--seconds', '0.1', '--max-lease', '2'],
+    places: ['network-clients'],
     peers: ['etcd'],
+  },
+  {
+    name: 'idle-sessions',
+    what: 'the CPU time and memory of idle sessions',
+    program: 'network-clients',
+    options: ['--passes', '0'],
+    quick: ['--sessions', '6', '--max-lease', '2'],
+    places: ['idle-sessions'],
   },
   {
     name: 'ring',

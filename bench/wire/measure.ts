@@ -2,7 +2,7 @@
 // In: the ring, the loads, and the time over which throughput is counted. Out: a result for each load, as it is known.
 
 import { Host, pause } from '../../test/support/testbed/testbed.js'
-import { type LoadedRing, measureLoad, PINGS, processorTime } from '../load-table.js'
+import { type LoadedRing, PINGS, processorTime } from '../load-table.js'
 import { HOST_QUEUE_BYTES, tokenBucket } from '../network.js'
 import { median, residentMegabytes } from '../readings.js'
 import { type BenchEngine, withRings } from '../rings.js'
@@ -30,8 +30,7 @@ export function method(place: string, seconds: number): string {
   if (place === 'delayed-ring') return `the nodes send in turn for ${2 * seconds} s`
   return place === 'links'
     ? `counted at the last node over ${seconds} s; the warm-up lasts ${seconds} s, and twice that with more than 3 nodes`
-    : `the light load lasts ${seconds} s; floods are medians of ${ROUNDS} runs of ${seconds / 10} s after one to warm up; ` +
-        `idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
+    : `the light load lasts ${seconds} s; idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
 }
 
 export function measureRing(plan: Plan): Promise<void> {
@@ -44,7 +43,6 @@ export function measureRing(plan: Plan): Promise<void> {
     if (delayMs !== undefined) return measureDelayed(rings, plan)
     if (plan.loads.includes('light')) return plan.report('light', await lightLatency(rings, plan.seconds, [2]))
     if (plan.loads.includes('cold')) return measureCold(rings, plan)
-    if (plan.loads.includes('small')) return measureSmall(rings, plan)
     if (megabits === undefined) return measureIdle(rings, plan)
     for (const host of rings.flatMap(hostsOf)) host.network('tc', tokenBucket('eth0', megabits, HOST_QUEUE_BYTES))
     return measureShaped(rings, plan)
@@ -130,10 +128,4 @@ async function measureCold([c, ours]: Pair<Ring>, { report }: Plan): Promise<voi
     value: await medianOf(async () => (await peers.at(-1)!.ping('cold', SMALL_BYTES, PINGS)).us_p50!),
   })
   report('cold', { c: await read(c), ours: await read(ours) })
-}
-
-async function measureSmall(rings: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
-  const [small] = await measureLoad(rings, { rounds: ROUNDS, seconds: seconds / 10, sizes: [SMALL_BYTES] })
-  const read = (engine: BenchEngine): Reading => ({ value: small!.flood.get(engine)! / 1000 })
-  report('small', { c: read('c'), ours: read('daemon') })
 }

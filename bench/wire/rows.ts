@@ -8,7 +8,6 @@ export const TRANSPORT_TITLES = { udpu: 'udpu', knet: 'encrypted knet' } as cons
 export const LOADS = {
   one: ['one sender', 'MB/s'],
   start: ['one sender, no warm-up', 'MB/s'],
-  small: ['64 B messages', '1000/s'],
   light: ['64 B latency at 10 messages a second, new ring', 'us'],
   delayed: ['64 B latency at 10 messages a second', 'us'],
   'fast-path': ['64 B latency at 10 messages a second, `fast_path: yes`', 'us'],
@@ -57,7 +56,6 @@ export const ROWS: Readonly<Record<'wire' | 'links' | 'delayed-ring', readonly W
     { load: 'light', ring: { nodes: 3, transport: 'knet' } },
     { load: 'light', ring: { nodes: 3, transport: 'udpu' } },
     { load: 'cold', ring: { nodes: 3, transport: 'udpu' } },
-    { load: 'small', ring: { nodes: 3, transport: 'knet' } },
     ...(['idle', 'memory'] as const).flatMap(load => IDLE_RINGS.map(ring => ({ load, ring }))),
   ],
   links: (['start', 'one'] as const).flatMap(load => SHAPED_RINGS.map(ring => ({ load, ring }))),
