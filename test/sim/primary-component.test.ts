@@ -19,7 +19,7 @@ function servingAfter(cluster: PrimaryCluster, ...partitions: readonly string[])
 }
 
 describe('the primary component under dynamic voting', () => {
-  it('is unique however its attempts are interrupted', () => {
+  it('is unique no matter how attempts to form it are interrupted', () => {
     assert(searchAttempts(5, 2).cases > 1000)
     assert(searchAttempts(3, 4).cases > 1000)
   })
@@ -40,7 +40,7 @@ describe('the primary component under dynamic voting', () => {
     for (let seed = 0; seed < 10; seed++) runFirstStart(seed)
   })
 
-  it('keeps the older history, whenever its replicas join', () => {
+  it('keeps the older of two histories, no matter when their replicas join', () => {
     for (const seed of [1, 2, 3, 6, 36, 47, 110, 351, 547, 1120]) runEmptiedStart(seed)
     for (const seed of [106, 123, 197]) runLateMerge(seed)
   })
@@ -57,7 +57,7 @@ describe('the primary component under dynamic voting', () => {
     assert.deepEqual(servingAfter(cluster, '1|2|3', '23'), ['', '23'])
   })
 
-  it('passes to any last node at clean stops, and waits for that one', () => {
+  it('passes to whichever node stops last in a clean shutdown, and waits for that node to return', () => {
     const cluster = started('1234')
     assert.deepEqual(
       [1, 2, 3].map(id => cluster.stop(id).serving()),
@@ -73,7 +73,7 @@ describe('the primary component under dynamic voting', () => {
       assert.equal(started('123', { seed }).stop(1, 2, 3).start(1).start(2).start(3).partition('123').serving(), '123')
   })
 
-  it('waits for a write that its logs have not copied yet', () => {
+  it('stays unavailable until its members have copied the latest write', () => {
     const cluster = started('12345')
     for (const id of [4, 5]) cluster.disks.get(id)!.logs[0]!.setFault('hung')
     assert.equal(cluster.serving(), '12345')

@@ -126,7 +126,7 @@ describe('a merge of separately created primary components', () => {
     assert.equal(merged(cluster.kill(3)), 'new')
   })
 
-  it('gives an unused loser no data before it has stored the decision', () => {
+  it('sends no data to an empty losing node until that node has stored the decision', () => {
     const cluster = addNew(oldCluster('3', 1, false), '12')
     const disks = cluster.disks.get(3)!
     disks.fault = 'hung'
@@ -154,7 +154,7 @@ describe('a merge of separately created primary components', () => {
     }
   })
 
-  it('labels a log only once it is stored', () => {
+  it('marks a log as belonging to the winner only once that log is stored', () => {
     const cluster = addNew(oldCluster('23'), '1')
     const disks = cluster.disks.get(1)!
     const before = [...disks.labels]
@@ -165,7 +165,7 @@ describe('a merge of separately created primary components', () => {
 })
 
 describe('under dynamic voting, disks that are moved or cloned to new addresses', () => {
-  it('vote once a primary has recorded them', () => {
+  it('can vote once a primary component has recorded them', () => {
     const cluster = oldCluster('123').move([[3, 5]])
     assert.equal(cluster.partition('1|25').settle(4).nodes.get(2)!.voting.isPrimary(), false)
     assert.equal(merged(cluster), 'old')
@@ -279,7 +279,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.equal(cluster.nodes.get(2)!.logs[0]!.replica.blockingReason?.nodes.includes(1), true)
   })
 
-  it('do not stand in for an original that they have met', () => {
+  it('do not replace an original that they have shared a ring with', () => {
     const cluster = withSameHardware(oldCluster('1').clone(1, 5)).start(5)
     assert.equal(merged(cluster), 'old')
     assert.equal(cluster.stop(5).start(5).partition('1|5').serving(4), '1')

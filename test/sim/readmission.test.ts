@@ -21,7 +21,7 @@ const partition = (some: number[], others: number[], forMs: number): Fault => ({
 const OFFENDER = repeat(powerOff(2, 10_000), 3, 20_000)
 
 describe('the readmission of a failed node to the ring', () => {
-  it('waits longer after each restart, but less than 10 s', () => {
+  it('is delayed longer after each restart, but by less than 10 s', () => {
     const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 4, 20_000), 80_000)
     assert.deepEqual(
       timesOf(seen, 'joined', 3).map(ms => Math.round((ms % 10_000) / 1000)),
@@ -38,7 +38,7 @@ describe('the readmission of a failed node to the ring', () => {
     assertBetween(timesOf(seen, 'joined', 3)[1], 90_000, 90_400)
   })
 
-  it('is back when a link of libknet would be up', () => {
+  it('happens at the time when libknet would declare its link up', () => {
     for (const fault of [powerOff(2, 10_000), partition([0, 1], [2], 10_000)]) {
       const [backMs] = timesOf(watch({ nodes: 3, links: 1 }, [fault], 20_000), 'joined', 3)
       assertBetween(backMs, 12_000, 13_200)
@@ -53,7 +53,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('returns with its whole ring, whichever member passes first', () => {
+  it('brings back all nodes of its partition together, whichever of them qualifies first', () => {
     for (let seed = 1; seed <= 4; seed++)
       for (const late of [1, 4]) {
         const cuts = [partition([0, 2, 3], [1, 4], 11_500), partition([0, 2, 3], [late], 12_800)]
@@ -139,12 +139,12 @@ describe('the readmission of a failed node to the ring', () => {
     assertBetween(timesOf(seen, 'joined', 3)[3], 53_500, 54_000)
   })
 
-  it('does not wait if quorum needs it', () => {
+  it('is not delayed if the node is needed for quorum', () => {
     const seen = watch({ nodes: 3 }, [...OFFENDER, at(49_000, leave(1, LONG))], 55_000)
     assertBetween(timesOf(seen, 'joined', 3)[2], 50_000, 50_500)
   })
 
-  it('takes the place of a member that stops or fails, so that quorum is never lost', () => {
+  it('happens in time to replace a member that stops or fails, so that quorum is never lost', () => {
     for (const fault of [leave(1, LONG), powerOff(1), { kind: 'crash', host: 1, forMs: LONG } as const]) {
       const seen = watch({ nodes: 3 }, [...OFFENDER, at(51_000, fault)], 61_000)
       assert.deepEqual(seen.rings.get(1), [1, 3], fault.kind)
@@ -185,7 +185,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('does not stall the others again after it has merged with the node at a second cut', () => {
+  it('does not stall the ring again after two nodes excluded for broken paths have merged', () => {
     for (const pauseAtMs of [10_400, 10_700]) {
       const faults = [cut(0, 1), cut(2, 3), cut(3, 2), at(pauseAtMs, pause(1, 150))]
       const rings = eventsOf(watch({ nodes: 5, gapMs: 1000 }, faults, 21_000), 'membershipFormed')
@@ -193,7 +193,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('gives up its quorum on time if it loses its peers one after the other', () => {
+  it("does not delay the node's loss of quorum if it loses its peers one after the other", () => {
     const seen = watch({ nodes: 3 }, [cut(0, 1), cut(1, 0), at(6500, cut(2, 1)), at(6500, cut(1, 2))], 13_000)
     assert.equal(eventsOf(seen, 'yields')[0]?.nodeId, 2)
     const removedMs = timesOf(seen, 'left', 2)[0]!

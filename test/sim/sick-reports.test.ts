@@ -72,7 +72,7 @@ describe('a node that loses packets', () => {
 })
 
 describe('a retransmitted token that overtakes the original on a second link', () => {
-  it('does not count as lost', () => {
+  it('is not counted as a token loss', () => {
     const delay: Fault = { kind: 'link', link: 0, senders: [0], receivers: [1], loss: 0, extraMs: 35, forMs: LONG }
     const seen = watch({ nodes: 3, links: 2, gapMs: 1000 }, [delay], 2000)
     assert.deepEqual(eventsOf(seen, 'tokenRecovered'), [])

@@ -61,7 +61,7 @@ describe('with remove_slow_nodes, a node that stalls the ring', () => {
     assertRemoved(watch({ nodes: 3, links: 1 }, [cut(0, 1), cut(0, 2)], 9000), 3, [0], 500)
   })
 
-  it('is one end of a cut, which stays out while the cut lasts', () => {
+  it('is removed if it cannot reach one other node, and stays out while that lasts', () => {
     for (const [a, b] of [
       [0, 1],
       [1, 2],
@@ -133,7 +133,7 @@ describe('with remove_slow_nodes, a node that stalls the ring', () => {
     assertBetween(timesOf(seen, 'joined', 3)[0], 1300, 1450)
   })
 
-  it('stays out while it stutters, for a minute at most', () => {
+  it('is excluded for growing periods of up to a minute while it keeps pausing', () => {
     const seen = watch({ nodes: 3 }, repeat(pause(2, 800), 102, 1000), 102_000)
     const left = timesOf(seen, 'left', 3)
     const absences = timesOf(seen, 'joined', 3).map((ms, i) => ms - left[i]!)
@@ -165,7 +165,7 @@ describe('remove_slow_nodes removes no node', () => {
     )
   })
 
-  it('if one end of a cut is needed for the majority', () => {
+  it('if two nodes cannot reach each other but both are needed for the majority', () => {
     const seen = watch({ nodes: 5 }, [powerOff(3), powerOff(4), at(1000, cut(1, 2, 1500))], 4000)
     assertRemoved(seen, 5, [3, 4])
     assert.equal(seen.changes, 1)
@@ -204,7 +204,7 @@ describe('remove_slow_nodes removes no node', () => {
     }
   })
 
-  it('on reports that have waited in the socket of a paused node', () => {
+  it('based on stale reports that waited in the socket of a paused node', () => {
     const seen = watch({ nodes: 3, links: 1 }, [pause(2, 600), at(220, powerOff(1))], 4000)
     assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], []])
   })
@@ -218,7 +218,7 @@ describe('remove_slow_nodes removes no node', () => {
     assertKept(watch({ nodes: 3, links: 2 }, faults, 5000))
   })
 
-  it('while it sends bulk data over a slow link', () => {
+  it('that is sending bulk data over a slow link', () => {
     // Node 1 is sending a large message to node 2, and the copies for the others wait behind it.
     const report = (state: number) => new Map([[1, state]])
     const reports = new Map([2, 3, 4, 5].map(node => [node, report(PeerState.unheard)]))
@@ -228,7 +228,7 @@ describe('remove_slow_nodes removes no node', () => {
     assert.deepEqual(verdict(), [])
   })
 
-  it('for a pause that is short for its network', () => {
+  it('for a pause that is short relative to the network latency', () => {
     const far: Fault = {
       kind: 'link',
       link: 0,

@@ -132,7 +132,7 @@ describe("a queue worker's session that has lost its connection", () => {
       assert.equal(await scene.stateOf(id), 'dead after 1')
     }))
 
-  it('gets jobs when it resumes, which a late report of its old server cannot revoke', () =>
+  it('gets jobs after it resumes, which a late disconnect report from its old server cannot revoke', () =>
     play(async scene => {
       await scene.work()
       scene.site.network.reset(() => true)
@@ -186,7 +186,7 @@ describe('a queue worker whose event loop is blocked', () => {
       assert.equal(await scene.finish(job), 'done')
     }, MAX_BLOCKED_MS))
 
-  it('loses its job despite the renewal thread if it hangs', () =>
+  it('loses its job despite the lease renewal thread once maxBlockedMs has passed', () =>
     play(async scene => {
       const job = await scene.block()
       await scene.scheduler.sleep(MAX_BLOCKED_MS)
@@ -196,7 +196,7 @@ describe('a queue worker whose event loop is blocked', () => {
       assert.match(await scene.finish(job), /OwnershipLostError/)
     }, MAX_BLOCKED_MS))
 
-  it('counts only confirmed renewals of the thread, from the time they were sent', () =>
+  it('counts only confirmed lease renewals of its thread, from the time they were sent', () =>
     play(async scene => {
       const { network } = scene.site
       const { host } = scene.worker.process

@@ -6,20 +6,18 @@ import { force, set, skip } from './edits.js'
 
 export const ADDRESS_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/config/address-choice', {
-    'is never a promoted secondary': [
+    'never moves to a secondary address': [
       ['a ring follows a secondary address', force('never-an-additional-address', false)],
     ],
-    'is never one of the availability manager': [
+    'never moves to a floating address': [
       ['a ring follows a managed floating address', skip('never-a-short-lived-address')],
     ],
   }),
   ...caughtIn('unit/daemon/address-follower', {
-    'restarts if its name or id depends': [
+    'restarts if its protocol identity': [
       ['a node keeps the id of its old address', set('id-follows-address', 'true')],
     ],
-    'does not restart while the other ring': [
-      ['a member restarts for a new address', force('restart-only-alone', true)],
-    ],
+    'does not restart while its other': [['a member restarts for a new address', force('restart-only-alone', true)]],
     'stops at once if another host': [['two nodes share a name', force('yield-a-taken-address', true)]],
   }),
   ...caughtIn('unit/runtime/executive/second-address', {

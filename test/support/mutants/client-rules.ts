@@ -5,7 +5,7 @@ import { force, set } from './edits.js'
 
 export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/library/network-client/connector', {
-    'use only TLS': [['a client learns addresses without TLS', set('learned-server-needs-tls', 'true')]],
+    'are contacted only over TLS': [['a client learns addresses without TLS', set('learned-server-needs-tls', 'true')]],
     'are not replaced by an older list': [['an older list wins', force('older-server-list-is-ignored', false)]],
   }),
   ...caughtIn('integration/library/access/server-exchange', {

@@ -6,7 +6,7 @@ import { force, rewrite, set, skip } from './edits.js'
 
 export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('integration/library/coordination/replica/first-call', {
-    'waits for the feature level': [
+    'waits until the feature level has been': [
       [
         'an active replica is taken to know its level',
         rewrite('first-call-waits-for-level', "if ($1) return this.#driver.algorithm.state === 'active'"),
@@ -16,7 +16,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/coordination/replica/downtime', {
     'is exact if the last writer': [['a node uses the clock of another', set('downtime-on-own-clock', '$2')]],
-    'is exact if one clock of three jumps': [
+    'is exact if one of three clocks jumps': [
       ['the longest downtime wins', set('downtime-is-the-median', 'Math.max(...measured)')],
       ['two clocks that disagree decide at once', set('disagreement-waits-for-voters', 'replies.size > 0')],
     ],
@@ -24,28 +24,32 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ['an idle node does not report a jump', skip('idle-replica-reports-clock')],
       ['a command does not report a jump', skip('command-follows-clock-report')],
     ],
-    'that was not counted is not added later': [['offsets outlast their epoch', skip('new-epoch-drops-offsets')]],
-    'is not added by a node that kept running': [
+    'that was not counted towards TTLs': [['offsets outlast their epoch', skip('new-epoch-drops-offsets')]],
+    'is not counted towards TTLs twice': [
       ['a clock outlasts its epoch', skip('new-epoch-resets-clock')],
       ['a stamp outlasts its epoch', skip('earlier-epoch-is-no-reading')],
     ],
-    'refuses calls until a second clock': [
+    'refuses calls until a second node': [
       ['one clock decides', skip('downtime-needs-two-clocks')],
       ['a timeout counts no time', skip('silent-clocks-refuse-calls')],
     ],
-    'follows the first write at once': [
+    'counts towards TTLs even if it begins': [
       ['a write precedes the reports', force('commands-wait-for-second-report', false)],
     ],
     'only replica with a running clock returns': [
       ['a stale stamp is a clock', set('observed-stamps-are-no-clock', 'true')],
     ],
-    'saw it start earlier': [['each replica trusts its own start', skip('unanswered-replicas-share-clocks')]],
+    'gets the replicated clock from a peer': [
+      ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
+    ],
     'after a backup': [['stamps carry their own clock', skip('stamps-carry-median-clock')]],
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
   }),
   ...caughtIn('unit/library/coordination/replica/time-keeper', {
-    'does not set its clock': [['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')]],
+    'does not set the clock of that replica': [
+      ['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')],
+    ],
   }),
   ...caughtIn('unit/library/coordination/state/time-and-absences', {
     'ignores the wall clock': [['the time of day moves a running clock', skip('running-time-ignores-wall-clock')]],
@@ -55,16 +59,16 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ['a restart adds a minute', set('restart-adds-no-margin', 'MARGIN')],
       ['a restart skips many tokens', set('room-grows-with-uptime', 'MARGIN')],
     ],
-    'increase over two restores': [
+    'keep increasing across repeated restores': [
       ['restored tokens follow the clock', force('restored-cluster-raises-tokens', false)],
       ['one clock raises the tokens', set('raise-by-median-clock', 'clock(this.#timers)')],
       ['one clock raises the ceiling', skip('ceiling-by-median-clock')],
     ],
-    'over a forced recovery': [
+    'keep increasing across a forced recovery': [
       ['a stale ceiling is the floor', rewrite('recovery-raises-tokens', 'if ($1) return false')],
     ],
-    'ceiling that is far ahead': [['a restore forgets the lead', skip('restore-keeps-greater-lead')]],
+    'stay above a stored upper bound that is far': [['a restore forgets the lead', skip('restore-keeps-greater-lead')]],
     'below feature level 5': [['a restore allows for no lead', set('restored-tokens-lead', 'restoredAt')]],
-    'clock that is hours behind': [['job ids follow the restoring clock', skip('restored-job-ids-lead')]],
+    'keep increasing across a restore': [['job ids follow the restoring clock', skip('restored-job-ids-lead')]],
   }),
 ]

@@ -33,42 +33,44 @@ const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/library/coordination/replica/disk/service-storage', {
-    'fails with the cause while a directory is unusable': [
+    'fails with the cause while its state': [
       ['an unusable directory gives way to memory', skip('unusable-directory-is-an-error')],
     ],
   }),
   ...caughtIn('unit/library/coordination/replica/ring-pauses', {
-    'include a long delay': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
-    'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
-    'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
+    'counts an engine delay above the token': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
+    'counts any long process stall if the engine': [['no record means no pause', set('gap-is-pause', '0')]],
+    'counts a system suspend, but not a clock': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
   ...caughtIn('unit/library/replication/report-timer', {
-    'expires once for each loss': [['each loss lengthens the timeout', skip('lost-report-is-no-sample')]],
-    'stops expiring beside slow disks': [['the timeout is fixed', set('report-timeout-adapts', '25')]],
+    'expires once for each lost acknowledgement': [
+      ['each loss lengthens the timeout', skip('lost-report-is-no-sample')],
+    ],
+    'grows so that slow disks no longer': [['the timeout is fixed', set('report-timeout-adapts', '25')]],
   }),
   ...caughtIn('sim/library/replication/majority/steps', {
-    'closes its view and leaves the old state': [
+    'closes its snapshot view, and leaves': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],
       ['a restart applies uncommitted entries', set('replay-only-committed', 'log.point.length')],
     ],
     'replaces a stored state without loading it': [
       ['a backlog is appended to the files of the old log', force('detached-log-is-not-written', true)],
     ],
-    'gives no vote to a partial log': [
+    'does not let a partial log count': [
       ['a partial log votes for its node', skip('partial-log-beside-sibling-abstains')],
     ],
     'keeps the whole backlog if the ring ends': [
       ['a partial log wins over witnesses', force('no-partial-log-beside-witness', false)],
     ],
-    'one chunk for each': [['a donor outruns the decoder', skip('donor-waits-for-decoder')]],
+    'is sent one more chunk for each chunk': [['a donor outruns the decoder', skip('donor-waits-for-decoder')]],
     'never makes writers wait': [['writers wait for a slow receiver', skip('slow-receiver-spares-writers')]],
     'slows writers': [['writers outrun a transfer', skip('writers-keep-pace')]],
-    'releases its view when too many': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
-    'stay intact for a transfer': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
+    'releases its view of the state when too': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
+    'keeps entries intact for a state': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
   ...caughtIn('integration/library/replication/storage/damage', {
-    'is never the result of a torn write': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
-    'never loses anything silently': [
+    'is not reported after a mere torn': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
+    'never loses data silently:': [
       ['checksums are not compared', skip('block-checksum')],
       ['a directory without an identity is new', force('missing-identity-is-damage', true)],
       [
@@ -100,7 +102,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ],
     ],
     'repairs one bad copy of the promise': [['a bad copy stays', skip('repair-bad-copy')]],
-    'is set aside despite a crash': [
+    'is quarantined despite a crash at any': [
       ['a crash while files are set aside hides the damage', skip('damage-outlasts-crash')],
       ['a replaced directory looks new', rewrite('replacement-is-marked', 'await create(files, identity, EMPTY)')],
       ['any image ends the damage', force('only-another-log-resolves', true)],
@@ -113,8 +115,8 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'never drops a damaged batch silently': [
       ['a continued log has no last batch', skip('resumed-log-marks-last-batch')],
     ],
-    'is not trusted by the next process': [['the page cache counts after a failed sync', skip('rewrite-last-batch')]],
-    'of a promise is repeated in the same copy': [
+    'does not let the next process trust': [['the page cache counts after a failed sync', skip('rewrite-last-batch')]],
+    'is retried in the same one of the two': [
       [
         'after a failed sync, the intact copy is overwritten first',
         [
@@ -123,22 +125,24 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
         ],
       ],
     ],
-    'reports damage, or an unknown bound': [
+    'reports damage, or an unreadable': [
       ['a migration trusts a torn log of version 1', force('doubtful-migration-is-unreadable', false)],
     ],
   }),
   ...caughtIn('integration/library/replication/storage/lock', {
     'thread that holds it': [['the socket of a running holder is removed', skip('listener-keeps-lock')]],
-    'of a holder without a socket': [['a holder without a socket is overlooked', skip('holder-without-socket')]],
+    'needs the native binding once, after the crash': [
+      ['a holder without a socket is overlooked', skip('holder-without-socket')],
+    ],
   }),
   ...caughtIn('integration/library/replication/storage/storage', {
-    'are reused on a full volume': [['a spare file replaces a log', skip('spare-replaces-no-file')]],
+    'are recycled on a full volume, unless': [['a spare file replaces a log', skip('spare-replaces-no-file')]],
     'whenever the power fails': [
       ['batches are not synced', force('log-waits-for-disk', false)],
       ['new files are not synced', skip('sync-new-file')],
       ['an image is listed before its name is on disk', skip('list-image-after-its-name')],
     ],
-    'the logs of two successive cores': [
+    'keep the logs of two successive replica': [
       ['entries count before their image is listed', skip('report-only-listed-log')],
     ],
     'are rewritten after a disk failure': [['a disk error is final', skip('rewrite-after-disk-error')]],
@@ -158,20 +162,22 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/library/coordination/state/grant-gate', {
-    'stay below it when the clock': [['a token follows the clock past the ceiling', set('clamp-to-ceiling', '$1')]],
-    'are refused when the margin is used up': [['tokens count up past the ceiling', skip('refuse-near-ceiling')]],
-    'ignore a ceiling that they passed': [
+    'stay below the ceiling until it is raised': [
+      ['a token follows the clock past the ceiling', set('clamp-to-ceiling', '$1')],
+    ],
+    'are refused when the reserved range': [['tokens count up past the ceiling', skip('refuse-near-ceiling')]],
+    'ignore a ceiling that they had exceeded': [
       ['a ceiling below the tokens is confirmed', set('ceiling-is-above-tokens', '$1')],
     ],
-    'continue above it after a power cut': [
+    'continue above the ceiling after a power': [
       ['tokens continue from the last one on disk', rewrite('continue-above-ceiling', 'this.#locks.recover(0)')],
     ],
-    'continue above the backup and the clock': [
+    'continue above both the backup and the clock': [
       ['restored tokens ignore the clock', skip('restore-raises-tokens')],
       ['restored tokens ignore the ceiling of the backup', skip('restore-recovers-gate')],
       ['locks outlast a restore', skip('restore-drops-locks')],
     ],
-    'grants nothing to old waiters': [
+    'blocks old waiters and new requests': [
       ['a stop of all nodes does not pause grants', skip('restart-pauses-grants')],
       ['requests pass during the pause', skip('pause-refuses-requests')],
       ['a resume from before the recovery ends the pause', force('ignore-earlier-epoch', false)],
@@ -179,20 +185,20 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'applies to SA Forum locks': [['SA Forum locks outlast a restore', skip('restore-drops-sa-locks')]],
   }),
   ...caughtIn('integration/library/coordination/replica/grant-keeper', {
-    'confirms a ceiling only after a flush': [
+    'confirms a new upper bound for fencing': [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
   }),
   ...caughtIn('integration/library/coordination/replica/late-replies', {
-    'returns with a frozen server': [
+    'waits one lease period if the third': [
       ['the first grant does not wait for a frozen server', set('pause-waits-for-silent-replicas', 'isInRing')],
     ],
   }),
   ...caughtIn('unit/library/coordination/maps/state', {
-    'changes an entry only if it is the one that was seen': [['a write ignores its version', skip('compare-version')]],
+    'applies a conditional write only if the entry': [['a write ignores its version', skip('compare-version')]],
   }),
   ...caughtIn('sim/library/codecs/record-tree', {
-    'its views like copies': [['a view sees later changes', skip('views-keep-old-records')]],
+    'behaves like a sorted map, and its views': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
   ...caughtIn('integration/library/coordination/maps/large', {
     'equivalent to single deletes': [
@@ -202,23 +208,31 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a departure deletes later entries of its owner', skip('returned-owner-keeps-new-entries')],
       ['the history hides that it lacks deletes', skip('mass-delete-leaves-gap')],
     ],
-    'reach a watch in steps': [['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')]],
+    'reach a watch incrementally, and before later': [
+      ['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')],
+    ],
     'when its entry is overwritten': [['a read returns the bytes of a page', set('reads-copy-values', 'entry.value')]],
   }),
   ...caughtIn('unit/library/coordination/maps/revisions', {
-    'with a revision of its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
-    'the same changes from a snapshot': [['a snapshot is always a resync', set('watch-replays-history', 'undefined')]],
-    'resumes after each revision': [['a resumed watch skips the history', skip('resume-replays-history')]],
-    'beyond the history gets a resync': [
+    'gets every kind of change, each with its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
+    'gets the same changes if its replica': [
+      ['a snapshot is always a resync', set('watch-replays-history', 'undefined')],
+    ],
+    'can resume on another replica after any': [['a resumed watch skips the history', skip('resume-replays-history')]],
+    'gets a resync if it falls behind': [
       ['a resumed watch continues after a gap', skip('gap-ends-resumed-watch')],
       ['a resync has no mark', set('gap-marks-differences', 'false')],
       ['a gap without differences is silent', skip('gap-marks-next-change')],
       ['a watch can resume in the middle of a resync', set('resync-ends-with-revision', 'toRevision')],
     ],
-    'has discarded its changes': [['a watch resumes from any revision', skip('unknown-revision-is-a-gap')]],
-    'has the same revision': [['equal revisions mean equal states', set('history-must-match-state', 'true')]],
+    'gets a resync, and cannot resume': [['a watch resumes from any revision', skip('unknown-revision-is-a-gap')]],
+    'state is replaced by another with the same': [
+      ['equal revisions mean equal states', set('history-must-match-state', 'true')],
+    ],
     'the restore of a backup': [['a restore keeps the history', skip('restore-drops-history')]],
-    'before the switch gets a resync': [['the history covers older writes', skip('history-begins-at-switch')]],
+    'gets resyncs from snapshots before the feature': [
+      ['the history covers older writes', skip('history-begins-at-switch')],
+    ],
     'a bounded number of changes': [
       ['the history has no bound', set('history-bound', 'Infinity')],
       ['dropped changes leave no trace', skip('history-floor-follows')],
@@ -226,42 +240,46 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'make room for data': [['the history passes the size limit', set('history-within-size-limit', 'Infinity')]],
   }),
   ...caughtIn('unit/library/coordination/maps/operations', {
-    'travels with a snapshot': [
+    'is preserved in a snapshot, and hides': [
       ['a snapshot has no deadlines', set('deadline-in-snapshot', '0')],
       ['a condition sees an expired entry', set('commands-see-no-expired-entry', 'false')],
     ],
-    'stay or change as a write says': [
+    'is kept or replaced, together with the entry': [
       ['an update drops the expiry', skip('write-keeps-expiry')],
       ['an update drops the owner', set('write-keeps-owner', 'false')],
     ],
-    'from before the switch': [['older entries get no deadline', skip('old-entries-get-deadlines')]],
-    'sets the expiry once': [['each increment restarts the TTL', set('increment-sets-expiry-once', 'false')]],
+    'counts from the write if that predates': [['older entries get no deadline', skip('old-entries-get-deadlines')]],
+    'sets the expiry only once, and restarts': [
+      ['each increment restarts the TTL', set('increment-sets-expiry-once', 'false')],
+    ],
     'if all versions match': [['a transaction ignores its conditions', set('transaction-checks-versions', 'true')]],
-    'new commands are unknown': [['new map commands apply at any level', skip('map-commands-begin-at-switch')]],
-    'an older client in step': [['older clients count versions themselves', set('legacy-versions', '0')]],
+    'rejects newer commands, assigns no version': [
+      ['new map commands apply at any level', skip('map-commands-begin-at-switch')],
+    ],
+    'replica in sync, and grows by no more': [['older clients count versions themselves', set('legacy-versions', '0')]],
   }),
   ...caughtIn('unit/library/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
-    'refuse new operations': [
+    'refuse newer operations, count downtime': [
       ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
       ['downtime does not count', skip('downtime-counts')],
     ],
-    'past its time': [
+    'hide an expired entry even before its timer': [
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
   }),
   ...caughtIn('integration/library/saforum/fencing', {
-    'is refused until it regains the lock': [
+    'cannot write checkpoints until it': [
       ['a former holder repeats its revoked write', skip('lost-lock-ends-changes')],
       ['a checkpoint accepts a revoked write', skip('ended-epoch-refuses-changes')],
     ],
-    'waits until a write with an unknown result is revoked': [
+    'write with an unknown result is revoked': [
       ['a writer does not mark its locks', skip('confirm-locks-in-epoch')],
       ['a lock is granted without a revocation', skip('revoke-before-grant')],
       ['a release clears the mark of a write in flight', set('failed-change-keeps-mark', 'locks')],
     ],
-    'sees a write that preceded the unlock': [['a release overtakes a write', skip('release-follows-changes')]],
+    'sees a checkpoint write that preceded': [['a release overtakes a write', skip('release-follows-changes')]],
   }),
   ...caughtIn('integration/library/saforum/pipelined-histories', {
     'keep their guarantees': [
@@ -288,10 +306,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
         rewrite('retention-starts-in-service-time', 'this.since.set(id, timeOfDay)'),
       ],
     ],
-    'for the first call of a process': [
+    'are enforced at the first call of a process': [
       ['the first call revives an expired item', skip('first-call-sees-nothing-expired')],
     ],
-    'keeps its locks and its open handles': [
+    'keeps its SA Forum locks and open': [
       ['a busy process loses its checkpoints', set('absent-owner-keeps-checkpoints', "'none'")],
       ['a busy process loses its event channels', set('absent-owner-keeps-sa-channels', "'none'")],
       ['a busy process loses its message queues', set('absent-owner-keeps-sa-queues', "'none'")],
@@ -303,7 +321,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('sim/library/coordination/state/steps', {
-    'stays as it was in open views': [
+    'does not change open snapshot views': [
       ['a view sees later fields', skip('view-saves-object')],
       ['a view sees later bytes', skip('view-saves-bytes')],
       ['a view sees later entries', skip('view-saves-link')],
@@ -312,48 +330,56 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/library/coordination/state/retention-starts', {
-    'before the switch': [['the switch restarts retention times', skip('retention-from-before-the-switch')]],
-    'at an unknown time': [['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')]],
+    'is the wall-clock time if the period': [
+      ['the switch restarts retention times', skip('retention-from-before-the-switch')],
+    ],
+    'is the time of the next command if it': [
+      ['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')],
+    ],
     'from a backup': [['open handles of a backup count the downtime', skip('restore-starts-retention-later')]],
   }),
   ...caughtIn('sim/library/coordination/full-volumes', {
-    'is the lowest setting': [['concurrent writers pass the quota', skip('quota-at-apply')]],
-    'keeps room to compact': [
+    'is the lowest value that any node': [['concurrent writers pass the quota', skip('quota-at-apply')]],
+    'keeps room for compaction under bursts': [
       ['data takes the room to compact', skip('keep-room-to-compact')],
       ['the log fills the volume', skip('compact-before-space-ends')],
       ['a burst fills the volume', set('bytes-in-flight', 'Infinity')],
     ],
-    'another program has filled it': [['the reserve is not used', set('full-volume-uses-reserve', 'false')]],
-    'takes the space of a compaction': [
+    'can delete its data after another': [['the reserve is not used', set('full-volume-uses-reserve', 'false')]],
+    'keeps room for its log if another': [
       ['an image takes the whole reserve', set('compaction-spares-contested-reserve', 'false')],
     ],
-    'last space for a clear': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
-    'crash during the replacement': [['its space stays taken', set('unfinished-image-frees-its-space', 'false')]],
+    'keeps its last free space for a clear()': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
+    'recovers from a crash while it replaces': [
+      ['its space stays taken', set('unfinished-image-frees-its-space', 'false')],
+    ],
     'the last commit depends on': [['a needed copy is removed', set('remove-only-outdated-files', 'true')]],
-    'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
+    'causes no refused writes if it is one': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
   ...caughtIn('unit/library/backup/stopped-node', {
-    'has the last write': [
+    'last write, changes no file, and refuses': [
       ['a running node is backed up', skip('backup-needs-stopped-node')],
       ['the last acknowledged write is missing', set('backup-has-whole-log', '0')],
     ],
   }),
   ...caughtIn('integration/library/coordination/stop-of-all', {
-    'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
+    'issue higher fencing tokens although': [['the first grant does not wait', skip('first-grant-waits')]],
   }),
   ...caughtIn('integration/library/coordination/stores', {
-    'take each name once, in the order': [
+    'a multi-lock request takes each name': [
       ['locks are taken in the order of UTF-16', set('locks-have-one-order', '$0.sort()')],
     ],
-    'hold nothing after a failed try': [
+    'a multi-lock request holds nothing': [
       ['a failed call keeps its locks', set('failed-set-holds-nothing', 'Promise.resolve()')],
     ],
-    'have one deadline': [['each lock has its own deadline', set('set-has-one-deadline', '0')]],
-    'are lost with any of them': [['a lost set keeps its other locks', force('lost-set-holds-nothing', false)]],
+    'a multi-lock request has one deadline': [['each lock has its own deadline', set('set-has-one-deadline', '0')]],
+    'a multi-lock is lost when any of its locks': [
+      ['a lost set keeps its other locks', force('lost-set-holds-nothing', false)],
+    ],
   }),
   ...caughtIn('unit/library/coordination/state/connections', {
-    'fill up to the size limit exactly': [['there is no size limit', skip('size-limit')]],
-    'have no limit at feature level 1': [
+    'fill up exactly to the size limit': [['there is no size limit', skip('size-limit')]],
+    'have no size limit at feature level': [
       ['the limit applies before all replicas have it', force('rules-begin-at-switch', true)],
       ['a state above the limit cannot shrink', set('full-state-may-shrink', '$2')],
     ],
@@ -369,22 +395,28 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('sim/library/coordination/queues/retries', {
-    'is not delivered before its time': [
+    'is not delivered before it is due': [
       ['a delayed job is due at once', set('delayed-job-waits', 'Number.MAX_SAFE_INTEGER')],
     ],
-    'however its attempts end': [
+    'becomes a dead letter after its last': [
       ['a job is retried after its last attempt', skip('last-attempt-ends-job')],
       ['a job is dropped after its last attempt', skip('keep-dead-letter')],
     ],
     'the application never saw': [['every grant is an attempt', set('unseen-grant-is-no-attempt', '$1')]],
-    'past its limit': [['errors of jobs pass the size limit', set('job-errors-obey-size-limit', 'true')]],
-    'is known while its job exists': [
+    'do not push a full state over its size': [
+      ['errors of jobs pass the size limit', set('job-errors-obey-size-limit', 'true')],
+    ],
+    'is remembered while the job exists': [
       ['a duplicate put adds a job', force('duplicate-put-adds-nothing', true)],
       ['the id of a finished job is forgotten at once', set('remember-id-of-finished-job', '$1')],
     ],
-    'which only a renewal moves': [['a renewed job keeps its deadline', skip('renewal-moves-job-deadline')]],
-    'refuse the new commands': [['job options apply before the switch', force('job-options-begin-at-switch', true)]],
-    'the copy of an older client': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
+    'ends at a fixed time on the replicated': [
+      ['a renewed job keeps its deadline', skip('renewal-moves-job-deadline')],
+    ],
+    'refuse newer commands, as an older': [
+      ['job options apply before the switch', force('job-options-begin-at-switch', true)],
+    ],
+    'keeps a restored replica and an older': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
   }),
   ...caughtIn('integration/library/coordination/stores', {
     'a cancelled take': [
@@ -399,10 +431,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
   ...caughtIn('isolated/library/coordination/lifecycle/backup-snapshots', {
-    'if a marker was committed after the pause': [
+    'are taken again if one service paused': [
       ['a late marker is accepted', force('late-marker-repeats-backup', false)],
     ],
-    'has used that service meanwhile': [
+    'are taken again if another node has meanwhile': [
       ['a first write during a backup is missed', force('unused-service-stays-unused', true)],
     ],
     'replicas that would not pause': [
@@ -410,34 +442,40 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/engine/services/safe-delivery', {
-    'gets a record at once': [['a command is committed before it is safe', set('receipt-waits-for-safe-records', '0')]],
+    'gets a replication log record immediately': [
+      ['a command is committed before it is safe', set('receipt-waits-for-safe-records', '0')],
+    ],
   }),
   ...caughtIn('sim/regressions', {
     'founder exits': [['a failed first start has writes', skip('commands-wait-for-first-commit')]],
   }),
   ...caughtIn('unit/library/backup/file', {
-    'with any damaged byte': [['a damaged backup is restored', skip('backup-checksum')]],
+    'is refused if it is truncated at any': [['a damaged backup is restored', skip('backup-checksum')]],
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],
-    'accepts an empty folder, and no other': [['the folder is not checked first', skip('restore-needs-empty-folder')]],
+    'accepts an empty target folder, and refuses': [
+      ['the folder is not checked first', skip('restore-needs-empty-folder')],
+    ],
   }),
   ...caughtIn('integration/library/coordination/replica/late-replies', {
-    'has its whole time to live': [['a late grant is not renewed', force('late-grant-is-renewed', false)]],
-    'outlasts an outage of almost a lease': [
+    'still has its full time to live when the client': [
+      ['a late grant is not renewed', force('late-grant-is-renewed', false)],
+    ],
+    'survives an outage of almost a whole': [
       ['a late renewal confirms a grant', skip('late-renewal-is-repeated')],
       ['a grant needs no fresh lease', skip('grant-needs-fresh-lease')],
     ],
-    'aborts before the next grant': [
+    'has its signal aborted before the lock': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],
     'extends the lease from the time': [
       ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
     ],
-    'does not vote for a state that lacks them': [['an overflow forgets nothing', skip('overflow-forgets')]],
+    'does not help form a majority for a state': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'mistaken for the current time': [['a late reading counts', force('late-reading-is-repeated', true)]],
   }),
   ...caughtIn('unit/library/coordination/replica/time-keeper', {
     'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
-    'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
+    'does not jump if another replica': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
   ...caughtIn('integration/library/availability/agent/guard/guard-cleanups', {
     'reverse start order': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
@@ -445,15 +483,17 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a stop command always succeeds', force('stop-may-find-nothing', true)],
       ['a failed start excuses a failed stop', skip('spawned-start-counts')],
     ],
-    'whatever a health check says': [
+    'for a failed stop to be ignored, whatever': [
       ['a health check excuses a failed stop', set('health-check-proves-no-stop', 'component.monitor')],
     ],
     'use the monitor': [['the monitor is not asked', force('monitor-judges-failed-stop', true)]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
-    'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
+    'wait for a stop that the agent has already': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
     'after a frozen process': [['a hung stop is final', force('hung-stop-is-repeated', false)]],
-    'without a leader': [['any group with that id is killed', force('reused-group-is-spared', true)]],
-    'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
+    'keep a leaderless process group only if a member': [
+      ['any group with that id is killed', force('reused-group-is-spared', true)],
+    ],
+    'are never kept in a folder that other': [['any folder has the records', skip('run-folder-is-private')]],
   }),
   ...caughtIn('integration/library/availability/agent/components/component-probes', {
     'does not trust a monitor': [
@@ -461,21 +501,33 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/library/availability/agent/reporting/monitoring', {
-    'never passes an action': [['a test powers off the node', set('fence-test-replaces-action', 'parameters')]],
-    'may ignore the action': [['a test runs any script', set('unknown-fence-agent-is-not-tested', 'true')]],
+    'tests a fence device only with the monitor': [
+      ['a test powers off the node', set('fence-test-replaces-action', 'parameters')],
+    ],
+    'skips a fence device test that is disabled': [
+      ['a test runs any script', set('unknown-fence-agent-is-not-tested', 'true')],
+    ],
   }),
   ...caughtIn('integration/library/availability/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
     'stays blocked': [['a retry excuses a failed stop', set('retry-is-no-repair', '$it || isRetry')]],
     'gets a longer stop timeout': [['a stop may outlast the takeover wait', skip('takeover-wait-grows-first')]],
-    'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
+    'counts as started when its monitor': [
+      ['a start does not wait for the monitor', force('start-waits-for-monitor', true)],
+    ],
   }),
   ...caughtIn('isolated/library/availability/agent/processes/process-supervisor', {
     'without its supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
-    'has lost its marks': [['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')]],
-    'the scope of the guard': [['any cgroup is used', skip('only-own-scope-is-changed')]],
-    'ends at the deadline': [['a stop outlasts the lease', set('grace-ends-before-takeover', '() => end')]],
-    'their timeouts': [['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')]],
+    'is stopped even if it has reset the inherited': [
+      ['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')],
+    ],
+    'is used only if the cgroup is the guard': [['any cgroup is used', skip('only-own-scope-is-changed')]],
+    'ends with SIGKILL at the lease deadline': [
+      ['a stop outlasts the lease', set('grace-ends-before-takeover', '() => end')],
+    ],
+    'ends early enough to leave the remaining': [
+      ['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')],
+    ],
   }),
   ...caughtIn('isolated/library/availability/agent/addresses/address-lifetime', {
     'ends before the takeover': [
@@ -490,8 +542,8 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/library/availability/manager/fitness', {
-    'is awaited': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
-    'moves the service': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],
+    'must be reported before the preferred': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
+    'makes the service move from a node': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],
   }),
   ...caughtIn('integration/library/availability/agent/guard/process-guard', {
     'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
@@ -503,25 +555,33 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('isolated/library/availability/agent/fencing/fencer', {
-    'spares a node': [['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)]],
+    'does not fence a node that is still': [
+      ['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)],
+    ],
   }),
   ...caughtIn('unit/library/availability/manager/fencing', {
-    'as soon as a fence succeeds': [['a failed fence releases the work', force('only-success-releases', true)]],
-    'only its lease has expired': [['the lease replaces the fence', force('fenced-node-needs-confirmation', false)]],
+    'has its services taken over as soon': [['a failed fence releases the work', force('only-success-releases', true)]],
+    'does not have its services taken': [
+      ['the lease replaces the fence', force('fenced-node-needs-confirmation', false)],
+    ],
     'while it is being fenced': [['a node joins during its fence', skip('no-join-during-fence')]],
-    'a node that returns': [['a join forgets a failed cleanup', force('failed-cleanup-survives-join', true)]],
+    'is reported by a node that rejoins': [
+      ['a join forgets a failed cleanup', force('failed-cleanup-survives-join', true)],
+    ],
     'with the active node': [['both sides take over', skip('split-needs-confirmation')]],
-    'after their own reboot': [['a fence counts for ever', skip('reboot-voids-confirmations')]],
+    'fences the peer again after a local': [['a fence counts for ever', skip('reboot-voids-confirmations')]],
     'has never joined': [['an unseen node runs nothing', force('unseen-node-may-be-active', false)]],
-    'wait a whole lease': [
+    'wait a full lease for a lost standby': [
       ['an old heartbeat counts', skip('follower-counts-from-departure')],
       ['a lost standby runs nothing', skip('doubt-blocks-activation')],
     ],
   }),
   ...caughtIn('unit/library/availability/manager/dependencies', {
     'stop in reverse': [['all components stop at once', set('stops-reverse-the-starts', '$1')]],
-    'stay below one': [['the stops go on after a failure', force('failed-stop-halts-the-stops', false)]],
-    'restart with the one': [['dependents keep running', skip('dependents-stop-too')]],
+    'keep running while a component that depends': [
+      ['the stops go on after a failure', force('failed-stop-halts-the-stops', false)],
+    ],
+    'restart together with a failed component': [['dependents keep running', skip('dependents-stop-too')]],
   }),
   ...caughtIn('isolated/library/availability/agent/components/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],
@@ -530,11 +590,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'for a slow member': [['locks are recovered beside a slow member', skip('recovery-waits-for-slow-member')]],
   }),
   ...caughtIn('unit/library/coordination/replica/evictor', {
-    'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
-    'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
-    'counts a lease from its last snapshot': [['a lease counts from before it', skip('lease-counts-from-restore')]],
-    'forgets an exit': [['an earlier exit counts for a later absence', skip('return-forgets-exit')]],
-    'does not take a lost node for an exit': [
+    'waits for an up-to-date member list': [['an eviction trusts old members', skip('evict-by-recent-members')]],
+    'evicts no holder in a minority partition': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
+    'counts a lease from the last installed': [['a lease counts from before it', skip('lease-counts-from-restore')]],
+    'forgets a process exit when the log': [
+      ['an earlier exit counts for a later absence', skip('return-forgets-exit')],
+    ],
+    'does not mistake a lost node for a process': [
       ['a lost node stays in the ring until the next one', skip('lost-node-leaves-with-its-members')],
     ],
   }),
@@ -545,21 +607,25 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
         rewrite('service-time-never-decreases', 'if ($1) return { micros: reading, timeOfDay, isRunning: true }'),
       ],
     ],
-    'ignores an estimate after a reply': [['an estimate overrides a reply', set('estimate-only-without-reply', '$1')]],
-    'is unknown at a departure': [['a departure has the time of the last command', skip('departure-has-no-time')]],
-    'has returned is not evicted': [['an absence outlasts the return', set('return-ends-absence', 'undefined')]],
+    'ignores an estimate of the time once': [
+      ['an estimate overrides a reply', set('estimate-only-without-reply', '$1')],
+    ],
+    'is treated as unknown at a departure': [
+      ['a departure has the time of the last command', skip('departure-has-no-time')],
+    ],
+    'is not evicted after its return by a command': [
+      ['an absence outlasts the return', set('return-ends-absence', 'undefined')],
+    ],
   }),
   ...caughtIn('unit/engine/node/exited-nodes', {
-    'has exited only if it said so': [['a silent node counts as exited', force('exit-needs-proof', true)]],
+    'counts as exited only if it announced': [['a silent node counts as exited', force('exit-needs-proof', true)]],
   }),
   ...caughtIn('integration/library/backup/cluster', {
-    'continues above a backup from a clock that is ahead': [
-      ['the cluster id is the local time', set('restore-floor', 'clock()')],
-    ],
-    'has its entries, events and jobs': [
+    'issues ids above those of a backup': [['the cluster id is the local time', set('restore-floor', 'clock()')]],
+    'has the entries, events and jobs': [
       ['counters ignore the time of the restore', set('restore-floor', 'content.takenAt + 1')],
     ],
-    'is refused in every service': [
+    'is refused by every service of a running': [
       ['a backup replaces the unused services of a running cluster', force('backup-spares-durable-state', false)],
     ],
   }),

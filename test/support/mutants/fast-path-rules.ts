@@ -6,18 +6,18 @@ import { force, set, skip } from './edits.js'
 
 export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/engine/totem/ordering/fast-path', {
   'at any ring size': [['no frame asks for acknowledgements', force('last-frame-ends-loan', false)]],
-  'if any packet is lost': [
+  'is delayed by one timeout and a few': [
     ['a late shortcut starts no rotation', skip('late-shortcut-starts-rotation')],
     ['only rounds have a timeout', skip('unsafe-message-has-timeout')],
     ['a request outlasts a visit', skip('visit-voids-loan')],
   ],
-  'if the hold cancel is lost too': [['a hold cancel is not repeated', skip('fast-path-may-hold-token')]],
+  'does not wait for the token hold': [['a hold cancel is not repeated', skip('fast-path-may-hold-token')]],
   'while one member lacks it': [['one acknowledgement is enough', skip('all-members-acknowledge')]],
-  'behind a gap': [
+  'is not acknowledged while an earlier': [
     ['an answer names the highest frame', set('answer-stops-at-gap', '$0.high')],
     ['a gap uses up the acknowledgement', skip('acknowledgement-waits-for-gap')],
   ],
-  'early in a series': [
+  'is requested in advance during a series': [
     ['no member asks early', force('series-asks-early', false)],
     ['a series never ends', force('late-message-ends-series', true)],
   ],
@@ -29,7 +29,7 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
   ],
   'duplicate of an earlier frame': [['any frame ends a loan', skip('old-frame-ends-no-loan')]],
   'once the token has left': [['a token that was sent is lent', skip('sent-token-is-not-lent')]],
-  'from before the last visit': [['any loan is used', skip('loan-names-last-visit')]],
+  'is ignored if it predates the last': [['any loan is used', skip('loan-names-last-visit')]],
   'has all earlier messages': [
     ['a borrower may have a gap', set('borrower-has-all-messages', 'this.#loanSeq !== undefined')],
   ],
@@ -37,15 +37,17 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['the representative needs no answer', set('held-token-needs-round', 'this.#ownRound !== undefined')],
     ['a member borrows again before its frames are safe', force('loan-waits-for-own-frames', true)],
   ],
-  'gives way to a rotation': [['loans never give way', skip('loans-give-way-to-rotation')]],
-  'all members have answered that round': [
+  'is replaced by a regular rotation': [['loans never give way', skip('loans-give-way-to-rotation')]],
+  'completes after two network delays': [
     ['one answer is enough', skip('all-members-answer-round')],
     ['any answer counts for the last round', set('answer-names-round', 'this.#started')],
   ],
-  'from its own start': [
+  'times out relative to its own start': [
     ['an earlier round extends the timeout', set('round-timeout-runs-from-start', '$it + this.completed * 20')],
   ],
-  'has left and returned': [['one visit completes a round', set('round-needs-whole-rotation', 'this.#started')]],
+  'completes without acknowledgements': [
+    ['one visit completes a round', set('round-needs-whole-rotation', 'this.#started')],
+  ],
   'if a member has left the ring': [
     ['a round continues in the next ring', skip('rounds-end-with-ring')],
     ['a node answers in GATHER', skip('fast-path-ends-with-ring')],
@@ -58,17 +60,19 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['an acknowledgement is believed', set('safe-within-delivered', 'safe.position + ((seq - safe.seq) | 0)')],
     ['a notice is believed', skip('notice-within-delivered')],
   ],
-  'while any member has it': [
+  'turns off, without a new ring, while': [
     ['a later member repairs the count', set('every-member-is-counted', '$1')],
     ['a willing member needs no agreement', set('all-members-agree-to-fast-path', '$1')],
   ],
-  'during a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],
-  'at a high rate': [['any rate is light', skip('load-ends-fast-path')]],
+  'is off while a member has a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],
+  'turns off at a high frame rate, and back': [['any rate is light', skip('load-ends-fast-path')]],
   'save as many frames': [['direct messages earn no credit', set('direct-messages-offset-load', '0')]],
-  'sends in a loop': [['a loop keeps borrowing', skip('loop-prefers-rotation')]],
-  'returns after a burst': [['the ordered reports count as load', force('slow-path-load-does-not-count', true)]],
+  'turns off for a client that sends': [['a loop keeps borrowing', skip('loop-prefers-rotation')]],
+  'turns back on after a burst, even': [
+    ['the ordered reports count as load', force('slow-path-load-does-not-count', true)],
+  ],
   'does not hasten the removal': [['a lasting gap keeps the token moving', skip('lasting-gap-ends-fast-path')]],
-  'of the same visit asks for': [['a token stays without a hold timer', skip('wanted-token-is-not-parked')]],
+  'does not park the token if a message': [['a token stays without a hold timer', skip('wanted-token-is-not-parked')]],
   'needs another visit': [
     ['no member vetoes parking', set('member-vetoes-parking', 'this.isOn')],
     ['a request for a visit is forgotten', skip('visit-request-prevents-parking')],

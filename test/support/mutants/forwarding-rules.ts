@@ -10,14 +10,16 @@ export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
       ['a frame returns to its sender', set('forward-until-origin', '$1')],
       ['a duplicate is passed on', skip('forward-only-new-frames')],
     ],
-    'has larger visits': [
+    'sends more frames per token visit': [
       ['visits stay at max_messages', set('forwarded-visit-grows', 'Math.min($1, maxMessages)')],
       ['forwarded frames overdraw the window', force('forwarded-frames-share-window', false)],
     ],
     'sends light traffic directly': [['single frames are forwarded', skip('light-traffic-is-direct')]],
-    'recovers in small visits': [['recovery starts with full visits', force('small-recovery-after-forwarding', false)]],
+    'limits the bytes per token visit': [
+      ['recovery starts with full visits', force('small-recovery-after-forwarding', false)],
+    ],
     'when a member has a slow uplink': [['any rate is fast enough', force('forwarding-must-be-faster', false)]],
-    'when a frame is lost before node': [
+    'when a frame is lost on the hop to node': [
       ['forwarding continues after a loss', skip('loss-ends-forwarding')],
       ['a retransmission keeps its target', skip('sent-frame-has-no-target')],
     ],
@@ -25,22 +27,26 @@ export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
       ['full visits follow a lost frame', force('short-rotations-until-arrival', false)],
       ['a failed relay is tried again soon', skip('failed-relay-postpones-trial')],
     ],
-    'keeps retransmissions away': [['a relay retransmits at once', force('relay-does-not-retransmit', false)]],
-    'does not join parts': [['parts outlast their ring', skip('parts-end-with-ring')]],
-    'retransmits them to all': [
+    'lets the sender, not the relay, retransmit': [
+      ['a relay retransmits at once', force('relay-does-not-retransmit', false)],
+    ],
+    'does not reassemble parts from two': [['parts outlast their ring', skip('parts-end-with-ring')]],
+    'retransmits them directly to all': [
       ['a relay never retransmits', force('relay-does-not-retransmit', true)],
       ['a received frame keeps its target', skip('stored-frame-has-no-target')],
     ],
     'when the token is lost': [['the next ring forwards at once', skip('token-loss-pauses-forwarding')]],
-    'vetoes forwarding': [['a reload has no effect', skip('member-vetoes-forwarding')]],
+    'has forwarding disabled': [['a reload has no effect', skip('member-vetoes-forwarding')]],
     'if delay limits': [['a trial starts on idle links', force('delay-prevents-forwarding', false)]],
     'neither offers nor vetoes': [['one offer is enough', set('all-members-offer-forwarding', '$1 > 0')]],
   }),
   ...caughtIn('unit/engine/totem/ordering/forwarding-control', {
-    'starts a trial with 20 KiB': [
+    'starts a forwarding trial at 20 KiB': [
       ['a trial starts with a full visit', set('trial-starts-small', '$1.maxMessages')],
       ['a trial has longer bursts than direct sends', set('trial-keeps-burst-size', 'Infinity')],
     ],
-    'shrinks the visits': [['visits ignore the timers', set('forwarded-visit-fits-timers', '$2')]],
+    'sends less per token visit when a rotation': [
+      ['visits ignore the timers', set('forwarded-visit-fits-timers', '$2')],
+    ],
   }),
 ]

@@ -6,8 +6,8 @@ import { force, rewrite, set, skip } from './edits.js'
 export const JOB_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/library/coordination/queues/retries', {
     'when its holder postpones it': [['a postponed job uses an attempt', set('attempt-returns-on-evidence', '$1')]],
-    'from its second loss on': [['a lost job never backs off', force('repeated-loss-backs-off', true)]],
-    'of 0.2.0 until the switch': [
+    'is retried with backoff from the second': [['a lost job never backs off', force('repeated-loss-backs-off', true)]],
+    'follows the rules and snapshot format': [
       ['losses count before the switch', skip('losses-begin-at-switch')],
       ['a job is postponed before the switch', force('postponing-begins-at-switch', true)],
     ],
@@ -17,9 +17,13 @@ export const JOB_MUTATIONS: readonly TestedMutation[] = [
     'its server has died with it': [
       ['the sessions of a dead server get jobs', skip('absent-server-disconnects-sessions')],
     ],
-    'a late report': [['an earlier connection returns a job', force('disconnect-needs-current-epoch', true)]],
-    'if it hangs': [['the thread renews for ever', force('thread-gives-up-on-hung-process', false)]],
-    'counts only confirmed renewals': [
+    'gets jobs after it resumes, which': [
+      ['an earlier connection returns a job', force('disconnect-needs-current-epoch', true)],
+    ],
+    'loses its job despite the lease renewal': [
+      ['the thread renews for ever', force('thread-gives-up-on-hung-process', false)],
+    ],
+    'counts only confirmed lease renewals': [
       ['the thread counts an unconfirmed renewal', rewrite('thread-awaits-confirmation', 'try { $it } catch {}')],
       ['the thread counts a renewal from its reply', set('thread-lease-from-sending', 'this.#now')],
     ],

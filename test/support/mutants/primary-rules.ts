@@ -6,7 +6,7 @@ import { force, rewrite, set, skip } from './edits.js'
 
 export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/primary-component', {
-    'is unique however': [
+    'is unique no matter how attempts': [
       ['a minority is primary', force('primary-needs-majority', true)],
       ['both halves are primary', force('half-needs-tie-breaker', true)],
       ['ambiguous attempts are ignored', set('ambiguous-attempts-count', '[]')],
@@ -14,7 +14,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['one attempt forms a session', skip('primary-needs-all-attempts')],
       ['session numbers repeat', set('attempt-has-highest-number', '(history.last?.number ?? 0) + 1')],
     ],
-    'keeps the older history': [
+    'keeps the older of two histories': [
       ['a silent node gives up its record', skip('unheard-history-is-kept')],
       ['an emptied voter gets a second vote', force('step-needs-recorded-directories', true)],
     ],
@@ -26,11 +26,11 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'breaks ties': [['the tie-breaker has one vote', force('tie-breaker-votes-twice', false)]],
     'restarts alone': [['a restarted node founds a primary', force('restarted-node-founds-nothing', true)]],
-    'at clean stops': [
+    'passes to whichever node stops last': [
       ['a leaver stays a member', skip('leaver-resigns')],
       ['a replica closes with its vote', skip('leaver-passes-on-its-vote')],
     ],
-    'have not copied': [
+    'stays unavailable until its members': [
       ['a log serves outside the primary', force('logs-follow-primary', true)],
       ['a log takes over', force('primary-allows-no-takeover', true)],
     ],
@@ -46,10 +46,10 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')],
     ],
     'it would replace': [['a recovery replaces the data of its node', set('recovery-keeps-own-data', 'false')]],
-    'before it has stored the decision': [
+    'sends no data to an empty losing': [
       ["an unused loser is credited with the winner's data", set('decision-precedes-other-log', 'true')],
     ],
-    'once it is stored': [
+    'marks a log as belonging to the winner': [
       [
         'a label precedes its log',
         rewrite('label-follows-log', '$it; this.#context.options.service?.primaryLabel?.storeRoot(root)'),
@@ -58,22 +58,36 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'under release 0.3.0': [['a longer log of release 0.3.0 wins', set('upgraded-log-defeats-older-one', 'false')]],
     'in the same ring': [['a defeated log stays in its term', skip('defeat-ends-term')]],
     'before the nodes have voted': [['a log yields to an unknown history', skip('log-yields-only-to-own-history')]],
-    'once a primary has recorded': [['a moved disk completes a majority', set('moved-disk-needs-all-members', '[]')]],
+    'can vote once a primary component': [
+      ['a moved disk completes a majority', set('moved-disk-needs-all-members', '[]')],
+    ],
     'has later writes': [['a moved directory completes a majority', skip('moved-directory-needs-all-voters')]],
     'can be the primary alone': [['one clone makes a second primary', skip('one-clone-makes-no-second-primary')]],
     'MAC address is unknown': [['an unknown host counts as another', skip('unknown-host-proves-nothing')]],
     'before they moved': [['moved voters stay unrecorded', skip('late-moves-restart-election')]],
     'can commit alone': [['one clone continues a log', skip('one-clone-continues-no-log')]],
-    'that they have met': [['a clone stands in for its original', set('clone-forgets-its-original', '-1')]],
+    'do not replace an original that they': [
+      ['a clone stands in for its original', set('clone-forgets-its-original', '-1')],
+    ],
     'had left behind': [['a continued history wins', force('continued-history-ranks-last', true)]],
   }),
   ...caughtIn('unit/library/replication/primary/ranking', {
-    'older than any later': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
-    'not over an older cluster': [['a forced recovery beats an older cluster', set('older-history-wins', '0')]],
-    'a restored cluster': [['an old node blocks a restored cluster', set('restored-history-wins', '0')]],
-    'has never formed': [['an interrupted move defeats its ancestor', set('unformed-descendant-ranks-last', 'false')]],
-    'only the loser knows': [['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')]],
-    'beside such a node': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
+    'treats a primary stored by release': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
+    'prefers a forced recovery to the history': [
+      ['a forced recovery beats an older cluster', set('older-history-wins', '0')],
+    ],
+    'prefers a cluster restored from a backup': [
+      ['an old node blocks a restored cluster', set('restored-history-wins', '0')],
+    ],
+    'prefers a primary that has continued': [
+      ['an interrupted move defeats its ancestor', set('unformed-descendant-ranks-last', 'false')],
+    ],
+    'remembers a defeat that only the losing': [
+      ['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')],
+    ],
+    'uses the rule of release 0.3.0 while': [
+      ['the releases rank differently', set('older-release-ranks-alike', 'true')],
+    ],
   }),
   ...caughtIn('integration/library/coordination/replica/disk/primary-file', {
     'another daemon': [['a daemon takes the folder of another', set('neighbour-keeps-its-folder', 'false')]],
@@ -86,6 +100,8 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/library/replication/primary/decision', {
     'does not count': [['a former member counts', set('abandoned-history-does-not-count', '[]')]],
-    'passes over': [['an abandoned history wins', force('abandoned-history-ranks-last', true)]],
+    'ignores a history of earlier primaries': [
+      ['an abandoned history wins', force('abandoned-history-ranks-last', true)],
+    ],
   }),
 ]

@@ -10,8 +10,12 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
     'loses its lock at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
     'renew an expired lease': [['an evicted holder renews its lease', skip('heartbeat-after-removal-reads-log')]],
-    'beside busy replicas': [['a return always waits for the log', force('return-within-lease-needs-no-log', false)]],
-    'before a minority': [['voters without quorum renew leases', skip('follower-heartbeat-needs-quorum')]],
+    'renews its lease even while the other': [
+      ['a return always waits for the log', force('return-within-lease-needs-no-log', false)],
+    ],
+    'loses its locks before the quorate': [
+      ['voters without quorum renew leases', skip('follower-heartbeat-needs-quorum')],
+    ],
     'is fenced only when': [
       ['a removed node is fenced at once', set('removed-agent-keeps-its-node', "'none'")],
       ['an old heartbeat counts', skip('follower-counts-from-absence')],
@@ -35,20 +39,28 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('isolated/library/availability/agent/leases/lease', {
     'stays expired': [['a late renewal counts', skip('expired-lease-stays-expired')]],
-    'committed time': [['an uncommitted lease counts', set('renewal-keeps-committed-time', 'this.#owner.times()')]],
+    'lasts while it is renewed in memory': [
+      ['an uncommitted lease counts', set('renewal-keeps-committed-time', 'this.#owner.times()')],
+    ],
     'only after a poll': [
       ['a timer alone ends a lease', skip('memory-lease-needs-silence')],
       ['any answer ends a lease', force('renewed-lease-is-not-reported', false)],
     ],
   }),
   ...caughtIn('isolated/library/availability/agent/guard/watchdog-feeder', {
-    'is fed after': [['a clean stop resets the host', force('nowayout-stays-fed', false)]],
+    'with nowayout keeps being fed after a clean': [
+      ['a clean stop resets the host', force('nowayout-stays-fed', false)],
+    ],
   }),
   ...caughtIn('unit/library/coordination/replica/lease-marker', {
-    'feature level 1': [['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)]],
+    'is removed as slow only once the feature': [
+      ['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)],
+    ],
   }),
   ...caughtIn('unit/engine/node/services-majority', {
     'counts only voters': [['every node counts', set('majority-counts-running-voters', 'nodeIds')]],
-    'could take over': [['a pause splits the services', force('removed-follower-cannot-take-over', true)]],
+    'passes only if quorum stops the removed': [
+      ['a pause splits the services', force('removed-follower-cannot-take-over', true)],
+    ],
   }),
 ]

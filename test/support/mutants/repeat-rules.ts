@@ -6,21 +6,23 @@ import { force, set, skip } from './edits.js'
 
 export const REPEAT_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/engine/totem/ordering/early-repeats', {
-    'receives large frames in parts': [['frames are retransmitted whole', force('retransmit-in-parts', true)]],
-    'gets whole frames': [['parts need no agreement', set('all-members-read-parts', 'true')]],
+    'receives large frames split into': [['frames are retransmitted whole', force('retransmit-in-parts', true)]],
+    'gets unsplit retransmissions if any': [['parts need no agreement', set('all-members-read-parts', 'true')]],
     'is reported once': [['a repeat stays marked', skip('repeat-mark-lasts-one-rotation')]],
-    'is repeated when any member writes': [['a hold cancel starts no timer', skip('hold-cancel-starts-repeats')]],
+    'is retransmitted on an idle ring': [['a hold cancel starts no timer', skip('hold-cancel-starts-repeats')]],
     'does not break an idle ring': [['an idle ring has four attempts', skip('lossy-idle-ring-repeats')]],
     'if it is a hold cancel': [['a hold cancel is sent once', skip('repeat-hold-cancel')]],
     'if it is a commit token': [
       ['a commit token waits for token_retransmit', skip('repeat-commit-token')],
       ['a duplicate commit token starts the ring', skip('ignore-repeated-commit-token')],
     ],
-    'is requested after the timeout': [
+    'is requested after a short timeout': [
       ['requests wait for miss_count_const', force('request-overdue-messages', false)],
     ],
-    'keeps the token moving': [['the token is held while a message is missing', skip('no-hold-while-repairing')]],
-    'removes its node no sooner': [
+    'keeps the token rotating until it': [
+      ['the token is held while a message is missing', skip('no-hold-while-repairing')],
+    ],
+    'gets the node that misses it removed': [
       ['early repeats never end', set('repeats-end-after-grace', 'this.isEnabled')],
       ['fast visits count towards fail_recv_const', set('grace-visits-do-not-count', '$1')],
     ],
@@ -29,10 +31,12 @@ export const REPEAT_MUTATIONS: readonly TestedMutation[] = [
     'consider a busy ring idle': [
       ['duplicates count towards the hold', force('duplicates-are-not-idle-visits', false)],
     ],
-    'a C representative hold': [['no hold cancel follows a duplicate', skip('cancel-after-duplicate')]],
-    'ignores slow rotations': [['the last rotation is the estimate', set('shortest-rotation', '$2')]],
+    'do not make a C daemon representative': [['no hold cancel follows a duplicate', skip('cancel-after-duplicate')]],
+    'adapts to slow rotations only if they': [['the last rotation is the estimate', set('shortest-rotation', '$2')]],
   }),
   ...caughtIn('unit/runtime/executive/last-messages', {
-    'not considered safe': [['a new ring makes the last messages safe', force('safety-watch-ends-with-ring', true)]],
+    'are not considered delivered merely': [
+      ['a new ring makes the last messages safe', force('safety-watch-ends-with-ring', true)],
+    ],
   }),
 ]

@@ -5,11 +5,11 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { set, skip } from './edits.js'
 
 export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integration/library/health/restart-check', {
-  'names a frozen voter of three': [
+  'fails and names the frozen voter': [
     ['an old report counts', set('probe-needs-new-entry', '0')],
     ['a bare majority is enough', set('probe-needs-spare-voter', 'true')],
   ],
-  'of a state in memory': [['a silent holder counts', set('probe-needs-checksum', 'true')]],
+  'names a frozen voter when the state': [['a silent holder counts', set('probe-needs-checksum', 'true')]],
   'during a change of the voters': [
     ['an addition is ignored', skip('restart-waits-for-added-voter')],
     ['a removal is ignored', skip('restart-waits-for-removal')],

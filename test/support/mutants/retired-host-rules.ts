@@ -6,12 +6,16 @@ import { set, skip } from './edits.js'
 
 export const RETIRED_HOST_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/totem/membership/differing-lists', {
-    'waiting for a commit token': [['the same ring is proposed again', set('no-commit-across-broken-path', 'false')]],
-    'hears both sides': [['it accepts neither claim', set('third-node-chooses-outsider', 'false')]],
+    'the representative does not wait': [
+      ['the same ring is proposed again', set('no-commit-across-broken-path', 'false')],
+    ],
+    'a node that can reach two disjoint': [['it accepts neither claim', set('third-node-chooses-outsider', 'false')]],
   }),
   ...caughtIn('unit/library/membership/disks', {
-    'has missed the replacement': [['an older log counts', set('stale-log-supersedes-no-disk', 'true')]],
-    'waits for its vote': [['a new disk is refused', skip('new-disk-is-not-superseded')]],
-    'of another state': [['a restored node is refused', skip('other-state-supersedes-no-disk')]],
+    'is not superseded by the report of a node': [['an older log counts', set('stale-log-supersedes-no-disk', 'true')]],
+    'is not superseded while the node': [['a new disk is refused', skip('new-disk-is-not-superseded')]],
+    'is not compared with the disks of an unrelated': [
+      ['a restored node is refused', skip('other-state-supersedes-no-disk')],
+    ],
   }),
 ]

@@ -6,29 +6,31 @@ import { set, skip } from './edits.js'
 
 export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/slow-nodes', {
-    'short for its network': [['the limit is fixed', set('slow-limit-follows-network', '0')]],
+    'for a pause that is short relative': [['the limit is fixed', set('slow-limit-follows-network', '0')]],
     'if all nodes are slow': [['a slow node removes others', set('slow-node-tolerates-pauses', '$1')]],
     'its short pauses add up': [['each pause counts alone', skip('short-stalls-add-up')]],
-    'is needed for the majority': [['a minority removes a node', set('slow-removal-keeps-majority', 'true')]],
-    'stays out while the cut lasts': [['one member readmits', set('slow-node-passes-on-all', 'true')]],
-    'stays out while it stutters': [['gaps do not count', set('probation-needs-steady-answers', '$1')]],
+    'if two nodes cannot reach each other': [['a minority removes a node', set('slow-removal-keeps-majority', 'true')]],
+    'is removed if it cannot reach one': [['one member readmits', set('slow-node-passes-on-all', 'true')]],
+    'is excluded for growing periods of up': [['gaps do not count', set('probation-needs-steady-answers', '$1')]],
     'all paths drop large packets': [['the sender is blamed', set('large-reports-prove-paths', 'alike')]],
     'loses most of its packets': [['lost reports do not count', skip('lost-reports-add-up')]],
-    'reports that have waited': [['a resumed node decides at once', skip('paused-node-abstains')]],
+    'based on stale reports that waited': [['a resumed node decides at once', skip('paused-node-abstains')]],
     'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],
-    'sends bulk data over a slow link': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
+    'that is sending bulk data over a slow': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
   }),
   ...caughtIn('unit/engine/totem/membership/connectivity', {
-    'like the next ring': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
+    'sends joins with the next ring sequence': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
   }),
   ...caughtIn('sim/readmission', {
     'repeated partitions': [['every failure causes a wait', set('only-repeated-restarts-wait', 'true')]],
     'while another node joins': [['it is removed', skip('no-restart-verdict-in-merge')]],
-    'with its whole ring': [['only the invited node responds', set('readmit-whole-ring', 'false')]],
-    'waits longer after each restart': [['the wait is constant', set('probation-grows', '1')]],
-    'gives up its quorum on time': [['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')]],
+    'brings back all nodes of its partition': [['only the invited node responds', set('readmit-whole-ring', 'false')]],
+    'is delayed longer after each restart': [['the wait is constant', set('probation-grows', '1')]],
+    'loss of quorum if it loses its peers': [
+      ['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')],
+    ],
     'in the same round': [['the second node yields a round later', skip('yield-before-round-restarts')]],
-    'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
+    'happens at the time when libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
     'stalls the ring only once': [['the first restart is admitted', set('late-restart-waits', 'false')]],
     'only some members remember': [
       ['the others wait in COMMIT', skip('verdict-on-restart-ends-commit')],
@@ -37,14 +39,14 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
         [...set('restarted-node-displaces-no-member', 'false'), ...set('late-restart-waits', 'false')],
       ],
     ],
-    'after it has merged': [
+    'does not stall the ring again after two': [
       ['it forgets that it has yielded', set('yield-outlasts-merge', 'false')],
       ['its join for that node interrupts the others', set('refusing-node-must-invite', 'false')],
     ],
     'a reload turns': [['the wait outlasts the setting', set('setting-off-ends-wait', 'false')]],
     'a ring with a C daemon': [['some members keep a node out', skip('all-members-keep-out')]],
-    'does not wait if quorum needs it': [['a needed node waits', set('readmit-needed-node', 'true')]],
-    'takes the place of a member': [
+    'is not delayed if the node is needed': [['a needed node waits', set('readmit-needed-node', 'true')]],
+    'happens in time to replace a member': [
       ['the ring first forms without it', skip('needed-node-joins-next-ring')],
       ['it waits for the member that has left', skip('rejoining-node-accepts-verdicts')],
     ],

@@ -6,43 +6,49 @@ import { force, moveAfter, rewrite, set, skip } from './edits.js'
 
 export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/services/unordered', {
-    'after its own round': [
+    'returns to its sender once all members': [
       [
         'an earlier round completes a read',
         rewrite('barrier-waits-for-own-round', 'for (const { deliver } of this.#barriers.splice(0)) deliver()'),
       ],
     ],
-    'follows the events that are not safe': [
+    'is delivered after earlier messages': [
       [
         'a read misses a write',
         rewrite('barrier-follows-held-events', 'this.#listener.deliver(this.#nodeId, pid, barrier, 0, barrier.length)'),
       ],
     ],
-    'returns as uncertain': [
+    'is returned as uncertain if the membership': [
       ['a barrier survives its ring', skip('barrier-returns-at-ring-end')],
       ['an abandoned round completes a read', moveAfter('uncertain-before-barriers', 'abandoned-barrier-is-uncertain')],
     ],
-    'is refused during a synchronisation': [
+    'is refused during service synchronisation': [
       ['a round starts before the new ring is announced', set('no-fast-path-during-sync', '$2')],
     ],
-    'before the join of its sender': [['a barrier overtakes the join', set('unordered-only-after-join', '$2')]],
-    'does not outlive the membership': [
+    'falls back to total ordering if the CPG': [
+      ['a barrier overtakes the join', set('unordered-only-after-join', '$2')],
+    ],
+    'is discarded when its sender leaves': [
       ['a barrier returns to another group', force('barrier-ends-with-membership', true)],
     ],
-    'as a plain receipt': [
+    'falls back to an ordered receipt if the fast': [
       ['older replicas get a direct receipt', set('ordered-receipt-is-plain', 'this.#order(buf, off, len, answered)')],
     ],
-    'until the records before it are safe': [
+    'waits until the log records before it': [
       [
         'a command is committed before it is safe',
         rewrite('direct-receipt-waits-for-safe-records', 'this.#deliverAt(0, nodeId, pid, buf, off, len)'),
       ],
     ],
-    'that have asked for it': [['every replica gets direct receipts', skip('direct-receipt-needs-flag')]],
-    'between two rings': [['a receipt counts while the ring ends', skip('direct-receipt-only-while-certain')]],
+    'is delivered only to connections': [['every replica gets direct receipts', skip('direct-receipt-needs-flag')]],
+    'is dropped during a membership change': [
+      ['a receipt counts while the ring ends', skip('direct-receipt-only-while-certain')],
+    ],
     'is not a member': [['a non-member sends receipts', set('direct-receipt-of-member', '$1')]],
-    'too many events are held': [['direct receipts fill the memory', skip('held-direct-receipts-are-bounded')]],
-    'the only message that may bypass': [['a command bypasses the order', set('only-receipts-are-direct', '$1')]],
+    'is dropped while too many events': [['direct receipts fill the memory', skip('held-direct-receipts-are-bounded')]],
+    'is the only kind of message that is accepted': [
+      ['a command bypasses the order', set('only-receipts-are-direct', '$1')],
+    ],
   }),
   ...caughtIn('unit/library/daemon-ipc/ipc-member', {
     'an older daemon refuses': [['an older daemon gets direct receipts', force('direct-receipts-need-daemon', true)]],

@@ -32,7 +32,7 @@ function following(text: string) {
 }
 
 describe('a node whose IP address has changed', () => {
-  it('restarts if its name or id depends on the address', () => {
+  it('restarts if its protocol identity or node id is derived from the address', () => {
     for (const more of ['', 'nodeid: 2', 'wire: 2.4', 'wire: 3']) {
       const { change } = following(oneRing(more))
       assert.deepEqual([change(0, undefined, 1), change(0, '10.0.0.2', 1)], [[], []])
@@ -46,7 +46,7 @@ describe('a node whose IP address has changed', () => {
     assert.deepEqual([change(1, '10.0.1.12'), change(1, '10.0.1.12')], [['10.0.1.12'], []])
   })
 
-  it('does not restart while the other ring keeps it in the cluster', () => {
+  it('does not restart while its other redundant ring keeps it in the cluster', () => {
     const { change } = following(TWO_RINGS)
     assert.deepEqual([change(0, '10.0.0.12'), change(0, '10.0.0.12', 1)], [[], ['restart']])
   })

@@ -160,7 +160,7 @@ describe('a cluster that is restored from a backup', { timeout: 280_000 }, () =>
     await closeAll()
   })
 
-  it('has its entries, events and jobs, and none of its owners, with other nodes', async () => {
+  it('has the entries, events and jobs but nothing that clients held, even on different nodes', async () => {
     const nodes = await nodesOf('larger', [4, 5, 6, 7])
     const beforeMicros = Date.now() * 1000
     await example('Restore', nodes[2]!)
@@ -181,7 +181,7 @@ describe('a cluster that is restored from a backup', { timeout: 280_000 }, () =>
     await closeAll()
   })
 
-  it('continues above a backup from a clock that is ahead, under a higher cluster id', async () => {
+  it('issues ids above those of a backup whose clock was ahead, under a higher cluster id', async () => {
     const { snapshots } = await readBackupFile(BACKUP)
     const [path, ahead] = [join(folder, 'ahead'), (Date.now() + HOUR_MS) * 1000]
     await writeBackupFile(path, async () => ({
@@ -198,7 +198,7 @@ describe('a cluster that is restored from a backup', { timeout: 280_000 }, () =>
     await closeAll()
   })
 
-  it('is refused in every service by a running cluster, even in unused ones, and can still start later', async () => {
+  it('is refused by every service of a running cluster, even unused ones, and can still start later', async () => {
     const nodes = await nodesOf('running', [1, 2, 3])
     const remove = (id: number) => rmSync(join(folder, 'running', `services-shop-${id}`), { recursive: true })
     const [one, , three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]

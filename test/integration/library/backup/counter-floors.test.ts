@@ -59,7 +59,7 @@ describe('fencing tokens', () => {
     [[1, 2, 3], YEAR_MS],
     [[1, 2, 3], -YEAR_MS],
   ] as const) {
-    it(`increase over two restores and more (${nodes.length} voters, a clock is off by ${errorMs} ms)`, () => {
+    it(`keep increasing across repeated restores (${nodes.length} voters, a clock is off by ${errorMs} ms)`, () => {
       const fixture = new TokenFixture(nodes)
       return fixture.play(async () => {
         await fixture.grant()
@@ -80,7 +80,7 @@ describe('fencing tokens', () => {
     })
   }
 
-  it('increase over a forced recovery on a node that has missed restarts', () => {
+  it('keep increasing across a forced recovery on a node that has missed restarts', () => {
     const fixture = new TokenFixture([1, 2, 3])
     const [one, two, three] = fixture.hosts
     return fixture.play(async () => {
@@ -98,7 +98,7 @@ describe('fencing tokens', () => {
     })
   })
 
-  it('honour a stored ceiling that is far ahead, in restarts and in restores', () => {
+  it('stay above a stored upper bound that is far ahead of the clock, across restarts and restores', () => {
     const fixture = new TokenFixture([1])
     const [host] = fixture.hosts
     host.clockStartMs += YEAR_MS
@@ -123,7 +123,7 @@ describe('fencing tokens', () => {
 })
 
 describe('job ids', () => {
-  it('increase over a restore by a clock that is hours behind', () => {
+  it('keep increasing across a restore on a node whose clock is hours behind', () => {
     const fixture = new Fixture('queues', ON_DISK)
     const [a, b] = fixture.hosts
     b.clockStartMs -= 120 * MINUTE_MS

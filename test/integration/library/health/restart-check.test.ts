@@ -70,7 +70,7 @@ describe('the safe-to-restart check in an idle cluster', () => {
     return check()
   }
 
-  it('names a frozen voter of three', async t => {
+  it('fails and names the frozen voter if one of three is frozen', async t => {
     assert.match((await checkWithFrozen(t, 3, [3])).reasons.join(), /maps.*: node 3 did not confirm a write/)
   })
 
@@ -125,7 +125,7 @@ describe('the safe-to-restart check on real nodes', { skip: unless('loopback net
     await eventually('the removal', async () => /removal of node 3 is incomplete/.test(await reasonsOf(one)))
   })
 
-  it('names a frozen voter of a state in memory', async t => {
+  it('names a frozen voter when the state is in memory only', async t => {
     const { start } = await site(t, 3)
     const [one, , three] = await Promise.all([1, 2, 3].map(nodeId => start(nodeId, { memoryOnly: true })))
     await passes(one!)

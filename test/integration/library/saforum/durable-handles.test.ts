@@ -95,7 +95,7 @@ describe('the retention times of SA Forum objects', { timeout: 215_000 }, () => 
     assert.deepEqual(await present(cluster.node(2)), [])
   })
 
-  it('have passed for the first call of a process, even if no timer has fired', async t => {
+  it('are enforced at the first call of a process, even if no expiry timer has fired', async t => {
     const cluster = await createTestCluster({ nodes: 2 })
     t.after(() => cluster.close())
     await syncAll(cluster.nodes)
@@ -110,7 +110,7 @@ describe('the retention times of SA Forum objects', { timeout: 215_000 }, () => 
 })
 
 describe('a process whose event loop is blocked during a membership change', { timeout: 215_000 }, () => {
-  it('keeps its locks and its open handles', async t => {
+  it('keeps its SA Forum locks and open handles', async t => {
     const nodes = await ClockedNodes.start(t)
     const all = [1, 2, 3].map(id => nodes.cluster(id))
     const [busy, other] = [nodes.cluster(1), nodes.cluster(2)]

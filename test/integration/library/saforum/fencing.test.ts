@@ -91,7 +91,7 @@ async function assertFenced(former: Program) {
 
 describe('a process that has lost its SA Forum lock', () => {
   for (const place of ['embedded', 'served']) {
-    it(`is refused until it regains the lock, and with older handles for ever (${place})`, async t => {
+    it(`cannot write checkpoints until it regains the lock, and never again with its old handles (${place})`, async t => {
       const { nodes, active, standby, delay } = await start(t, place)
       const resume = delay(1)
       const late = active.write(9)
@@ -158,7 +158,7 @@ describe('a process that has lost its SA Forum lock', () => {
 })
 
 describe('the next holder of an SA Forum lock', () => {
-  it('waits until a write with an unknown result is revoked, while other locks are granted', async t => {
+  it("waits until its predecessor's write with an unknown result is revoked, while other locks are granted", async t => {
     const { nodes, active, standby, delay } = await start(t)
     const other = await nodes.run(program(nodes.cluster(3), 'b'))
     const resumeWrite = delay(1, new ResultUnknownError())
@@ -175,7 +175,7 @@ describe('the next holder of an SA Forum lock', () => {
     assert.equal(lckStateOf(nodes.cluster(2)).replica.machine.writerCount, 0)
   })
 
-  it('sees a write that preceded the unlock, and needs no revocation', async t => {
+  it('sees a checkpoint write that preceded the unlock, without a revocation', async t => {
     const { nodes, active, standby, lockId, delay, epoch } = await start(t)
     const before = epoch()
     const resume = delay(1)

@@ -77,7 +77,7 @@ describe('knet links without packet loss', () => {
     assert.equal(pings(net), 2 * 50)
   })
 
-  it('all carry a repeated token, which is delivered once', () => {
+  it('all carry a retransmitted token, which is delivered once', () => {
     const net = connected(2)
     assert.deepEqual(linksUsed(net, { isRepeat: true }), [0, 1])
     net.run(10)
@@ -98,7 +98,7 @@ describe('knet links without packet loss', () => {
 describe('a lossy knet link', () => {
   for (const mode of ['passive', 'rr'] as const) {
     for (const rate of [0.02, 0.05, 0.3]) {
-      it(`is left within seconds: ${mode}, ${100 * rate} % in one direction`, () => {
+      it(`is avoided within seconds in ${mode} mode at ${100 * rate} % loss in one direction`, () => {
         const net = connected(2, mode)
         lose(net, ({ link, from }) => (link === 0 && from === 1 ? rate : 0))
         assert.ok(timeUntilUsed(net, 1, true) < 8000)
@@ -111,7 +111,7 @@ describe('a lossy knet link', () => {
     }
   }
 
-  it('is also left by a peer that has noticed no loss itself', () => {
+  it('is also avoided by a peer that has measured no loss itself', () => {
     const net = connected(2)
     lose(net, ({ link, from }) => (link === 0 && from === 1 ? 0.03 : 0))
     timeUntilUsed(net, 1, true)
@@ -119,7 +119,7 @@ describe('a lossy knet link', () => {
     assert.deepEqual(linksUsed(net, { from: 2 }), [1])
   })
 
-  it('is used again after a time without loss, which doubles after a relapse', () => {
+  it('is used again after a loss-free period, which doubles if the loss returns', () => {
     const net = connected(2)
     for (const holdMs of [20_000, 40_000]) {
       lose(net, ({ link }) => (link === 0 ? 0.2 : 0))
@@ -144,7 +144,7 @@ describe('a lossy knet link', () => {
     })
   }
 
-  it('does not alternate with an equally lossy one', () => {
+  it('does not cause flapping when the other link is equally lossy', () => {
     const net = connected(2)
     lose(net, ({ link }) => (link === 0 ? 0.2 : 0))
     net.run(15_000)
@@ -164,7 +164,7 @@ describe('a knet link that stops answering pings', () => {
     return net
   }
 
-  it('is left within 70 ms of a ping, and used again soon after a short outage', () => {
+  it('is avoided within 70 ms of a ping, and used again soon after a short outage', () => {
     const net = cut()
     assert.deepEqual(linksUsed(net), [1])
     net.run(200)
@@ -172,7 +172,7 @@ describe('a knet link that stops answering pings', () => {
     assert.ok(timeUntilUsed(net, 0) < 3000)
   })
 
-  it('is used if the other one goes down', () => {
+  it('is still used if the other link goes down', () => {
     const net = cut()
     net.endpoint(1).pathRefused(net.now, net.peersOf(1, 2)[0]!.paths[1]!.path, 'no-route')
     assert.deepEqual(linksUsed(net), [0])
@@ -198,13 +198,13 @@ describe('a knet link with bulk traffic', () => {
     }
   }
 
-  it('is not left because a deep queue overflows', () => {
+  it('is not avoided when the loss comes from an overflowing deep queue', () => {
     const net = connected(2)
     flood(net, 8000, 0.2, 300)
     assert.deepEqual(logged(net, 'avoided'), [])
   })
 
-  it('is left only once because a shallow queue overflows', () => {
+  it('is avoided only once when the loss comes from an overflowing shallow queue', () => {
     const net = connected(2)
     flood(net, 20_000, 0.2, 0)
     assert.deepEqual(
@@ -221,7 +221,7 @@ describe('a knet link with bulk traffic', () => {
 })
 
 describe('a restarted knet peer in a cluster with a libknet node', () => {
-  it('is reached no sooner than by libknet, whatever it sends', () => {
+  it('is reconnected no sooner than libknet would reconnect it, whatever it sends', () => {
     const net = connected(1, 'passive', 3)
     net.pass = ({ from, to, bytes }) => {
       if (from === 3 && to === 1 && bytes[1] === KnetType.pong) bytes[TIMED] = 1
@@ -264,13 +264,13 @@ describe('a knet peer in a crash loop', () => {
     [2, 'the peer'],
     [3, 'another node'],
   ] as const) {
-    it(`waits if an earlier release runs on ${who}`, () => {
+    it(`is reconnected only after a delay if an earlier release runs on ${who}`, () => {
       assert.deepEqual(reconnects(earlier, 1800), [false, false])
       assert.deepEqual(reconnects(earlier, 3100), [true, true])
     })
   }
 
-  it('does not wait among nodes of this release, after a clean stop, or if the majority needs it', () => {
+  it('is reconnected at once if all nodes run this release, it stopped cleanly, or the majority needs it', () => {
     const leave = (net: KnetNet) => {
       net.multicast(2, TOKEN)
       net.run(1)

@@ -28,7 +28,7 @@ describe('packed key fields', () => {
 })
 
 describe('the sorted record tree', () => {
-  it('behaves like a sorted map, and its views like copies', () => {
+  it('behaves like a sorted map, and its views behave like point-in-time copies', () => {
     let state = 1
     const random = (bound: number): number => {
       state = (state * 48_271) % 2_147_483_647

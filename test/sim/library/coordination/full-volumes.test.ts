@@ -50,7 +50,7 @@ describe('a log compaction', () => {
 })
 
 describe('the storage quota', () => {
-  it('is the lowest setting, exactly, for writers on all nodes', () =>
+  it('is the lowest value that any node sets, and is enforced exactly for writers on all nodes', () =>
     onSmallVolumes({ sizes: AMPLE, quotas: [undefined, 52_000, 90_000] }, async ({ cluster, lines }) => {
       assert.equal(await cluster.advanceUntil(burst(30, i => set(cluster.nodes[i % 3]!, i, 10_000))), 5)
       const message = /quota of 52000 bytes that node 2 sets: it adds \d+ bytes to 50\d\d\d;/
@@ -119,7 +119,7 @@ describe('the storage quota', () => {
 })
 
 describe('a node with a small disk volume', () => {
-  it('keeps room to compact under bursts of writes and overwrites', () =>
+  it('keeps room for compaction under bursts of writes and overwrites', () =>
     onSmallVolumes({ sizes: [6], imageWriteMs: () => 20 }, async ({ cluster, lines }) => {
       const node = cluster.node(1)
       const stored = await cluster.advanceUntil(burst(100, i => set(node, i, 60_000)))
@@ -129,7 +129,7 @@ describe('a node with a small disk volume', () => {
       assert.doesNotMatch(lines.join('\n'), /cannot write/)
     }))
 
-  it('can be emptied after another program has filled it', () =>
+  it('can delete its data after another process has filled the volume', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes, lines }) => {
       await cluster.advanceUntil(burst(20, i => set(cluster.node(1), i, 60_000)))
       await cluster.advance(1100)
@@ -143,7 +143,7 @@ describe('a node with a small disk volume', () => {
       await cluster.advanceUntil(set(node, 'new', 60_000))
     }))
 
-  it('keeps room for the log if another program takes the space of a compaction', () =>
+  it('keeps room for its log if another process takes the space needed for a compaction', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
       const node = cluster.node(1)
       await cluster.advanceUntil(burst(20, i => set(node, i, 30_000)))
@@ -157,7 +157,7 @@ describe('a node with a small disk volume', () => {
       await cluster.advanceUntil(node.map('m').clear())
     }))
 
-  it('keeps its last space for a clear, and still serves reads', () =>
+  it('keeps its last free space for a clear(), and still serves reads', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
       const node = cluster.node(1)
       const map = node.map('m', { bytes: true })
@@ -241,7 +241,7 @@ describe('a node with a small disk volume', () => {
       await cluster.advanceUntil(cluster.node(1).map('m').clear())
     }))
 
-  it('on one node of three refuses nothing, and is used again after a delete', () =>
+  it('causes no refused writes if it is one of three nodes, and catches up after a delete', () =>
     onSmallVolumes({ sizes: [3, 32, 32] }, async ({ cluster }) => {
       const node = cluster.node(1)
       assert.equal(await cluster.advanceUntil(burst(50, i => set(node, i, 60_000))), 50)
@@ -289,7 +289,7 @@ describe('a replica on a full volume, without room for a second snapshot,', () =
       await cluster.advanceUntil((await cluster.restart(3)).map('m').delete('0'))
     }))
 
-  it('returns after a crash during the replacement', () =>
+  it('recovers from a crash while it replaces its snapshot', () =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
       const { cluster, lines, volumes } = site
       await fillNode3(site)

@@ -33,7 +33,7 @@ describe('the local address that a running ring binds to', () => {
     assert.deepEqual(history([[alias(2), other('10.9.0.1')], [alias(12)]]), ['2', '12'])
   })
 
-  it('is never a promoted secondary, even if that is added again', () => {
+  it('never moves to a secondary address that the kernel promoted, even if that address is re-added', () => {
     const lists = [[at(2), at(100)], [at(100)], [], [at(100)], [at(100), at(12)]]
     assert.deepEqual(history(lists), ['2', 'additional', '', 'additional', '12'])
   })
@@ -52,7 +52,7 @@ describe('the local address that a running ring binds to', () => {
     assert.deepEqual(history([[at(2)], floating]), ['2', 'label,interface'])
   })
 
-  it('is never one of the availability manager, even in maintenance mode', () => {
+  it('never moves to a floating address of the availability manager, even in maintenance mode', () => {
     const longest = nextLifetime({ until: 1e9, expiresBy: 2e9 }, 0, 0)
     assert.equal(longest, FLOATING_LIFETIME_MAX_SECONDS)
     assert.deepEqual(history([[lease(2)], [managed(100)]]), ['2', 'short-lived'])

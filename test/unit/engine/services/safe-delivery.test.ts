@@ -67,7 +67,7 @@ describe('a CPG connection with safe delivery', () => {
     assert.deepEqual(counts(), [2, 0])
   })
 
-  it('gets a record at once, and the receipt for it when the record is safe', () => {
+  it('gets a replication log record immediately, and its storage receipt once the record is safe', () => {
     const world = new World()
     const early = world.client(1, true, true)
     world.safe()

@@ -104,7 +104,7 @@ class World {
 }
 
 describe('a read barrier on the fast path', () => {
-  it('returns to its sender after its own round, and is not ordered', () => {
+  it('returns to its sender once all members have acknowledged it, without being ordered by the token', () => {
     const world = new World()
     const packets = world.ring.packets.length
     const reused = Buffer.from(barrier(1))
@@ -120,7 +120,7 @@ describe('a read barrier on the fast path', () => {
     assert.deepEqual([world.one.look(), world.two.look()], [['1:10 barrier 2', '1:10 barrier 3'], []])
   })
 
-  it('follows the events that are not safe yet', () => {
+  it('is delivered after earlier messages that are still waiting to become safe', () => {
     const world = new World()
     world.one.mcast(barrier(1))
     world.two.mcast('write')
@@ -131,7 +131,7 @@ describe('a read barrier on the fast path', () => {
     assert.deepEqual(world.one.look(), ['2:20 says write', '1:10 barrier 1'])
   })
 
-  it('returns as uncertain if the ring ends first', () => {
+  it('is returned as uncertain if the membership changes before it completes', () => {
     const world = new World()
     world.one.mcast(barrier(1))
     world.ring = world.cluster.form([1])
@@ -142,14 +142,14 @@ describe('a read barrier on the fast path', () => {
     assert.deepEqual(world.one.look(), [])
   })
 
-  it('is refused during a synchronisation', () => {
+  it('is refused during service synchronisation', () => {
     const world = new World()
     world.cluster.form([1, 2])
     assert.deepEqual([world.one.mcast(barrier(1)), world.one.mcast(direct(1))], [CsError.TRY_AGAIN, CsError.TRY_AGAIN])
     assert.deepEqual([world.rounds, world.sent], [0, []])
   })
 
-  it('is ordered before the join of its sender is delivered', () => {
+  it('falls back to total ordering if the CPG join of its sender is still pending', () => {
     const world = new World()
     const late = new Replica(world.nodes[0]!, 11)
     late.connection.deliverSafely(true, true)
@@ -159,7 +159,7 @@ describe('a read barrier on the fast path', () => {
     assert.deepEqual([world.rounds, late.look().at(-1)], [0, '1:11 barrier 1'])
   })
 
-  it('does not outlive the membership of its sender', () => {
+  it('is discarded when its sender leaves the group', () => {
     const world = new World()
     world.one.mcast(barrier(1))
     world.one.leave('g')
@@ -205,7 +205,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     })
   }
 
-  it('is ordered as a plain receipt without the fast path', () => {
+  it('falls back to an ordered receipt if the fast path is off', () => {
     const world = new World()
     world.setFastPath(false)
     const bytes = direct(5)
@@ -224,7 +224,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     assert.deepEqual([world.sent.length, world.two.look().at(-1)], [LOOPBACKS_MAX, '1 safe'])
   })
 
-  it('waits until the records before it are safe', () => {
+  it('waits until the log records before it are safe', () => {
     const world = new World()
     world.two.mcast(record(1))
     world.run()
@@ -234,7 +234,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     assert.deepEqual(world.one.look(), ['2:20 direct 1'])
   })
 
-  it('goes only to connections that have asked for it', () => {
+  it('is delivered only to connections that have opted in', () => {
     const world = new World()
     const others = [world.join(1, 11, true, false), world.join(1, 12, false, true)]
     for (const client of [world.one, ...others]) client.look()
@@ -243,7 +243,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     assert.deepEqual([world.one.look(), others.flatMap(client => client.look())], [['2:20 direct 1'], []])
   })
 
-  it('is dropped between two rings', () => {
+  it('is dropped during a membership change', () => {
     const world = new World()
     world.one.mcast(direct(1))
     world.ring = world.cluster.form([1, 2])
@@ -261,7 +261,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     assert.deepEqual(world.one.look(), [])
   })
 
-  it('is dropped while too many events are held', () => {
+  it('is dropped while too many events await safe delivery', () => {
     const world = new World()
     world.two.mcast('unsafe')
     world.run()
@@ -290,7 +290,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     ])
   })
 
-  it('is the only message that may bypass the order', () => {
+  it('is the only kind of message that is accepted on that path', () => {
     const world = new World()
     const { layer, cpg } = world.nodes[0]!
     const others = [record(1), message(41, 1), direct(1, DIRECT_RECEIPT_BYTES_MAX + 1), Buffer.from('RM')]

@@ -67,7 +67,7 @@ describe('a backup file', () => {
     await assert.rejects(writeBackupFile(folder, take), /is not a regular file/)
   })
 
-  it('is refused at every shorter length, and with any damaged byte', async t => {
+  it('is refused if it is truncated at any length, or has any damaged byte', async t => {
     const { path, bytes, refused } = await withBackup(t)
     for (let at = 0; at < bytes.length; at++) {
       fs.writeFileSync(path, bytes.subarray(0, at))
@@ -105,7 +105,7 @@ describe('the restore of a backup', () => {
     assert.equal(dirname(directory), stateDir)
   })
 
-  it('accepts an empty folder, and no other', async t => {
+  it('accepts an empty target folder, and refuses one that is not empty', async t => {
     const { restore, stateDir } = await withBackup(t)
     const folder = join(stateDir, 'services-shop-1')
     fs.mkdirSync(join(folder, 'maps'), { recursive: true })

@@ -25,15 +25,15 @@ describe('the disk identity of a node', () => {
     assert.equal(isSuperseded(3, old, undefined), false)
   })
 
-  it('is not superseded by a node that has missed the replacement', () => {
+  it('is not superseded by the report of a node that missed the replacement', () => {
     assert.equal(isSuperseded(3, report(NEW, NEW, 9), report(PEER, OLD, 5)), false)
   })
 
-  it('is not superseded while it waits for its vote', () => {
+  it('is not superseded while the node waits to become a voter', () => {
     assert.equal(isSuperseded(3, report(NEW, OLD, 5), report(PEER, OLD, 7)), false)
   })
 
-  it('is not compared with the disks of another state', () => {
+  it('is not compared with the disks of an unrelated replicated state', () => {
     assert.equal(isSuperseded(3, old, { ...member, origin: '1700.1.2' }), false)
   })
 

@@ -193,7 +193,7 @@ describe('servers that a network client has learned from the cluster', () => {
     return { site, connector: await site.start(1, configured) }
   }
 
-  it('use only TLS', async () => {
+  it('are contacted only over TLS', async () => {
     const { site } = await siteWith(['tcp://127.0.0.1', '/run/node.sock', IPS[1]])
     await site.set(IPS[1], 'down')
     await site.set(PROXY, 'down')

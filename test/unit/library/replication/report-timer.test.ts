@@ -45,12 +45,12 @@ class Waits {
 }
 
 describe('the timeout for direct acknowledgements between replicas', () => {
-  it('expires once for each loss, and no later after many', async () => {
+  it('expires once for each lost acknowledgement, and does not grow after many losses', async () => {
     const waits = new Waits()
     for (let i = 0; i < 5; i++) assert.deepEqual(await waits.wait(200, false), [REPORT_TIMEOUT_MS])
   })
 
-  it('stops expiring beside slow disks, and is short again after fast ones', async () => {
+  it('grows so that slow disks no longer trigger it, and shrinks again when they are fast', async () => {
     const waits = new Waits()
     assert.deepEqual(await waits.wait(100, true), [REPORT_TIMEOUT_MS])
     for (let i = 0; i < 50; i++) assert.deepEqual(await waits.wait(i % 2 === 0 ? 100 : 60, true), [])

@@ -22,7 +22,7 @@ function stopping() {
 }
 
 describe('the last messages of a node that stops', () => {
-  it('are not considered safe just because a ring has formed without the members that lack them', () => {
+  it('are not considered delivered merely because a ring has formed without the members that lack them', () => {
     const { network, members, outcome } = stopping()
     const areSafe = members[1]!.ring.watchSafety()
     network.pass = (from, to) => (from === 3) === (to === 3)

@@ -19,7 +19,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     while (!(await info(name))?.waiting.length);
   }
 
-  it('take each name once, in the order of UTF-8, and release them together', async () => {
+  it('a multi-lock request takes each name once, in UTF-8 order, and releases them together', async () => {
     const names = ['z', '\uffff', '\u{10000}']
     const lock = await stores.on(1).lock([...names.toReversed(), 'z'])
     assert.deepEqual([lock.name, lock.names, lock.isHeld], ['z', names, true])
@@ -58,7 +58,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     for (const lock of shared) await lock.release()
   })
 
-  it('hold nothing after a failed try, an abort or an error of the callback', async () => {
+  it('a multi-lock request holds nothing after a failed try, an abort or an error in its callback', async () => {
     const busy = await stores.on(2).lock('f2')
     await assert.rejects(stores.on(1).lock(['f1', 'f2'], { waitMs: 0 }), /the lock 'f2' was not free/)
     await assertFree('f1')
@@ -77,7 +77,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     await assertFree('f1', 'f2')
   })
 
-  it('have one deadline', async () => {
+  it('a multi-lock request has one deadline for all of its locks', async () => {
     const [first, second] = [await stores.on(2).lock('d1'), await stores.on(2).lock('d2')]
     const { timers } = stores.cluster.node(1).context
     const startedAt = timers.now()
@@ -110,7 +110,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     await assert.rejects(lock.renew(), { name: LOST.name })
   })
 
-  it('are lost with any of them, and then release the others', async () => {
+  it('a multi-lock is lost when any of its locks is lost, and then releases the others', async () => {
     for (const lost of ['l1', 'l2']) {
       const lock = await stores.on(1).lock(['l1', 'l2'])
       await info(lost)

@@ -79,7 +79,7 @@ describe('bulk deletes of map entries', () => {
     'a restore': maps => maps.copyFrom(new TimedMaps()),
   }
   for (const [name, cause] of Object.entries(causes)) {
-    it(`by ${name} reach a watch in steps, and before later changes`, async t => {
+    it(`caused by ${name} reach a watch incrementally, and before later changes`, async t => {
       const maps = new TimedMaps(4, 10)
       for (const key of KEYS) maps.set(key, 1, { isEphemeral: true })
       const watch = maps.watch()

@@ -75,7 +75,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
       })
     }
 
-    it('is exact if one clock of three jumps at boot, and the third node is a second late', () => {
+    it('is exact if one of three clocks jumps at boot, and the third node starts a second late', () => {
       const fixture = new DeadlineFixture()
       const [a, b, c] = fixture.hosts
       return fixture.play(async () => {
@@ -129,7 +129,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
 }
 
 describe('a downtime of the whole cluster', () => {
-  it('counts if it follows the first write at once', () => {
+  it('counts towards TTLs even if it begins right after the first write', () => {
     const fixture = new DeadlineFixture()
     const [a] = fixture.hosts
     return fixture.play(async () => {
@@ -162,7 +162,7 @@ describe('a downtime of the whole cluster', () => {
     })
   }
 
-  it('that was not counted is not added later', () => {
+  it('that was not counted towards TTLs is not added later', () => {
     const fixture = new DeadlineFixture()
     const [a, b, c] = fixture.hosts
     return fixture.play(async () => {
@@ -176,7 +176,7 @@ describe('a downtime of the whole cluster', () => {
     })
   })
 
-  it('is not added by a node that kept running', () => {
+  it('is not counted towards TTLs twice by a node that kept running', () => {
     const fixture = new DeadlineFixture()
     const [a, b, c] = fixture.hosts
     const { deployment } = fixture.stage
@@ -205,7 +205,7 @@ describe('a downtime of the whole cluster', () => {
 })
 
 describe('a new replica whose peers do not reply', () => {
-  it('gets the service time from a peer that saw it start earlier, at level 4', async t => {
+  it('gets the replicated clock from a peer that saw that clock start earlier, at feature level 4', async t => {
     process.env[HOLD_VARIABLE] = '4'
     t.after(() => delete process.env[HOLD_VARIABLE])
     // One of these falls between the start of the time and the first reply of its sender.
@@ -243,7 +243,7 @@ describe('a new replica whose peers do not reply', () => {
     }
   })
 
-  it('refuses calls until a second clock is known', () => {
+  it('refuses calls until a second node has reported its clock', () => {
     const fixture = new DeadlineFixture([1, 2, 3], false)
     const [a, b, c] = fixture.hosts
     const { deployment } = fixture.stage

@@ -10,7 +10,7 @@ import { fakeCluster } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
 describe('a durable lock service', () => {
-  it('confirms a ceiling only after a flush has succeeded', async t => {
+  it('confirms a new upper bound for fencing tokens only after it has been flushed to disk', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { connected } = new ServedMachine(() => new LockTable(IGNORED))
     const gate = connected.gate!

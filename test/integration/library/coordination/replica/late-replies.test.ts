@@ -10,7 +10,7 @@ import { Fixture } from '../../../../support/coordination/history/fixture.js'
 const TTL_MS = 5000
 
 describe('a lock that is granted while its client is blocked', () => {
-  it('has its whole time to live when it arrives', () => {
+  it('still has its full time to live when the client receives it', () => {
     const fixture = new Fixture('locks')
     const [a, b] = fixture.hosts
     return fixture.play(async () => {
@@ -42,7 +42,7 @@ describe('a lock grant whose confirming heartbeat is delayed', () => {
     return waiting
   }
 
-  it('outlasts an outage of almost a lease', async t => {
+  it('survives an outage of almost a whole lease', async t => {
     const fixture = new Fixture('locks')
     const { leaseMs } = fixture.stage.setup
     await fixture.play(async () => {
@@ -86,7 +86,7 @@ describe('a lock grant whose confirming heartbeat is delayed', () => {
 })
 
 describe('a lock holder whose renewal is committed late', () => {
-  it('aborts before the next grant', () => {
+  it('has its signal aborted before the lock is granted to the next holder', () => {
     const fixture = new Fixture('locks')
     const [a, b] = fixture.hosts
     const { ring } = fixture.stage.deployment
@@ -127,7 +127,7 @@ describe('a heartbeat that is committed late', () => {
 })
 
 describe('a replica that has dropped events after an overflow', () => {
-  it('does not vote for a state that lacks them', () => {
+  it('does not help form a majority for a state that lacks those writes', () => {
     const fixture = new Fixture('maps')
     const [a, b, c] = fixture.hosts
     const { deployment } = fixture.stage
@@ -239,7 +239,7 @@ describe('a delayed timestamp that starts the replicated clock', () => {
 })
 
 describe('the first lock grant after a restart of the majority', () => {
-  it('waits one lease if the third node returns with a frozen server', () => {
+  it('waits one lease period if the third node returns with a frozen coordination server', () => {
     const fixture = new Fixture('locks', { kind: 'server', isDurable: true })
     const [a, b, c] = fixture.hosts
     const { stage } = fixture

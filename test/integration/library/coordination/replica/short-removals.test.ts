@@ -187,7 +187,7 @@ describe('a slow node that is removed from the ring', () => {
     })
   })
 
-  it('renews its lease beside busy replicas', () => {
+  it('renews its lease even while the other replicas are busy', () => {
     const fixture = new Removals('locks')
     const [a, b, c] = fixture.hosts
     return fixture.play(async () => {
@@ -225,7 +225,7 @@ describe('a slow node that is removed from the ring', () => {
 })
 
 describe('a majority of the voters that loses quorum under "shared_state: follow"', () => {
-  it('loses its locks before a minority with the quorum grants them', t => {
+  it('loses its locks before the quorate minority grants them', t => {
     t.mock.method(QuorumDecisions, 'of', (cluster: ClusterHandle) => ({
       async listen(decide: (ringSeq: number, isQuorate: boolean) => void) {
         const report = () => cluster.ring && decide(cluster.ring.seq, cluster.members.includes(1))

@@ -162,7 +162,7 @@ describe('a damaged state directory', () => {
     ['killed after a short batch', ['c', 'd']],
     ['killed after a long batch', ['c', LONG]],
   ] as const) {
-    it(`never loses anything silently: ${how}`, async () => {
+    it(`never loses data silently: ${how}`, async () => {
       const { files, writer } = await written(last)
       if (how === 'closed') await writer.directory.close()
       const intact = (await savedOf(files.contents))!
@@ -181,7 +181,7 @@ describe('a damaged state directory', () => {
     })
   }
 
-  it('is never the result of a torn write, wherever in a page the batch ends', async () => {
+  it('is not reported after a mere torn write, wherever in a page the batch ends', async () => {
     const ends = new Set<number>()
     for (let size = 3200; size < 3800; size += 64) {
       const { files, writer } = await written(['c'])
@@ -243,7 +243,7 @@ describe('a damaged state directory', () => {
     }
   })
 
-  it('is set aside despite a crash at any point, and is reported until the service has a state', async t => {
+  it('is quarantined despite a crash at any point, and is reported until the service has a state again', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { contents } = (await written(['c'])).files
     const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
@@ -375,7 +375,7 @@ describe('a log on disk that continues on a full volume', () => {
 })
 
 describe('a failed fsync in a state directory', () => {
-  it('is not trusted by the next process, which reads the page cache', async () => {
+  it('does not let the next process trust data that is only in the page cache', async () => {
     const { files: start } = await written(['c'])
     for (let call = 1, isDone = false; !isDone; call++) {
       const files = start.restarted()
@@ -394,7 +394,7 @@ describe('a failed fsync in a state directory', () => {
     }
   })
 
-  it('of a promise is repeated in the same copy', async t => {
+  it('is retried in the same one of the two copies when it stores the promised term', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     for (const failing of [1, 2]) {
       const { files, writer } = await written(['c'])
@@ -446,7 +446,7 @@ describe('a state directory in format version 1', () => {
     })
   }
 
-  it('reports damage, or an unknown bound, for any flipped bit', async () => {
+  it('reports damage, or an unreadable batch of unknown length, for any flipped bit', async () => {
     const contents = sample('killed')
     const intact = (await savedOf(contents))!
     for (const fault of faultsOf(contents)) {

@@ -153,7 +153,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     await assert.rejects(isFree(newPath()), /cannot lock it with a Unix socket: ENOTSUP/)
   })
 
-  it('needs the binding once after the crash of a holder without a socket', async t => {
+  it('needs the native binding once, after the crash of a holder that had no socket', async t => {
     const paths = [newPath(), newPath()] as const
     for (const path of paths) fs.writeFileSync(join(path, 'lock'), '\0')
     assert.equal(await isFree(paths[0]), true)

@@ -114,7 +114,7 @@ describe('the files of a replica', () => {
     await last.writer.directory.close()
   })
 
-  it('keep the logs of two successive cores separate', async () => {
+  it('keep the logs of two successive replica instances separate', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin().append('a', 'b')
@@ -271,7 +271,7 @@ describe('the files of a replica', () => {
     assert.equal((await open(files)).found.stateBytes, 400)
   })
 
-  it('are reused on a full volume, unless they are open or would replace a file', async () => {
+  it('are recycled on a full volume, unless they are open or would replace a file', async () => {
     const files = new SimulatedFiles(new Map([1, 2, 3].map(number => [`log-${number}`, Uint8Array.of(number)])))
     files.isFull = true
     const space = new VolumeFiles(files, new Volume(SYSTEM_TIMERS), false)

@@ -42,7 +42,7 @@ describe('the snapshots for a backup', () => {
     assert.equal(queues.algorithm.markers, 0)
   })
 
-  it('are taken again if another node has used that service meanwhile', async () => {
+  it('are taken again if another node has meanwhile begun to use an unused service', async () => {
     const [maps, queues] = [fakeReplica(5), fakeReplica(0)]
     queues.sync = async () => {
       if (maps.algorithm.markers > 0) queues.algorithm.index = 1
@@ -50,7 +50,7 @@ describe('the snapshots for a backup', () => {
     assert.deepEqual(await statesOf({ maps, queues }), [5, 1])
   })
 
-  it('are taken again if a marker was committed after the pause of the others may have ended', async t => {
+  it('are taken again if one service paused only after the pause of the others may have ended', async t => {
     let now = 0
     t.mock.method(performance, 'now', () => now)
     const [maps, queues] = [fakeReplica(5), fakeReplica(5)]

@@ -103,7 +103,7 @@ describe('a ring member that loses 30 % of its packets', () => {
     })
   }
 
-  it('receives large frames in parts', () => {
+  it('receives large frames split into smaller parts', () => {
     const fixture = new Fixture({ netMtu: 65_000 })
     const text = Array.from({ length: 12_000 }, (_, i) => i).join()
     fixture.makeLossy(3, 0.3)
@@ -111,7 +111,7 @@ describe('a ring member that loses 30 % of its packets', () => {
     assert.equal(fixture.node(3).story.at(-1), `1:${text}`)
   })
 
-  it('gets whole frames if a member cannot read parts', () => {
+  it('gets unsplit retransmissions if any member does not support split frames', () => {
     const fixture = new Fixture({ netMtu: 65_000, plain: [1] })
     fixture.makeLossy(3, 0.3)
     for (let i = 0; i < 5; i++) fixture.write(2, 'x'.repeat(5000))
@@ -129,7 +129,7 @@ describe('a lost token, with early retransmission,', () => {
     for (const id of [1, 2, 3]) assert.deepEqual(fixture.losses(id), ['2>3'])
   })
 
-  it('of an idle ring is repeated when any member writes', () => {
+  it('is retransmitted on an idle ring as soon as any member has a message to send', () => {
     for (const target of [1, 2, 3]) {
       for (const writer of [1, 2, 3]) {
         const fixture = new Fixture()
@@ -207,19 +207,19 @@ describe('a lost Totem control packet', () => {
 })
 
 describe('a lost multicast, with early retransmission,', () => {
-  it('is requested after the timeout, before miss_count_const', () => {
+  it('is requested after a short timeout, before miss_count_const is reached', () => {
     const fixture = new Fixture({ missCountConst: 200 })
     fixture.lose(mcast, 3)
     assertBelow(fixture.write(1), 30)
   })
 
-  it('keeps the token moving', () => {
+  it('keeps the token rotating until it is recovered', () => {
     const fixture = new Fixture()
     fixture.lose(mcast, 3, 60)
     assertBelow(fixture.write(1), 100)
   })
 
-  it('removes its node no sooner than with the configured timers', () => {
+  it('gets the node that misses it removed no sooner than the configured timers would', () => {
     const [early, configured] = [true, false].map(repeatsEarly => {
       const fixture = new Fixture({ repeatsEarly, failRecvConst: 100, seqnoUnchangedConst: 500 })
       const { stats } = fixture.node(2).ring
@@ -275,7 +275,7 @@ describe('early token retransmissions', () => {
     )
   })
 
-  it('do not make a C representative hold the token before a C member expects it', () => {
+  it('do not make a C daemon representative hold the token before another C daemon expects a hold', () => {
     const fixture = new Fixture({ plain: [1, 2] })
     fixture.write(1)
     fixture.network.transitMs = (_, to) => (to === 2 ? 200 : 0.3)
@@ -287,7 +287,7 @@ describe('early token retransmissions', () => {
 })
 
 describe('the timeout for early retransmission', () => {
-  it('ignores slow rotations until they last', () => {
+  it('adapts to slow rotations only if they persist', () => {
     const timeout = new RepeatTimeout()
     const estimates = [10, ...Array(24).fill(100)].map(ms => {
       timeout.addRotation(ms)

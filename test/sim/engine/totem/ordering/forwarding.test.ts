@@ -37,14 +37,14 @@ describe('a ring that forwards bulk traffic from node to node', () => {
     assert.deepEqual(route, ['1>2', '2>3', '3>4'])
   })
 
-  it('has larger visits, within the same window', () => {
+  it('sends more frames per token visit, within the same window', () => {
     const ring = new ForwardingRing({ nodes: 8 }).floodUntilFaster()
     ring.flood(1000)
     assert.equal(Math.max(...ring.visits.map(({ frames }) => frames)), 4 * maxMessages)
     assert.ok(ring.visits.every(({ fcc }) => fcc <= windowSize))
   })
 
-  it('keeps retransmissions away from a relay that has lost a whole visit', () => {
+  it('lets the sender, not the relay, retransmit when a relay has lost a whole batch', () => {
     const ring = new ForwardingRing().floodUntilFaster()
     ring.flood(600)
     ring.loses = ({ from, isForwarded }) => from === 2 && isForwarded
@@ -64,7 +64,7 @@ describe('a ring that forwards bulk traffic from node to node', () => {
     assert.deepEqual([...routesOf(4)], [false])
   })
 
-  it('recovers in small visits when a member fails', () => {
+  it('limits the bytes per token visit during RECOVERY after a member fails', () => {
     const ring = new ForwardingRing({ nodes: 3, netMtu: 20_000, portOf: () => ({ uplinkMbit: 20 }) }).floodUntilFaster()
     ring.floodUntil(() => ring.visits.some(({ frames }) => frames === maxMessages))
     ring.network.kill(2)
@@ -102,7 +102,7 @@ describe('a member that receives forwarded frames', () => {
     ring.member(4).ring.receive(ring.network.now, bytes, 0, bytes.length, 'test')
   }
 
-  it('does not join parts from two rings', () => {
+  it('does not reassemble parts from two different rings', () => {
     const ring = new ForwardingRing()
     inject(ring, 'old', { guarantee: 0x200, nodeIdField: 6 })
     ring.network.kill(3)
@@ -112,7 +112,7 @@ describe('a member that receives forwarded frames', () => {
     assert.equal(ring.member(4).story.at(-1), '1:newest')
   })
 
-  it('retransmits them to all members', () => {
+  it('retransmits them directly to all members', () => {
     const ring = new ForwardingRing()
     ring.loses = ({ from }) => from === 1
     ring.member(1).send('text')
@@ -133,7 +133,7 @@ describe('a ring falls back from node-to-node forwarding to direct sends', () =>
   })
 
   for (const lostAt of [2, 4]) {
-    it(`when a frame is lost before node ${lostAt}, and retransmits it without a target`, () => {
+    it(`when a frame is lost on the hop to node ${lostAt}, and retransmits that frame directly`, () => {
       const ring = new ForwardingRing().floodUntilFaster()
       let lost: number | undefined
       ring.loses = ({ to, seq }) => {
@@ -158,7 +158,7 @@ describe('a ring falls back from node-to-node forwarding to direct sends', () =>
   })
 
   for (const nodeId of [1, 3]) {
-    it(`while node ${nodeId} vetoes forwarding`, () => {
+    it(`while node ${nodeId} has forwarding disabled`, () => {
       const ring = new ForwardingRing().floodUntilFaster()
       ring.reload(nodeId, false)
       ring.floodUntil(() => ring.visits.length > 8)

@@ -100,7 +100,7 @@ class Timed {
 }
 
 describe('a delayed job', () => {
-  it('is not delivered before its time, and then joins the end of the queue', () => {
+  it('is not delivered before it is due, and then joins the end of the queue', () => {
     const queue = new Timed()
     queue.put(1, { delayMs: 100 })
     queue.put(2, { delayMs: 50 })
@@ -175,7 +175,7 @@ describe('the retry backoff of a job', () => {
 })
 
 describe('a job with maxAttempts', () => {
-  it('becomes a dead letter, however its attempts end', () => {
+  it('becomes a dead letter after its last attempt, however the attempts end', () => {
     const queue = new Timed()
     queue.put(1, { maxAttempts: 4, backoffMs: 0 })
     queue.backoffs('failed', 1)
@@ -220,7 +220,7 @@ describe('dead letters', () => {
     assert.deepEqual([queueNames(queue.table), queue.table.stored.bytes], [[], 0])
   })
 
-  it('do not take a full state past its limit', () => {
+  it('do not push a full state over its size limit', () => {
     const queue = new Timed()
     queue.put(1)
     queue.take()
@@ -237,7 +237,7 @@ describe("a job's deduplication id", () => {
   const options = { deduplicationId: 'a', deduplicationMs: 100 }
   const duplicate = { state: 'duplicate', id: 1 }
 
-  it('is known while its job exists, and for its window afterwards', () => {
+  it('is remembered while the job exists, and for the deduplication window afterwards', () => {
     const queue = new Timed()
     assert.deepEqual(queue.put(1, options), { state: 'added', id: 1 })
     queue.ms = 1000
@@ -288,7 +288,7 @@ describe("a job's deduplication id", () => {
 })
 
 describe('the TTL of a taken job', () => {
-  it('ends at a service time, which only a renewal moves', () => {
+  it('ends at a fixed time on the replicated clock, which only a renewal extends', () => {
     const queue = new Timed()
     queue.put(1)
     queue.take({ ttlMs: 100 })
@@ -301,7 +301,7 @@ describe('the TTL of a taken job', () => {
 })
 
 describe('queues at feature level 1', () => {
-  it('refuse the new commands as an older replica does', () => {
+  it('refuse newer commands, as an older replica does', () => {
     assert.throws(() => tableAt(1).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
   })
 
@@ -338,7 +338,7 @@ describe('a job at feature level 6', () => {
     assert.match(`${queue.dead}`, /^1 after 2: the worker exited/)
   })
 
-  it('backs off from its second loss on, up to its limit', () => {
+  it('is retried with backoff from the second loss of its worker on, up to maxBackoffMs', () => {
     assert.deepEqual(withJob({}).backoffs('abandoned', 4), [0, 1000, 2000, 4000])
     assert.deepEqual(withJob({ backoffMs: 0, maxBackoffMs: 1500 }).backoffs('abandoned', 3), [0, 1000, 1500])
     assert.equal(withJob({}).backoffs('abandoned', 20).at(-1), 3_600_000)
@@ -358,7 +358,7 @@ describe('a job at feature level 6', () => {
     assert.equal(queue.take(), 2)
   })
 
-  it('has the rules and the snapshot of 0.2.0 until the switch', () => {
+  it('follows the rules and snapshot format of 0.2.0 until the upgrade to that level', () => {
     const queue = withJob({}, 5)
     assert.deepEqual(queue.backoffs('abandoned', 3), [0, 0, 0])
     // Without a snapshot in between, which has no room for losses.
@@ -446,7 +446,7 @@ describe('the queue state machine under random commands', () => {
     return { bytes, isOld: old.includes(bytes) }
   }
 
-  it('keep a restored replica and the copy of an older client in step', () => {
+  it("keeps a restored replica and an older client's replica in sync", () => {
     for (let seed = 1; seed <= 12; seed++) {
       const prng = new Prng(seed, 'queues')
       const level = 4 + (seed % 3)

@@ -63,7 +63,7 @@ for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
   }
 
   describe(`the state machine of ${name}`, () => {
-    it('stays as it was in open views, and does not depend on background work', () => {
+    it('does not change open snapshot views, and does not depend on the timing of background work', () => {
       const random = new Prng(1, name)
       const background = new LateBackground()
       const [late, prompt] = [create(background), create()]

@@ -274,7 +274,7 @@ describe('a state transfer', () => {
     assert.equal(chunksInFlight(), 4)
   })
 
-  it('closes its view and leaves the old state when it is aborted', async () => {
+  it("closes its snapshot view, and leaves the receiver's old state intact, when it is aborted", async () => {
     const [ring, donor, two, stale] = await staleReplica()
     await ring.write(two, 10)
     assert.equal(donor.machine.openViews, 1)
@@ -298,7 +298,7 @@ describe('a state transfer', () => {
     assert.equal(restarted.machine.count, 40)
   })
 
-  it('gives no vote to a partial log whose node has committed more', async () => {
+  it('does not let a partial log count in an election if its node has committed more', async () => {
     const [ring, one, two, three] = await cluster(false)
     const sibling = await ring.create(2)
     ring.form(one, two, sibling)
@@ -356,7 +356,7 @@ describe('the receiver of a state transfer that decodes slowly', () => {
     return [ring, donor, two, slow]
   }
 
-  it('gets one chunk for each that it decodes', async () => {
+  it('is sent one more chunk for each chunk that it decodes', async () => {
     const [ring, donor, , slow] = await slowTransfer()
     let steps = 0
     for (; donor.machine.openViews > 0 && slow.step?.(); steps++) ring.flush()
@@ -416,7 +416,7 @@ describe('a restarted replica', () => {
 })
 
 describe('a snapshot that is being written to a hung disk', () => {
-  it('releases its view when too many entries wait', async () => {
+  it('releases its view of the state when too many log entries are waiting', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin()
@@ -436,7 +436,7 @@ function entryOf(number: number, data: Uint8Array): ReturnType<typeof readEntry>
 }
 
 describe('the buffer of recent log entries', () => {
-  it('stay intact for a transfer while newer ones replace them', () => {
+  it('keeps entries intact for a state transfer while newer ones replace them', () => {
     const recent = new RecentEntries()
     const data = new Uint8Array(100_000)
     let index = 0

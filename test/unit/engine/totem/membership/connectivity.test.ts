@@ -154,7 +154,7 @@ describe('a C daemon outside the ring that lists its members as failed at every 
 })
 
 describe('a node that withdraws from a forming ring in favour of other nodes', () => {
-  it('numbers its joins like the next ring, so that older releases and C daemons leave COMMIT', () => {
+  it('sends joins with the next ring sequence number, so that older releases and C daemons leave COMMIT', () => {
     const { network, members } = form([...ALL, 4])
     const traffic = new Traffic(network, (from, to) => to !== 4 || from === 2 || from === 4)
     network.run(FAST.tokenTimeoutMs + 2 * FAST.consensusMs)

@@ -33,7 +33,7 @@ function ringsAfterStart(lists: Lists, last: number): string[] {
 describe('when the nodelists of the nodes differ', () => {
   const ALL = [1, 2, 3]
 
-  it('does not keep the representative waiting for a commit token', () => {
+  it('the representative does not wait forever for a commit token', () => {
     assert.deepEqual(ringsAfterStart({ 1: ALL, 2: ALL, 3: [1, 3] }, 1), ['1 2', '3'])
     assert.deepEqual(ringsAfterStart({ 1: ALL, 2: ALL, 3: [1, 3] }, 3), ['1 2', '3'])
   })
@@ -42,7 +42,7 @@ describe('when the nodelists of the nodes differ', () => {
     assert.deepEqual(ringsAfterStart({ 1: ALL, 2: ALL, 3: [1, 3] }, 2), ['1 3', '2'])
   })
 
-  it('lets a node that hears both sides choose one', () => {
+  it('a node that can reach two disjoint groups joins one of them', () => {
     const five = [1, 2, 3, 4, 5]
     const lists = { 1: five, 2: five, 3: five, 4: [1, 4, 5], 5: [1, 4, 5] }
     assert.deepEqual(ringsAfterStart(lists, 1), ['1 2 3', '4 5'])

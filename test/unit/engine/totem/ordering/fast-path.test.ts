@@ -53,7 +53,7 @@ describe('a fast path message on an idle ring', () => {
     assert.ok(tokens[0]!.at <= start + FAST_PATH.holdMs)
   })
 
-  it('waits for one timeout and a few rotations if any packet is lost, and the next one is fast again', () => {
+  it('is delayed by one timeout and a few rotations if a packet is lost, and the next message is fast again', () => {
     const kinds: PacketKind[] = ['tokenRequest', 'tokenLoan', 'round', 'mcast', 'acknowledgement', 'safeNotice']
     for (const kind of kinds) {
       const ring = new FastPathRing(3)
@@ -67,7 +67,7 @@ describe('a fast path message on an idle ring', () => {
     }
   })
 
-  it('does not wait for the hold time if the hold cancel is lost too', () => {
+  it('does not wait for the token hold time if both its token request and the hold cancel are lost', () => {
     const ring = new FastPathRing(3)
     assertFast(ring, 2, 'a')
     ring.park()
@@ -86,7 +86,7 @@ describe('a fast path message on an idle ring', () => {
     ring.untilSafe('a')
   })
 
-  it('is not acknowledged behind a gap, but as soon as that is filled', () => {
+  it('is not acknowledged while an earlier message is missing, but as soon as that arrives', () => {
     const ring = new FastPathRing(3)
     ring.lose(({ kind, to }) => kind === 'mcast' && to === 3 && ring.lost.length === 0)
     ring.submit(2, 'a')
@@ -119,7 +119,7 @@ describe('a fast path loan of the idle token to a sender', () => {
     return ring
   }
 
-  it('is asked for early in a series of messages, until one is unused', () => {
+  it('is requested in advance during a series of messages, until a loan goes unused', () => {
     for (const id of [1, 3]) {
       const ring = new FastPathRing(5)
       const delays = Array.from({ length: SERIES_LOANS + 3 }, (_, i) => {
@@ -179,7 +179,7 @@ describe('a fast path loan of the idle token to a sender', () => {
     assert.equal(ring.count('orfToken'), 9)
   })
 
-  it('is ignored if it is from before the last visit, or not from the representative', () => {
+  it('is ignored if it predates the last token visit, or does not come from the representative', () => {
     const ring = new FastPathRing(3)
     ring.lose(({ kind }) => kind === 'tokenLoan')
     ring.submit(3, 'a')
@@ -216,7 +216,7 @@ describe('a fast path loan of the idle token to a sender', () => {
     }
   })
 
-  it('gives way to a rotation if many members ask, or many frames wait to be freed', () => {
+  it('is replaced by a regular rotation if many members ask, or many frames wait to be freed', () => {
     const crowded = new FastPathRing(9)
     for (const id of crowded.ids) crowded.submit(id, `m${id}`)
     assert.ok(crowded.until(() => crowded.delivered(1).length === 9) <= 15)
@@ -232,7 +232,7 @@ describe('a fast path loan of the idle token to a sender', () => {
 })
 
 describe('an acknowledgement round on the fast path', () => {
-  it('completes after two delays, when all members have answered that round', () => {
+  it('completes after two network delays, once all members have answered that same round', () => {
     const ring = new FastPathRing(5)
     const first = ring.node(3).ring.startRound()
     assert.equal(
@@ -249,7 +249,7 @@ describe('an acknowledgement round on the fast path', () => {
     assert.equal(ring.node(3).round, second)
   })
 
-  it('completes without answers when a token has left and returned', () => {
+  it('completes without acknowledgements once the token has made a full rotation', () => {
     const ring = new FastPathRing(3)
     ring.lose(({ kind }) => kind === 'round')
     const id = ring.node(2).ring.startRound()
@@ -257,7 +257,7 @@ describe('an acknowledgement round on the fast path', () => {
     assert.equal(ring.packets.filter(({ kind, from }) => kind === 'orfToken' && from === 2).length, 2)
   })
 
-  it('times out from its own start, even if an earlier one completes meanwhile', () => {
+  it('times out relative to its own start, even if an earlier round completes meanwhile', () => {
     const ring = new FastPathRing(2)
     ring.lose(({ kind }) => kind === 'acknowledgement')
     for (let i = 0; i < 2; i++) ring.node(2).ring.startRound()
@@ -313,7 +313,7 @@ describe('a fast path packet', () => {
 })
 
 describe('the Totem fast path', () => {
-  it('is off while any member has it or token parking switched off, without a new ring', () => {
+  it('turns off, without a new ring, while any member disables it or token parking', () => {
     const ring = new FastPathRing(4)
     const { seq } = ring.node(1).ring.ring
     for (const id of ring.ids)
@@ -339,7 +339,7 @@ describe('the Totem fast path', () => {
     assert.deepEqual([1, 2, FAST_PATH_MEMBERS_MAX, FAST_PATH_MEMBERS_MAX + 1].map(isOnWith), [false, true, true, false])
   })
 
-  it('is off during a backlog', () => {
+  it('is off while a member has a backlog of messages', () => {
     const ring = new FastPathRing(3)
     for (let i = 0; i <= LIGHT_FRAMES_MAX; i++) ring.node(2).send('m')
     ring.until(() => ring.delivered(1).length > 0)
@@ -358,7 +358,7 @@ describe('the Totem fast path', () => {
     return ring
   }
 
-  it('is off at a high rate of frames, and returns afterwards', () => {
+  it('turns off at a high frame rate, and back on afterwards', () => {
     const ring = sendQuickly(false)
     assert.ok(!isOn(ring).includes(true))
     ring.network.run(BUSY_MS + 4 * FAST_PATH.holdMs)
@@ -369,7 +369,7 @@ describe('the Totem fast path', () => {
     assert.ok(!isOn(sendQuickly(true)).includes(false))
   })
 
-  it('is off for a client that sends in a loop, unless a rotation takes as long as two loans', () => {
+  it('turns off for a client that sends in a tight loop, unless the ring is so large that it is faster', () => {
     const isOnAfterLoop = (size: number, pauseMs: number) => {
       const ring = new FastPathRing(size)
       for (let i = 0; i <= LOOP_LOANS + 1; i++) {
@@ -382,7 +382,7 @@ describe('the Totem fast path', () => {
     assert.deepEqual([isOnAfterLoop(7, 0), isOnAfterLoop(8, 0), isOnAfterLoop(7, 1)], [false, true, true])
   })
 
-  it('returns after a burst although each write then orders a report from every member', () => {
+  it('turns back on after a burst, even if every member answers each write with an ordered message', () => {
     const ring = new FastPathRing(5)
     ring.network.transitMs = (from, to) => (from === to ? 0 : 0.1)
     for (let i = 0; i < 200; i++) ring.node(2).send('burst')
@@ -404,7 +404,7 @@ describe('the Totem fast path', () => {
     assert.deepEqual([ring.node(3).ring.state, ring.node(3).ring.ring.seq], ['operational', seq])
   })
 
-  it('does not park a token that a delivery of the same visit asks for', () => {
+  it('does not park the token if a message delivered in the same visit triggers a token request', () => {
     const ring = new FastPathRing(3)
     ring.until(() => ring.count('orfToken') > 0)
     const { story, ring: representative } = ring.node(1)

@@ -30,13 +30,13 @@ class Ring {
 }
 
 describe('the controller that chooses between node-to-node forwarding and direct sends', () => {
-  it('starts a trial with 20 KiB, and keeps its visits within max_messages', () => {
+  it('starts a forwarding trial at 20 KiB per token visit, and stays within max_messages', () => {
     const ring = new Ring().until('trial')
     assert.equal(ring.control.limit * netMtu, 20 << 10)
     assert.equal(ring.rotate().control.limit, maxMessages)
   })
 
-  it('shrinks the visits when a rotation nears the retransmit timeout', () => {
+  it('sends less per token visit when a rotation nears the retransmit timeout', () => {
     const ring = new Ring().until('forwarding').rotate()
     assert.equal(ring.control.limit, 4 * maxMessages)
     ring.forwardedMs = 10

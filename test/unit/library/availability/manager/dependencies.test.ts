@@ -28,7 +28,7 @@ describe('the components of a service', () => {
     assert.deepEqual(after(side, 'swap', 'safSi=s,safApp=s'), [...steps(STOP), ...steps(START, 2)])
   })
 
-  it('restart with the one that they depend on, and move after the fourth failure', () => {
+  it('restart together with a failed component that they depend on, and move after its fourth failure', () => {
     const side = new ManagerSide(CHAIN).start()
     for (const _ of [1, 2, 3]) {
       side.crash('b', 1)
@@ -38,7 +38,7 @@ describe('the components of a service', () => {
     assert.deepEqual(side.obey(), [...steps('terminate c, cleanup b, terminate a'), ...steps(START, 2)])
   })
 
-  it('stay below one that cannot be stopped', () => {
+  it('keep running while a component that depends on them cannot be stopped', () => {
     const side = new ManagerSide(CHAIN).start()
     side.fails = words => /n1 \w+ c/.test(words)
     side.submit(1, { do: 'withdraw' })

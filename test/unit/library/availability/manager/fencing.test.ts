@@ -28,7 +28,7 @@ describe('a node with a fence agent', () => {
     return side
   }
 
-  it('is taken over as soon as a fence succeeds, and not after a failed one', () => {
+  it('has its services taken over as soon as fencing succeeds, and not after a failed attempt', () => {
     const side = lost()
     for (const backoffMs of [1000, 2000]) {
       report(side, claim(side), false)
@@ -41,7 +41,7 @@ describe('a node with a fence agent', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('is not taken over when only its lease has expired, unless it has a watchdog', () => {
+  it('does not have its services taken over at lease expiry alone, unless it has a watchdog', () => {
     const [without, watched] = [lost(), lost({ hasWatchdog: true })]
     for (const side of [without, watched]) side.expire(`lost ${N1}`)
     assert.deepEqual([without.obey(), watched.obey()], [[], TAKEOVER])
@@ -111,7 +111,7 @@ describe('a failed cleanup of a component', () => {
     assert.match(side.explain(INSTANCE), /s-n1 on node n1 is ready to take over/)
   })
 
-  it('is reported by a node that returns, and keeps its work blocked', () => {
+  it('is reported by a node that rejoins, and keeps the service blocked', () => {
     const side = new ManagerSide(SERVICE).start()
     const failed = [{ component: side.component('a', 1), reason: 'exit code 1' }]
     side.lose(1)
@@ -272,7 +272,7 @@ describe('failover between two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('fence a node again after their own reboot, even if it was known to be down', () => {
+  it('fences the peer again after a local reboot, even if the peer was known to be down', () => {
     const side = new ManagerSide(FENCED, { quorum: 'split' }).start()
     side.lose(1)
     report(side, claim(side), true)
@@ -350,7 +350,7 @@ describe('an availability client from before fencing was introduced', () => {
 })
 
 describe('two nodes with a quorum device', () => {
-  it('wait a whole lease for a lost standby, which may have taken over unseen', () => {
+  it('wait a full lease for a lost standby, which may have taken over unnoticed', () => {
     const side = new ManagerSide(SERVICE, { quorum: 'follow' }).start()
     const { number } = side.timer(`lost ${N2}`)!
     side.lose(2)

@@ -43,7 +43,7 @@ function worldWith(...fitNodes: readonly number[]): AmfWorld {
 }
 
 describe("a service unit's fitness to become active", () => {
-  it('is awaited before the preferred unit starts', () => {
+  it('must be reported before the preferred unit starts', () => {
     const world = worldWith(3, 2)
     assert.equal(world.activeUnits('web'), '')
     report(world, 1, { isChecking: true })
@@ -52,7 +52,7 @@ describe("a service unit's fitness to become active", () => {
     assert.equal(world.activeUnits('web'), 'web-n1')
   })
 
-  it('moves the service from a node without a carrier, in order, and past an unfit standby', () => {
+  it('makes the service move from a node without a network carrier, skipping an unfit standby', () => {
     const world = worldWith(1, 2, 3)
     report(world, 2, { check: 'it lags' })
     world.log.length = 0

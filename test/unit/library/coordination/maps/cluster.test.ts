@@ -36,7 +36,7 @@ describe('replicated maps on three nodes', () => {
     assert.ok(replica.driver!.algorithm.index - before <= 5)
   })
 
-  it('show no entry that is past its time, even before its timer has deleted it', async t => {
+  it('hide an expired entry even before its timer has deleted it', async t => {
     for (const node of cluster.nodes) t.mock.method(mapsOf(node).replica, 'submitIfOpen', async () => {})
     const map = mapOn(2, 'short')
     const reads: (() => Promise<unknown>)[] = [
@@ -80,7 +80,7 @@ describe('replicated maps on three nodes', () => {
 })
 
 describe('maps before the upgrade to feature level 4', () => {
-  it('refuse new operations, count downtime, and keep their TTLs after it', async t => {
+  it('refuse newer operations, count downtime towards TTLs, and keep those TTLs after the upgrade', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(
       ConnectedMachine.prototype,

@@ -22,7 +22,7 @@ function randomBelow(): (bound: number) => number {
 }
 
 describe('the expiry time of a map entry', () => {
-  it('travels with a snapshot, and hides the entry from commands', () => {
+  it('is preserved in a snapshot, and hides the entry from commands once it has passed', () => {
     const first = new TimedMaps()
     const { version } = first.set('a', 1, { ttlMs: 100 })
     first.set('b', 1, { ttlMs: 100 })
@@ -38,7 +38,7 @@ describe('the expiry time of a map entry', () => {
     assert.deepEqual(maps.content, {})
   })
 
-  it('and its owner stay or change as a write says', () => {
+  it("is kept or replaced, together with the entry's owner, as each write specifies", () => {
     const maps = new TimedMaps()
     const lifetime = () => [maps.entry('a').expiresAt, maps.entry('a').isEphemeral, maps.entry('a').owner.nodeId]
     maps.set('a', 1, { ttlMs: 100, isEphemeral: true })
@@ -51,7 +51,7 @@ describe('the expiry time of a map entry', () => {
     assert.deepEqual(lifetime(), [0, false, 3])
   })
 
-  it('from before the switch counts from its write, or from now if the clock of the writer was ahead', () => {
+  it('counts from the write if that predates the feature level upgrade, or from now if its clock was ahead', () => {
     const old = new TimedMaps(1)
     old.set('a', 1, { ttlMs: 100 })
     old.set('b', 1, { ttlMs: 100, clock: 2 * MAPS_START })
@@ -71,7 +71,7 @@ describe('the expiry time of a map entry', () => {
 })
 
 describe('a map increment', () => {
-  it('sets the expiry once, and starts again after it', () => {
+  it('sets the expiry only once, and restarts the count after the entry expires', () => {
     const maps = new TimedMaps()
     const counts = [0, 60, 39, 1, 99].map(ms => {
       maps.pass(ms)
@@ -115,7 +115,7 @@ describe('a map transaction', () => {
 })
 
 describe('the map state machine at feature level 1', () => {
-  it('new commands are unknown, deletes take no version, and snapshots have the first format', () => {
+  it('rejects newer commands, assigns no version to deletes, and writes the first snapshot format', () => {
     const maps = new TimedMaps(1)
     assert.throws(() => maps.increment('a'), /unknown command: 5/)
     assert.throws(() => maps.transact({}, []), /unknown command: 4/)
@@ -129,7 +129,7 @@ describe('the map state machine at feature level 1', () => {
 })
 
 describe('the map state machine under random commands', () => {
-  it('keep the copy of an older client in step, and add no more than they announce', () => {
+  it("keeps an older client's replica in sync, and grows by no more than each command predicts", () => {
     const random = randomBelow()
     const [maps, old] = [new TimedMaps(), new TimedMaps(1)]
     const keyOf = () => 'abcd'[random(4)]!

@@ -39,7 +39,7 @@ function changeEverything(maps: TimedMaps): string {
 }
 
 describe('a map watch', () => {
-  it('gets every kind of change with a revision of its own', async () => {
+  it('gets every kind of change, each with its own revision', async () => {
     const maps = new TimedMaps()
     const watch = maps.watch()
     const expected = changeEverything(maps)
@@ -48,7 +48,7 @@ describe('a map watch', () => {
     for (const [i, { revision }] of changes.entries()) assert.ok(revision > (changes[i - 1] ?? watch).revision)
   })
 
-  it('gets the same changes from a snapshot', async () => {
+  it('gets the same changes if its replica catches up from a snapshot', async () => {
     const [maps, behind] = [new TimedMaps(), new TimedMaps()]
     maps.set('first', 1)
     maps.set('first', undefined)
@@ -60,7 +60,7 @@ describe('a map watch', () => {
     assert.deepEqual(behind.table.snapshot(), maps.table.snapshot())
   })
 
-  it('resumes after each revision on another replica, with the entries of that time', async () => {
+  it('can resume on another replica after any revision, with the entries as of that revision', async () => {
     const maps = new TimedMaps()
     const watch = maps.watch()
     changeEverything(maps)
@@ -78,7 +78,7 @@ describe('a map watch', () => {
     assert.equal(textOf(await changesOf(other.watch(watch.revision, 'c'))), 'c:>1 c:1>')
   })
 
-  it('beyond the history gets a resync, or fails if it has named a revision', async () => {
+  it('gets a resync if it falls behind the change history, or fails if it was opened at a revision', async () => {
     const [maps, behind] = [new TimedMaps(4, 2), new TimedMaps(4, 2)]
     const { version } = maps.set('gone', 1)
     behind.copyFrom(maps)
@@ -131,7 +131,7 @@ describe('a map watch', () => {
     assert.equal(copy.watch(copy.watch().revision).entries.size, 1)
   })
 
-  it('does not continue in a state that has discarded its changes', async () => {
+  it('gets a resync, and cannot resume, if a merge discards changes that it has seen', async () => {
     const [loser, winner] = [new TimedMaps(), new TimedMaps()]
     winner.set('common', 1)
     loser.copyFrom(winner).pass(1)
@@ -146,7 +146,7 @@ describe('a map watch', () => {
     }
   })
 
-  it('notices another state that has the same revision', async () => {
+  it("gets a resync if its replica's state is replaced by another with the same revision", async () => {
     const [loser, winner] = [new TimedMaps(), new TimedMaps()]
     assert.equal(loser.set('a', 1).version, winner.set('a', 2).version)
     const plain = loser.watch()
@@ -162,7 +162,7 @@ describe('a map watch', () => {
     assert.throws(() => new TimedMaps().copyFrom(maps).watch(version), RevisionUnavailableError)
   })
 
-  it('before the switch gets a resync from a snapshot, and revisions after it', async () => {
+  it('gets resyncs from snapshots before the feature level upgrade, and revisions after it', async () => {
     const [maps, behind] = [new TimedMaps(1), new TimedMaps(1)]
     const watch = behind.watch()
     for (const each of [maps, behind]) each.set('a', 1)

@@ -56,7 +56,7 @@ describe('a map', () => {
     assert.deepEqual([maps.content, maps.table.names], ['', []])
   })
 
-  it('changes an entry only if it is the one that was seen', () => {
+  it('applies a conditional write only if the entry has the expected version', () => {
     const maps = new Maps()
     assert.deepEqual(maps.change('a', '1', { expected: 5 }), { isDone: false, version: 0 })
     const { version } = maps.change('a', '1', { expected: 0 })

@@ -72,7 +72,7 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 1)
   })
 
-  it('waits for recent members, which show a process that has just started', async () => {
+  it('waits for an up-to-date member list, which may show that the process has just started', async () => {
     const { state, deliver, settle } = await start()
     state.change({ left: [HOLDER] })
     await nextTurn()
@@ -80,14 +80,14 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 0)
   })
 
-  it('decides nothing in a minority, where every process seems gone', async () => {
+  it('evicts no holder in a minority partition, where every process seems gone', async () => {
     const { state, deliver, settle } = await start()
     deliver(JOINED, left('procdown'), ring(1))
     state.change({ left: [HOLDER] })
     assert.equal(await settle(), 0)
   })
 
-  it('counts a lease from its last snapshot, which may hide requests of the holder', async () => {
+  it('counts a lease from the last installed snapshot, which may hide recent requests of the holder', async () => {
     const { state, clock, deliver, settle } = await start()
     deliver(ring(1, 3))
     clock.ms = 60_000
@@ -100,7 +100,7 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 1)
   })
 
-  it('forgets an exit when the log shows that process id again', async () => {
+  it('forgets a process exit when the log shows the same process id joining again', async () => {
     const { state, deliver, settle } = await start()
     deliver(JOINED, left('procdown'), ring(1, 3))
     // The next process held a lock on a ring without this node.
@@ -109,7 +109,7 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 0)
   })
 
-  it('does not take a lost node for an exit before the next ring has formed', async () => {
+  it('does not mistake a lost node for a process exit before the next ring has formed', async () => {
     const { state, deliver, settle } = await start()
     deliver(JOINED)
     state.change({ left: [HOLDER] })

@@ -11,7 +11,7 @@ import { MemoryNetwork } from '../../../../../src/testing/memory-network.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 
 describe("a lock holder's node that is partitioned for less than the token timeout", () => {
-  it('stays a member at feature level 1, is removed after the switch, and keeps its lock', async t => {
+  it('is removed as slow only once the feature level supports leases, and keeps its lock either way', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(ConnectedMachine.prototype, 'featureLevelChanged', () => {})
     const split = t.mock.method(MemoryNetwork.prototype, 'split')

@@ -36,7 +36,7 @@ async function watched(record: 'readable' | 'unreadable' | 'none', delays: numbe
 }
 
 describe('the detection of ring pauses', () => {
-  it('include a long delay of the engine once, even behind a short one', async () => {
+  it('counts an engine delay above the token timeout once, even if a short delay follows', async () => {
     const { host, count } = await watched('readable')
     host.delays.push(TOKEN_MS + 1, TOKEN_MS - 1)
     assert.equal(await count(), 1)
@@ -58,7 +58,7 @@ describe('the detection of ring pauses', () => {
     assert.equal(await count(), 0)
   })
 
-  it('include any stall if the engine gives no record', async () => {
+  it('counts any long process stall if the engine has no readable record of its delays', async () => {
     for (const record of ['unreadable', 'none'] as const) {
       const { host, count } = await watched(record)
       host.stalledMs = TOKEN_MS + 1
@@ -66,7 +66,7 @@ describe('the detection of ring pauses', () => {
     }
   })
 
-  it('include a suspend, but not a clock that is set back', async () => {
+  it('counts a system suspend, but not a clock that is set back', async () => {
     const { host, count } = await watched('readable')
     host.wallMs = -60_000
     assert.equal(await count(), 0)

@@ -50,13 +50,13 @@ describe('the replicated service clock, when it is started late after a full clu
     assert.equal(await timeAfterLateStart(undefined, 0), 0)
   })
 
-  it('does not move a time that another replica uses', async () => {
+  it('does not jump if another replica is already using it', async () => {
     assert.equal(await timeAfterLateStart(3000), 3000)
   })
 })
 
 describe('a timestamp from before a replica joined', () => {
-  it('does not set its clock', () => {
+  it('does not set the clock of that replica', () => {
     const machine = { level: V0_1_LEVEL, time: { micros: START_MICROS }, observers: new Set() }
     const driver = { algorithm: { state: 'electing' }, status: {}, timers: { now: () => 0 } }
     const keeper = new TimeKeeper({ machine, driver, self: SELF } as never)

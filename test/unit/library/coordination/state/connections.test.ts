@@ -51,7 +51,7 @@ function set(key: string, length: number | undefined, options: Partial<MapChange
 describe('replicated maps', () => {
   const create = (): MapTable => new MapTable(() => {})
 
-  it('fill up to the size limit exactly, and then only shrink', () => {
+  it('fill up exactly to the size limit, and then can only shrink', () => {
     const maps = new ServedMachine(create, LIMIT)
     const room = LIMIT.limitBytes - ITEM_BYTES - Buffer.byteLength('mé€😀')
     assert.throws(() => maps.apply(set('é€😀', room + 1)), FULL)
@@ -67,7 +67,7 @@ describe('replicated maps', () => {
     assert.equal(utf8Length('aé€😀'), 10)
   })
 
-  it('have no limit at feature level 1, and can shrink afterwards', () => {
+  it('have no size limit at feature level 1, and can shrink after the upgrade', () => {
     const maps = new ServedMachine(create, { ...LIMIT, level: 1 })
     maps.apply(set('a', 20_000))
     maps.connected.featureLevelChanged(4)

@@ -43,7 +43,7 @@ describe('fencing tokens with a reserved ceiling', () => {
     assert.equal(locks.connected.gate!.ceilingForClock(NOW + 5), undefined)
   })
 
-  it('stay below it when the clock of a request or a release jumps ahead, until it is renewed', () => {
+  it('stay below the ceiling until it is raised, when the clock of a request or a release jumps ahead', () => {
     const locks = new Locks()
     const ceiling = locks.open(NOW)
     let notified = 0
@@ -60,7 +60,7 @@ describe('fencing tokens with a reserved ceiling', () => {
     assert.equal(locks.acquire('c', NOW + HOUR), NOW + HOUR)
   })
 
-  it('are refused when the margin is used up, while releases still work', () => {
+  it('are refused when the reserved range is used up, while lock releases still work', () => {
     const locks = new Locks()
     const ceiling = locks.open(NOW)
     locks.table.gated.recover(ceiling - 1000)
@@ -81,7 +81,7 @@ describe('fencing tokens with a reserved ceiling', () => {
     assert.equal(locks.table.holder(LockKind.LOCK, 'a')?.fence, 3)
   })
 
-  it('ignore a ceiling that they passed before it was confirmed', () => {
+  it('ignore a ceiling that they had exceeded before it was confirmed', () => {
     const locks = new Locks()
     locks.gate({ kind: 'reserve', ceiling: NOW })
     locks.acquire('a', NOW + HOUR)
@@ -89,7 +89,7 @@ describe('fencing tokens with a reserved ceiling', () => {
     assert.equal(locks.connected.gate!.state.ceiling, 0)
   })
 
-  it('continue above it after a power cut that lost grants, whatever the clock says', () => {
+  it('continue above the ceiling after a power cut that lost grants, regardless of the clock', () => {
     const locks = new Locks()
     locks.open(NOW)
     const onDisk = locks.connected.snapshot().slice()
@@ -100,7 +100,7 @@ describe('fencing tokens with a reserved ceiling', () => {
     assert.ok(locks.acquire('a', NOW - HOUR) > lost)
   })
 
-  it('continue above the backup and the clock after a restore, without holders', () => {
+  it('continue above both the backup and the clock after a restore, which drops all lock holders', () => {
     const locks = new Locks()
     const ceiling = locks.open(NOW)
     locks.acquire('a', NOW)
@@ -112,7 +112,7 @@ describe('fencing tokens with a reserved ceiling', () => {
 })
 
 describe('the pause of lock grants after a recovery', () => {
-  it('grants nothing to old waiters or new requests until the resume of that recovery', () => {
+  it('blocks old waiters and new requests until the resume command for that recovery', () => {
     const locks = new Locks()
     locks.acquire('a', NOW)
     locks.acquire('a', NOW, 2)

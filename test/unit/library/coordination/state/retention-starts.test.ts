@@ -11,7 +11,7 @@ function timed(micros: number): RetentionStarts {
 }
 
 describe('the start time of a retention period', () => {
-  it('is the time of day if it began before the switch', () => {
+  it('is the wall-clock time if the period began before the feature level was raised', () => {
     const starts = new RetentionStarts()
     starts.begin(1, 10)
     starts.beginStored(2, 20)
@@ -25,7 +25,7 @@ describe('the start time of a retention period', () => {
     )
   })
 
-  it('is the next command if it began at an unknown time, even across a snapshot', () => {
+  it('is the time of the next command if it was unknown, even across a snapshot', () => {
     const starts = timed(100)
     starts.advance(0)
     starts.beginStored(1, 7)

@@ -38,7 +38,7 @@ describe('the replicated service clock', () => {
     assert.equal(state.time, 1000)
   })
 
-  it('ignores an estimate after a reply', () => {
+  it('ignores an estimate of the time once a replica has replied with its reading', () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)
     stamp(state, 3000, 3000, { kind: 'tell', ids: [] })
@@ -46,7 +46,7 @@ describe('the replicated service clock', () => {
     assert.equal(state.time, 3000)
   })
 
-  it('is unknown at a departure, which may come long after the last command', () => {
+  it('is treated as unknown at a departure, which may come long after the last command', () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)
     state.change({ left: [HOLDER] })
@@ -67,7 +67,7 @@ describe('an absent replica', () => {
     assert.equal(state.released.length, 1)
   })
 
-  it('that has returned is not evicted by a command that was in flight', () => {
+  it('is not evicted after its return by a command that was in flight', () => {
     const state = new OwnersState()
     state.change({ left: [HOLDER] })
     state.change({ joined: [HOLDER] })

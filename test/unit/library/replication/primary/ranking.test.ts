@@ -30,7 +30,7 @@ function outcome(...primaries: readonly (readonly NodeReport[])[]): readonly num
 }
 
 describe('the ranking of competing primary components', () => {
-  it('counts one that release 0.3.0 has stored as older than any later one', () => {
+  it('treats a primary stored by release 0.3.0 as older than any primary of a later release', () => {
     const stored = primary([1], { isOfOlderRelease: true })
     assert.deepEqual(outcome(stored, primary([2, 3], { ageMs: 1e12 })), [1, 2])
     assert.deepEqual(outcome(stored, primary([2, 3], { isOfOlderRelease: true })), [2, 1])
@@ -40,27 +40,27 @@ describe('the ranking of competing primary components', () => {
     assert.deepEqual(outcome(primary([1, 2], { isOfOlderRelease: true, hasData: false }), primary([3], {})), [3, 1])
   })
 
-  it('lets a forced recovery win over the history that it continues, but not over an older cluster', () => {
+  it('prefers a forced recovery to the history that it continues, but not to an older cluster', () => {
     const forced = primary([3], { origin: 1, ageMs: 10, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), forced), [3])
     assert.deepEqual(outcome(primary([5], { ageMs: 99 }), forced), [5, 1, 3])
   })
 
-  it('prefers a restored cluster to the old one', () => {
+  it('prefers a cluster restored from a backup to the old cluster', () => {
     assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), primary([3], { restoredAt: 5 })), [3, 1])
   })
 
-  it('prefers a history that has continued to a descendant that has never formed', () => {
+  it('prefers a primary that has continued to a successor that was attempted but never formed', () => {
     const attempted = primary([3], { origin: 1, ageMs: 99, ancestors: [{ root: 1, number: 1 }] })
     assert.deepEqual(outcome(primary([1, 2], {}), attempted), [1, 3])
   })
 
-  it('keeps a defeat that only the loser knows of', () => {
+  it('remembers a defeat that only the losing primary has recorded', () => {
     const forced = primary([3], { origin: 1, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { defeated: [9] }), forced), [3, 9])
   })
 
-  it('is that of release 0.3.0 beside such a node, and then replaces no log that the later rule would keep', () => {
+  it('uses the rule of release 0.3.0 while such a node is present, and replaces no log that the new rule keeps', () => {
     assert.deepEqual(outcome(primary([1], { ageMs: 99 }), primary([2, 3], {}), primary([4]).map(withoutHistory)), [2])
     assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { ageMs: 99 })), [1, 4])
     assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { isOfOlderRelease: true })), [1])

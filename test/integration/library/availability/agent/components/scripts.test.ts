@@ -169,7 +169,7 @@ describe('a component with start and stop scripts', { timeout: 240_000 }, () => 
     }
   })
 
-  it('has started when its monitor succeeds, and is restarted when that fails', async t => {
+  it('counts as started when its monitor succeeds, and is restarted when the monitor fails', async t => {
     const monitor = 'echo >> polls; test -e address || { echo no address > /dev/stderr; exit 3; }'
     const { folder, until, is, lines, log } = fixture(t, { ...ADDRESS, instantiate: 'echo >> starts', monitor })
     await until(() => lines('polls') >= 7)

@@ -147,7 +147,7 @@ describe('the component cleanups that the guard process runs', { timeout: 240_00
     }
   })
 
-  it('wait for a stop that the agent has begun, and do not repeat it', async () => {
+  it('wait for a stop that the agent has already begun, and do not repeat it', async () => {
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     const cleanup = stopWith('echo >> begun; until [ -e go ]; do sleep 0.01; done')
     cleanups.keep('c', cleanup)
@@ -226,7 +226,7 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
     return excused
   }
 
-  it('must report "not running" after a failed stop, whatever a health check says', async () => {
+  it('must report "not running" for a failed stop to be ignored, whatever a health check reports', async () => {
     const excused = await excusedCodes((cleanups, component) => {
       cleanups.starting(DN, component, false)
       return startCommand(SYSTEM_HOST, DN, component, 'instantiate').ended
@@ -324,7 +324,7 @@ describe('the on-disk records of running components', { timeout: 240_000 }, () =
     assert.equal(await repeat(), undefined)
   })
 
-  it('list a group without a leader only if a member names the component', async () => {
+  it("keep a leaderless process group only if a member has the component's name in its environment", async () => {
     // A process has no environment in the middle of an exec.
     const script = 'sleep 1000 & until grep -qs sleep /proc/$!/comm && grep -qs NAME /proc/$!/environ; do :; done'
     const groups = ['c', 'another'].map(name =>
@@ -341,7 +341,7 @@ describe('the on-disk records of running components', { timeout: 240_000 }, () =
     assert.deepEqual(leftovers[0]?.groups, [{ pid: pids[0], startTime: '1' }])
   })
 
-  it('are never in a folder that others can write', () => {
+  it('are never kept in a folder that other users can write to', () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
     chmodSync(openRunFolder(SYSTEM_HOST), 0o777)
     assert.throws(() => openRunFolder(SYSTEM_HOST), /that no other user can write/)

@@ -15,7 +15,7 @@ import { manualClock } from '../../../../../support/availability/manual-clock.js
 import { eventually } from '../../../../../support/processes/eventually.js'
 
 describe('an availability agent with fencing configured', { timeout: 240_000 }, () => {
-  it('spares a node that is still in the ring, and gives the parameters on standard input', async t => {
+  it('does not fence a node that is still in the ring, and passes the fence parameters on standard input', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-fencer-'))
     t.after(() => rmSync(folder, { recursive: true }))
     writeFileSync(join(folder, 'fence'), `#!/bin/sh\ncat > ${folder}/input\n`, { mode: 0o755 })

@@ -44,7 +44,7 @@ function mockDevice(t: TestContext, isNowayout: boolean, options = MAGICCLOSE) {
 }
 
 describe('a watchdog device', { skip: unless('linux') }, () => {
-  it('with nowayout is fed after a clean stop, until the next guard takes it back', async t => {
+  it('with nowayout keeps being fed after a clean stop, until the next guard process takes it over', async t => {
     const { setting, state, guard, written } = mockDevice(t, true, 0)
     const [first, next] = [guard(), guard()]
     assert.deepEqual([first.use(setting, true), first.use(undefined, true), state.seconds], [3000, 0, 255])

@@ -49,7 +49,7 @@ function stalledLease(t: TestContext) {
 }
 
 describe('a node lease whose heartbeats are blocked by stalled disks', () => {
-  it('lasts while it is renewed in memory, each time for the committed time', async t => {
+  it('lasts while it is renewed in memory, each time for the last committed lease duration', async t => {
     const { owner, run } = stalledLease(t)
     assert.equal(await run(40), 'stalled')
     owner.times = () => leaseTimesOf(20_000, 0)

@@ -64,7 +64,7 @@ describe("a process that a component's command has daemonized", { timeout: 240_0
     await eventually(() => [a, b].every(pid => readProcess(SYSTEM_HOST, pid) === undefined))
   })
 
-  it('is stopped even if it has lost its marks', { skip: unless('binding') }, async t => {
+  it('is stopped even if it has reset the inherited markers that identify it', { skip: unless('binding') }, async t => {
     const script = `echo 50000 > /proc/$$/timerslack_ns; prlimit --locks=1000 ${daemonize('unmarked')}`
     execFileSync(process.execPath, [SWEEPER, `cd ${FOLDER}; ${script}`])
     const pid = await pidIn(t, 'unmarked')
@@ -88,7 +88,7 @@ describe('cgroup-based process tracking', () => {
   mkdirSync(scope)
   writeFileSync(join(scope, 'cgroup.procs'), '')
 
-  it('is used only if it is the scope of the guard', () => {
+  it("is used only if the cgroup is the guard's own systemd scope", () => {
     const found = ['own', 'other', undefined].map(name => delegatedCgroup(SYSTEM_HOST, name, '0::/own.scope\n', FOLDER))
     assert.deepEqual(found, [scope, undefined, undefined])
     assert.equal(delegatedCgroup(SYSTEM_HOST, 'own', '1:name=systemd:/own.scope\n', FOLDER), undefined)
@@ -130,7 +130,7 @@ describe('the grace period between SIGTERM and SIGKILL', { timeout: 240_000 }, (
     assert.equal(readFileSync(join(FOLDER, 'saved'), 'latin1'), 'web\nstore\n')
   })
 
-  it('ends at the deadline', async t => {
+  it('ends with SIGKILL at the lease deadline', async t => {
     const cleanups = new GuardCleanups(SYSTEM_HOST, () => 0)
     cleanups.keep('c', PROGRAM)
     const { ended } = cleanups.spawn('c', shell("trap '' TERM; echo $$ > deaf; exec sleep 1000"))
@@ -148,7 +148,7 @@ describe('the grace period between SIGTERM and SIGKILL', { timeout: 240_000 }, (
     assert.deepEqual([await cleaning, await ended], [undefined, 'ended by SIGKILL'])
   })
 
-  it('leaves the remaining stop commands their timeouts', () => {
+  it('ends early enough to leave the remaining stop commands their full timeouts', () => {
     const script = (ms: number, unit = 'u'): Cleanup => ({
       ...PROGRAM,
       unit,

@@ -212,7 +212,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     assert.deepEqual([await device.poll(), device.lines.length], ['ok', 2])
   })
 
-  it('never passes an action that fences, and leaves the device alone while it is needed', async () => {
+  it('tests a fence device only with the monitor action, and not while the device is needed for fencing', async () => {
     const device = deviceWith('', 'action=off option=off\nfence_test_interval = 1000')
     await device.poll()
     device.side.lose(1)
@@ -220,7 +220,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     assert.deepEqual(device.inputs, ['action=monitor\noption=monitor\nnodename=n1\nplug=n1\n'])
   })
 
-  it('runs neither a script that may ignore the action, nor a disabled test', async () => {
+  it('skips a fence device test that is disabled, or whose custom script might ignore the action', async () => {
     const custom = deviceWith('#!/bin/sh\necho off\n')
     await custom.poll()
     assert.match(custom.lines.join(), /is not tested.*set fence_test_interval/)

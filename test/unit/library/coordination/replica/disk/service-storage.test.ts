@@ -25,7 +25,7 @@ async function nodeWithState(t: TestContext) {
 const read = (cluster: Cluster) => cluster.map('orders').get('first')
 
 describe('an embedded node with stored state', () => {
-  it('fails with the cause while a directory is unusable, and has its state afterwards', async t => {
+  it('fails with the cause while its state directory is unusable, and still has its state afterwards', async t => {
     const { run, folder, aside } = await nodeWithState(t)
     for (const path of [folder, join(folder, 'maps')]) {
       renameSync(path, aside)
