@@ -1,5 +1,5 @@
 // The applications page and the colours of the status page in a real browser, for a fake cluster. With
-// STATUS_PICTURES=FOLDER, a screenshot is written there; this produced the one in docs/.
+// STATUS_PICTURES=FOLDER, a screenshot is written there.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

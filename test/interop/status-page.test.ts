@@ -1,5 +1,5 @@
 // The status page of one of three daemons, in a real browser on its host: while healthy, and while one node is
-// partitioned. With STATUS_PICTURES=FOLDER, a screenshot is written there; this produced the one in docs/.
+// partitioned. With STATUS_PICTURES=FOLDER, a screenshot is written there.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 // The user's data on the status page of embedded nodes and a daemon, in a real browser. With STATUS_PICTURES=FOLDER,
-// screenshots are written there; this produced docs/images/status.png, whose first 656 rows are status-top.png.
+// screenshots are written there.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
