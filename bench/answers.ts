@@ -57,7 +57,7 @@ function ofEtcd(title: string, place: keyof typeof ETCD_SECTIONS, row: string, u
 }
 
 /** Three nodes with default settings and equal guarantees. */
-export const ANSWERS: readonly Answer[] = [
+const ANSWERS: readonly Answer[] = [
   ofWire('Latency at 10 messages a second, on a new ring', 'light', 'µs'),
   ofKnet('64 B'),
   ofKnet('64 KiB'),

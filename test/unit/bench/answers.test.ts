@@ -3,12 +3,11 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { ANSWERS, readmeFigures } from '../../../bench/answers.js'
+import { README_PLACES, readmeFigures } from '../../../bench/answers.js'
 import { ANSWERS_PLACE, markdownTable, measuredText, PERFORMANCE_PAGE, withMeasured } from '../../../bench/page.js'
-import { methodLine } from '../../../bench/provenance.js'
+import { methodLine, provenanceIn, RUN } from '../../../bench/provenance.js'
 import { CHART_FILE, sickChart } from '../../../bench/sick/chart.js'
 import { TABLES } from '../../../bench/tables.js'
-import { ROWS, wireTable } from '../../../bench/wire/rows.js'
 
 const text = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8')
 const [page, readme] = [text(PERFORMANCE_PAGE), text('README.md')]
@@ -23,11 +22,21 @@ describe('README.md', () => {
     assert.equal(prose.match(/[\d.]*\d (%|(ms|µs|s|MB|times|a second)\b)/g), null)
   })
 
-  it('quotes only rows that a benchmark measures', () => {
-    const results = new Map(ROWS.wire.map(row => [row, { c: { value: 1 }, ours: { value: 2 } }]))
-    const figures = readmeFigures(withMeasured(page, 'wire', wireTable(ROWS.wire, results)))
-    for (const { title } of ANSWERS) assert.ok(figures.includes(title), title)
-    assert.match(figures, /\| 2\.00 MB \| C daemon: 1\.00 MB \|/)
+  for (const [what, pattern, other] of [
+    ['run', /run of \d+/, 'run of 1999'],
+    ['commit', /commit \w+/, 'commit 00000000'],
+    ['machine', /Linux /, 'Linux 0.'],
+  ] as const)
+    it(`is not generated if one of its tables is from another ${what}`, () => {
+      for (const place of README_PLACES) {
+        const mixed = withMeasured(page, place, measuredText(page, place)!.replace(pattern, other))
+        assert.throws(() => readmeFigures(mixed), /is from another run/, place)
+      }
+    })
+
+  it('is not generated if a table lacks a row that it quotes', () => {
+    const partial = page.replace(/^\| 64 clients: writes.*\n/m, '')
+    assert.throws(() => readmeFigures(partial), /has no figure for '64 clients: writes/)
   })
 })
 
@@ -56,6 +65,7 @@ describe('the performance page', () => {
 
   it('names the software versions above each table', () => {
     assert.match(methodLine('once', []), VERSIONS)
+    assert.equal(provenanceIn(methodLine('once; twice', []))?.run, RUN)
     for (const place of places) assert.match(measuredText(page, place)!, VERSIONS, place)
   })
 })
