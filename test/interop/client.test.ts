@@ -204,6 +204,15 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       for (const line of SHOWN) assert.match(program.stdout, line)
     })
 
+    it('runs the process group example of the README', async () => {
+      const file = join(testbed.directory, 'group.mjs')
+      const library = new URL('dist/src/index.js', ROOT)
+      writeFileSync(file, exampleOf('README.md', 'cpg').replace("'corosync-ts'", `'${library}'`))
+      const program = testbed.host(1).spawn(process.execPath, [file])
+      await succeeds(program)
+      assert.equal(program.stdout, '1 hello\n')
+    })
+
     it('runs the example program', async () => {
       const program = testbed.host(1).spawn(process.execPath, [EXAMPLE])
       await says(program, 'members on nodes 1')

@@ -56,7 +56,7 @@ describe('the status page', { skip: interopSkip() }, () => {
   it('shows a partition, and explains why the membership has changed', async () => {
     cluster.partition([1, 2], [3])
     await browser.shows(/2 of 3 votes are here/)
-    await browser.shows(/DOWN.*100\.0 %/)
+    await browser.shows(/DOWN\s+-\s+100\.0 %/)
     await browser.shows(/Node 3 n3\s+ABSENT/i)
     await browser.shows(/node 3 stopped sending, but its host answers/)
     await browser.shows(/orders\s+2/)

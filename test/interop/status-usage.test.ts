@@ -66,6 +66,7 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
 
   it('is shown above the details of the ring', async () => {
     await node(2).lock('invoice/2041')
+    await browser.shows(/\n1\s+lock holder\n/)
     for (const id of [1, 3]) await lockInSession(node(id), `worker-${id}`, 'billing', 'invoice/2041')
     await lockInSession(node(2), 'cron', '', 'backup')
     for (const id of [1, 2]) await node(id).lock('catalog', { shared: true })
@@ -84,6 +85,7 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
       /invoice\/2041\s+node\s2.*scheduler\s+node\s3.*mail\s+124\s+0\s+4\s+2\s+0.*flags\s+7.*\nRing\n/s,
     )
     await browser.shows(/worker-1.*Clients.*worker-3\s+billing\s+3\s+30\ss\s+locks/s)
+    await browser.shows(/\nGroups\nnone\n/)
     await fits('status', WIDE, 1320)
     await fits('narrow', PHONE, 1700)
   })

@@ -122,7 +122,7 @@ export function withoutEncryption(settings: Settings): string {
 function missingKeyHelp(settings: Settings, because: string): string {
   const asked = settings.origins.has(because) ? 'needs a key file' : 'is on by default in files without a nodelist'
   return settings.text('totem.transport') === 'knet'
-    ? `${because} ${asked}: create one with corosync-keygen and copy it to every node`
+    ? `${because} ${asked}: copy the key of another node. For a new cluster, create one with corosync-keygen`
     : `${because} ${asked}, but udp and udpu are not encrypted here: ${withoutEncryption(settings)}`
 }
 
