@@ -81,8 +81,10 @@ async function check(language: string, code: string): Promise<void> {
 describe('the code samples in the manual', () => {
   for (const page of PAGES.filter(name => name.endsWith('.md'))) {
     for (const { line, language, code } of blocksOf(page).filter(block => !UNCHECKED.includes(block.language)))
-      it(`are valid: ${page}:${line}`, { skip: language === 'python' && unless('python3') }, () =>
-        check(language, code),
+      it(
+        `pass the validity check for their language at line ${line} of ${page}`,
+        { skip: language === 'python' && unless('python3') },
+        () => check(language, code),
       )
   }
 

@@ -259,16 +259,16 @@ describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency:
     after(() => cluster?.down())
 
     for (const name of ['membership', 'checkpoints', 'events', 'deliveries', 'messages', 'locks', 'timers', 'groups']) {
-      it(`marshal the calls and callbacks of ${name}`, () => passes('services', name))
+      it(`marshal calls and callbacks correctly (C test '${name}')`, () => passes('services', name))
     }
     for (const name of ['checkpoints', 'events']) {
       it(`offer both API versions of ${name}`, () => passes('versions', name))
     }
     for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks', 'receipts']) {
-      it(`work with ${name}`, () => passes('processes', name))
+      it(`work correctly inside an application process (C test '${name}')`, () => passes('processes', name))
     }
     for (const name of ['backlogs', 'exits']) {
-      it(`deliver bursts of EVS messages in order, despite ${name}`, () => passes('bursts', name))
+      it(`deliver bursts of EVS messages in order, despite client ${name}`, () => passes('bursts', name))
     }
     it('deliver large EVS messages intact to a fast and a slow reader', () => passes('bursts', 'large'))
 

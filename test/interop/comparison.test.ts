@@ -17,6 +17,18 @@ const LONG_CONSENSUS = 'consensus: 50000'
 /** The default consensus timeout of three nodes. A slow machine can only make a removal later. */
 const CONSENSUS_MS = 4380
 
+const RINGS: Readonly<Record<string, string>> = {
+  C: 'a ring of C daemons',
+  ours: 'a ring of our daemons',
+  'mixed-odd': 'a ring with C daemons on the even nodes',
+  'mixed-even': 'a ring with C daemons on the odd nodes',
+}
+const OUTCOMES: Readonly<Record<string, string>> = {
+  'no loss': 'keeps its quorum and healthy members',
+  'victim dead': 'removes only the dead node',
+  'victim isolated': 'removes only the isolated node',
+}
+
 function trialsOf(disturbance: Disturbance): Trial[] {
   const totem = disturbance.expected === 'no loss' ? LONG_CONSENSUS : ''
   return RING_KINDS.map(kind => ({ disturbance, kind, totem }))
@@ -38,12 +50,12 @@ function check({ trial, outcome, logs }: TrialResult): void {
 const waiting = DISTURBANCES.filter(({ expected }) => expected !== undefined)
 for (let number = 1; waiting.length > 0; number++) {
   const trials = waiting.splice(0, JOBS).flatMap(trialsOf)
-  describe(`common failures on C, TypeScript and mixed rings, batch ${number}`, { skip: interopSkip() }, () => {
+  describe(`under common failures (batch ${number}),`, { skip: interopSkip() }, () => {
     let results: TrialResult[]
     before(async () => {
       results = await runTrials(trials)
     })
     for (const [i, { disturbance, kind }] of trials.entries())
-      it(`${disturbance.name} on the ring '${kind.name}': ${disturbance.expected}`, () => check(results[i]!))
+      it(`${RINGS[kind.name]} ${OUTCOMES[disturbance.expected!]} when ${disturbance.title}`, () => check(results[i]!))
   })
 }

@@ -24,7 +24,7 @@ for (const kinds of RINGS) {
   }, () => {
     for (const name of TRANSCRIPTS) {
       const transcript = loadTranscript(name)
-      it(`${name}: ${transcript.title}`, async () => {
+      it(`in the scenario '${name}' (${transcript.title})`, async () => {
         const cluster = await ServiceCluster.form(kinds)
         try {
           const steps = await new HostReplay(cluster, transcript).run()

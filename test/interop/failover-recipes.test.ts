@@ -152,7 +152,7 @@ describe("the manual's failover recipes", { skip: interopSkip() }, () => {
   })
 
   for (const [service, recipe] of Object.entries(RECIPES)) {
-    describe(service, () => {
+    describe(`the example service '${service}'`, () => {
       let active: number
 
       it('starts on one node', async () => {

@@ -215,7 +215,7 @@ const SESSIONS = [
 ] as const
 
 for (const { kinds, from } of SESSIONS)
-  describe(`a replay of captured knet traffic of the ring (${kinds.join(', ')}), from ${from},`, {
+  describe(`a replay of captured knet traffic of a ring of C and TypeScript daemons, from ${from},`, {
     skip: interopSkip(),
   }, () => {
     let testbed: Testbed

@@ -47,7 +47,8 @@ const LOADS = [
 
 RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row) => {
   const ring: KnetRing = { compression, mode, crypto, path, links, ip, kinds }
-  const title = `a knet ring (${kinds.join(', ')}; links: ${links} ${mode}; IPv${ip}; ${crypto}; ${compression}; MTU ${path})`
+  const settings = `links: ${links}, link mode: ${mode}, IPv${ip}, crypto: ${crypto}, compression: ${compression}, MTU: ${path}`
+  const title = `a knet ring of C and TypeScript daemons (${settings})`
   describe(title, { skip: interopSkip() }, () => {
     let testbed: Testbed
     let peers: Peer[]

@@ -58,7 +58,7 @@ for (const kinds of RINGS) {
     skip: interopSkip(),
   }, () => {
     for (const { name, nodes, config } of SCRIPTS) {
-      it(name, async () => {
+      it(`for the test script '${name}'`, async () => {
         const cluster = await ServiceCluster.form(kinds.slice(0, nodes), config)
         try {
           const script = new LibraryScript(cluster, name)

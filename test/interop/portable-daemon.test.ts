@@ -89,7 +89,7 @@ describe('a portable daemon, which uses no native modules,', { skip: interopSkip
     ['2.4', { transport: 'udp', ip: 6, rrp: 'active' }],
   ]
   for (const [version, ring] of RINGS) {
-    it(`joins a ring that uses wire protocol ${version} with secauth: ${JSON.stringify(ring)}`, async t => {
+    it(`joins a ring that uses wire protocol ${version} with secauth and the settings ${JSON.stringify(ring)}`, async t => {
       const { testbed, peers } = await createLegacyRing(version, ['portable', 'ours'], {
         ...ring,
         totem: `${TOKEN}  secauth: on\n`,

@@ -71,7 +71,7 @@ const FIXTURES = {
 } satisfies Partial<Record<ToolName, () => Fixture>>
 
 for (const name of Object.keys(FIXTURES) as (keyof typeof FIXTURES)[]) {
-  describe(name, { skip: interopSkip() }, () => {
+  describe(`the real ${name}, used to control a failover service,`, { skip: interopSkip() }, () => {
     const { commands, outcomes } = TOOLS[name]
     let testbed: Testbed
     let fixture: Fixture
@@ -130,7 +130,11 @@ for (const name of Object.keys(FIXTURES) as (keyof typeof FIXTURES)[]) {
     // A killed PostgreSQL would leave its System V memory behind.
     after(() => setRunning(false).finally(() => testbed.down()))
 
-    for (const [condition, row] of Object.entries(outcomes))
-      for (const action of ACTIONS) it(`${condition}: ${action}`, () => compare(condition, action, row[action]))
+    for (const [condition, row] of Object.entries(outcomes)) {
+      const state = condition.replace(/[A-Z]/, letter => ` and ${letter.toLowerCase()}`)
+      for (const action of ACTIONS)
+        it(`has the recorded exit code and effect for the ${action} action while the service is ${state}`, () =>
+          compare(condition, action, row[action]))
+    }
   })
 }

@@ -33,7 +33,7 @@ function repeats(tools: 'c' | 'ours', kinds: readonly DaemonKind[], setups: read
     skip: interopSkip(),
   }, () => {
     for (const setup of setups) {
-      it(setup.scenario.files.join(', '), async t => {
+      it(`of the C cluster in the scenario ${setup.scenario.files.join(', ')}`, async t => {
         const run = await repeat(kinds, setup, tools)
         t.diagnostic(`${run.repeated} blocks repeated`)
         for (const [reason, count] of run.leftOut) t.diagnostic(`${count} left out: ${reason}`)

@@ -60,7 +60,7 @@ for (const name of ['durable', 'maps'] as const) {
     [1, ''],
     [2, ''],
   ] as const) {
-    describe(`in the mode '${name}', a replica on node ${odd} that has diverged ${missed ? 'and lacks a write' : 'in its log only'}`, () => {
+    describe(`a replica on node ${odd} that has diverged ${missed ? 'and lacks a write' : 'in its log only'} (test configuration '${name}')`, () => {
       const diverged = () => diverge(MODES[name], odd, missed)
       const outcomes = (ofOdd: string) => NODES.map(node => (node === odd ? ofOdd : `serves a${missed}cde`))
 
@@ -106,7 +106,7 @@ describe('in a cluster that mixes this release with 0.3.0', () => {
   })
 
   for (const [name, mode] of Object.entries(MODES)) {
-    it(`no single fault or restart with either release loses a write in the mode '${name}'`, () => {
+    it(`no single fault or restart with either release loses a write (test configuration '${name}')`, () => {
       assert.equal(searchBounds(mode, releases, 'running', { faults: 1 }), undefined)
     })
   }

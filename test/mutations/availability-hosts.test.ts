@@ -12,7 +12,7 @@ import { mutate } from '../support/mutants/mutate.js'
 const WORKER = fileURLToPath(new URL('../support/mutants/case-mutant-worker.js', import.meta.url))
 const CPU_LIMIT_MS = 60_000
 
-describe('a failover test on simulated hosts detects a mutant in which', () => {
+describe('a failover test on simulated hosts detects an injected bug in which', () => {
   for (const { words, change, caughtBy, fault } of GATE_RULES) {
     it(words, async () => {
       await runCase(caughtBy.name)

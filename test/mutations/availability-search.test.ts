@@ -11,11 +11,20 @@ import { SEARCH_RULES } from '../support/availability/search/rules.js'
 /** The campaign searches all of them. */
 const MUTANT_STRIDE = 8
 
-describe('the failover state search finds a service safe and available in the scenario', () => {
-  for (const text of [...PARTS.singles, ...PARTS.sequences]) it(text, () => expectClean(text))
+/** Spells out a scenario of plan.ts, which is written as `SERVICE/FENCING/FAULT,FAULT...`. */
+function titleOf(text: string): string {
+  const [services, cluster = '', faults = '', isSafetyOnly] = text.replaceAll('|', ' or ').split('/')
+  const [fencing, level] = cluster.split('@')
+  const events = faults.replaceAll('@n', ' on node ').replaceAll(',', '; ')
+  const setup = `service type: ${services}; fencing: ${fencing}${level ? `; feature level ${level}` : ''}`
+  return `finds no ${isSafetyOnly ? 'safety' : 'safety or availability'} violation for the events "${events}" (${setup})`
+}
+
+describe('the state-space search of service failover', () => {
+  for (const text of [...PARTS.singles, ...PARTS.sequences]) it(titleOf(text), () => expectClean(text))
 })
 
-describe('the failover state search detects a mutant in which', () => {
+describe('the state-space search of service failover detects an injected bug in which', () => {
   for (const { words, change, scenario, violation } of SEARCH_RULES) {
     it(words, async () => {
       expectClean(scenario)

@@ -25,11 +25,11 @@ const MUTANT_CPU_SECONDS = 300
 const code = await loadCode()
 
 for (const [name, mode] of Object.entries(MODES)) {
-  describe(`leader election among replicas in the mode '${name}' is safe and completes`, () => {
+  describe(`leader election among replicas (test configuration '${name}') is safe and completes`, () => {
     const starting = mode.hasDisks ? 'restarted' : 'new'
     const searches = [
-      ['after any one fault', 'running', { faults: 1 }],
-      [`in any order of the starts of a ${starting} cluster, with a stall`, starting, { stalls: 1 }],
+      ['after any single fault', 'running', { faults: 1 }],
+      [`for every start order of a ${starting} cluster's nodes, even if one stalls`, starting, { stalls: 1 }],
     ] as const
     // Without a write, direct reports change nothing.
     for (const [words, start, bounds] of mode.usesDirectReports ? [] : searches) {
@@ -76,7 +76,7 @@ describe('for a mutant in which any replica may open an election term,', () => {
   })
 })
 
-describe('the election state search detects a mutant that lacks the rule', () => {
+describe('the state-space search of leader elections', () => {
   for (const rule of [
     'commit-only-safe',
     'commit-waits-for-disks',
@@ -84,10 +84,11 @@ describe('the election state search detects a mutant that lacks the rule', () =>
     'silent-leader-is-replaced',
     'stop-log-at-gap',
   ])
-    it(rule, async () => assert.ok(await searchMutants([rule], MUTANT_CPU_SECONDS, () => {})))
+    it(`finds a violation when the protocol rule '${rule}' is disabled`, async () =>
+      assert.ok(await searchMutants([rule], MUTANT_CPU_SECONDS, () => {})))
 })
 
-describe('a scripted replication history detects a mutant in which', () => {
+describe('a scripted replication test detects an injected bug in which', () => {
   for (const { words, history, change } of BROKEN_JOINING_RULES) {
     it(words, async () => {
       const mutant = await loadCode(undefined, mutate(change))

@@ -18,7 +18,7 @@ const WORKER = fileURLToPath(new URL('../support/replication/replica-mutant-work
 /** Far longer than the slowest rule needs on a slow machine. */
 const CPU_LIMIT_MS = 300_000
 
-describe('the replica checks detect a mutant in which', { concurrency: 2 }, () => {
+describe('the replication tests detect an injected bug in which', { concurrency: 2 }, () => {
   for (const { words, shown, deliveries, isScript, firstSeed, change } of [
     ...BROKEN_RULES,
     ...BROKEN_VIEW_RULES,

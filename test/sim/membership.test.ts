@@ -29,6 +29,7 @@ describe('a simulated cluster whose node list changes', () => {
   })
 
   for (const name of Object.keys(MEMBERSHIP_SCRIPTS)) {
-    it(`passes the scenario: ${name}`, async () => assert.equal(await playMembershipScript(name, 1), undefined))
+    it(`violates no replication guarantee when ${name}`, async () =>
+      assert.equal(await playMembershipScript(name, 1), undefined))
   }
 })

@@ -18,7 +18,7 @@ const STORAGE_HISTORIES = 6
 /** The seeds of past faults need ordered reports to repeat their histories. */
 const ORDERED = { usesDirectReports: false }
 
-describe('replicas under random actions of a simulated operator', () => {
+describe('replicas under the actions of a simulated operator', () => {
   it('lose writes only in the permitted cases, and recover automatically', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.operator)
     for (const seed of SEEDS) assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
@@ -83,7 +83,7 @@ describe('replicas under random actions of a simulated operator', () => {
   })
 
   for (const name of Object.keys(OPERATOR_SCRIPTS)) {
-    it(`pass the scenario: ${name}`, () => {
+    it(`violate no replication guarantee when ${name}`, () => {
       for (const usesDirectReports of [false, true])
         assert.equal(playOperatorScript(name, 1, undefined, usesDirectReports), undefined)
     })

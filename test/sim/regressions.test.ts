@@ -11,9 +11,9 @@ import { formatFailure } from '../../src/sim/trace.js'
 
 const FOLDER = fileURLToPath(new URL('../../../test/data/scenarios/', import.meta.url))
 
-describe('a simulator scenario that once exposed a bug passes', () => {
+describe('a simulated cluster', () => {
   for (const file of readdirSync(FOLDER).sort()) {
-    it(file.replace('.json', '').replaceAll('-', ' '), () => {
+    it(`violates no protocol property in a stored regression scenario (id: ${file.replace('.json', '').replaceAll('-', ' ')})`, () => {
       const scenario = loadScenario(`${FOLDER}${file}`)
       const result = runScenario(scenario)
       assert.deepEqual(result.violations, [], formatFailure(result))

@@ -81,7 +81,7 @@ describe('a retransmitted token that overtakes the original on a second link', (
 
 describe('a node that stalls the ring without leaving it', () => {
   for (const setting of [{ nodes: 3 }, { nodes: 3, links: 1, passive: [1] }]) {
-    it(`is reported as unresponsive when it pauses repeatedly: ${JSON.stringify(setting)}`, () => {
+    it(`is reported as unresponsive when it pauses repeatedly (cluster: ${JSON.stringify(setting)})`, () => {
       const { named, reports } = observe(setting, repeat(pause(1, 800), 6, 1000), 6000)
       assert.deepEqual(named, ['2 unresponsive', '', '2 unresponsive'])
       const { stallMs } = reports[0]!.sick[0]!

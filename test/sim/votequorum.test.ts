@@ -55,7 +55,7 @@ describe('the comparison of simulated votequorum nodes with a reference model', 
   }
 })
 
-describe('the votequorum reference model detects an injected bug:', () => {
+describe('the votequorum reference model detects an injected bug in which', () => {
   for (const [name, make] of Object.entries(MUTANTS)) {
     it(name, () => {
       const counts = createCounts()

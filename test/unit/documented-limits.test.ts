@@ -100,9 +100,10 @@ function problemsOf(text: string): string[] {
   return problems
 }
 
-describe('the documented limits and defaults equal their constants in', () => {
+describe('the limits and defaults in the documentation', () => {
   for (const page of ['README.md', ...PAGES.map(name => `docs/${name}`)]) {
-    it(page, () => assert.deepEqual(problemsOf(readFileSync(join(ROOT, page), 'utf8')), []))
+    it(`equal the constants in the source code, on the page ${page}`, () =>
+      assert.deepEqual(problemsOf(readFileSync(join(ROOT, page), 'utf8')), []))
   }
 })
 

@@ -19,14 +19,14 @@ function isPackaged(file: string): boolean {
   return files.some(entry => file === entry || file.startsWith(`${entry}/`))
 }
 
-describe('the links resolve in the documentation page', () => {
+describe('the documentation in the repository', () => {
   for (const page of pages) {
-    it(page, () => assert.deepEqual(brokenLinks(ROOT, page), []))
+    it(`has no broken links in ${page}`, () => assert.deepEqual(brokenLinks(ROOT, page), []))
   }
 })
 
-describe('in the npm package, the links resolve in the page', () => {
+describe('the documentation in the npm package', () => {
   for (const page of pages.filter(isPackaged)) {
-    it(page, () => assert.deepEqual(brokenLinks(ROOT, page, isPackaged), []))
+    it(`has no broken links in ${page}`, () => assert.deepEqual(brokenLinks(ROOT, page, isPackaged), []))
   }
 })

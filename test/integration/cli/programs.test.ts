@@ -54,7 +54,7 @@ after(() => {
 describe('with no daemon running,', () => {
   const recorded = [...blocksOf('legacy-1.4-usage'), ...blocksOf('20-test-programs')]
   for (const command of ['corosync-objctl -h', 'corosync-objctl -a', 'cpgverify -i 5', 'cpgbench']) {
-    it(command, async () => {
+    it(`\`${command}\` has the output and exit status recorded from the C tool`, async () => {
       const { exit, stdout, stderr } = recorded.findLast(block => block.command.trim() === command)!
       const [name, ...args] = commandWords(command)
       assert.deepEqual(await runTool(PROGRAMS[name!]!, args), {
@@ -147,7 +147,7 @@ describe('with a running daemon,', { skip: unless('binding') }, () => {
 
   for (const { command, exit, stdout, stderr } of blocksOf('legacy-1.4-objctl')) {
     if (command === 'corosync-objctl totem') continue
-    it(command, async () => {
+    it(`\`${command}\` has the output and exit status recorded from the C tool`, async () => {
       const [name, ...args] = commandWords(command)
       // An object without keys leaves no trace in a map.
       const lines = stdout.replace('mysect.sub\n', '')

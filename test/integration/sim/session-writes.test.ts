@@ -40,7 +40,7 @@ function play(script: (scene: Scene) => Promise<void>): Promise<void> {
 
 describe('a client that loses its lock in an outage', () => {
   for (const options of [{}, { ttlMs: 12_000 }]) {
-    it(`sends none of its pending writes, with ${JSON.stringify(options)}`, () =>
+    it(`sends none of its pending writes, with the lock options ${JSON.stringify(options)}`, () =>
       play(async ({ client, cut, sleep }) => {
         const map = client.map<number>('m')
         const [lock] = [await client.lock('a', options), await client.lock('b', { shared: true })]

@@ -48,11 +48,11 @@ after(() => {
 })
 
 for (const file of ['01-usage', '02-no-daemon']) {
-  describe(`the comparison of the tools with the C output recorded in ${file}`, () => {
+  describe(`the comparison of our command-line tools with the C tools (recording ${file})`, () => {
     const blocks = blocksOf(file)
     it('covers at least 20 commands', () => assert.ok(blocks.length >= 20))
     for (const { command, exit, stdout, stderr } of blocks) {
-      it(command, async () => {
+      it(`finds the same output and exit status for \`${command.trim()}\``, async () => {
         const [name, ...args] = commandWords(command)
         // Ignore the C library's own debug messages.
         const said = stderr.replaceAll(/^\[debug\] .*\n/gm, '')
@@ -70,7 +70,7 @@ describe('corosync-keygen', () => {
   })
 
   for (const { command, exit, stdout, stderr } of blocksOf('15-keygen')) {
-    it(command, async () => {
+    it(`has the same output and exit status as the C tool for \`${command.trim()}\``, async () => {
       const help = command.endsWith(' -h')
       const here = (text: string) =>
         text.replaceAll('/tmp/kg', directory).replaceAll('/etc/corosync/authkey', help ? '$&' : `${directory}/authkey`)

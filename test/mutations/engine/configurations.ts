@@ -51,14 +51,14 @@ export const CONFIGURATIONS: readonly Mutation[] = [
   },
   {
     property: 'C7',
-    words: 'the ring is installed one visit after everything has been received',
+    words: 'the ring is installed one token visit after everything has been received',
     on: 'torn',
     within: 15,
     change: set('rotations-to-install', '1'),
   },
   {
     property: 'L1',
-    words: 'a member in the failed list still has to agree',
+    words: 'membership consensus still waits for a member in the failed list',
     on: 'torn',
     within: 2,
     change: force('ignore-failed', true),
@@ -79,14 +79,14 @@ export const CONFIGURATIONS: readonly Mutation[] = [
   },
   {
     property: 'L5',
-    words: 'every node that hears an absent node lets it in again',
+    words: 'any node that receives from an excluded node readmits it',
     on: 'deaf',
     within: 4,
     change: force('only-witness-readmits', true),
   },
   {
     property: 'L5',
-    words: 'a node that does not answer counts as silent, not as deaf',
+    words: 'a node that sends but cannot receive is treated as one that does not send',
     on: 'deafPair',
     within: 4,
     change: force('detect-deaf-node', false),

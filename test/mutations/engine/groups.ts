@@ -20,7 +20,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'L2',
-    words: 'packed messages do not leave with the next token',
+    words: 'packed messages are not sent at the next token visit',
     on: 'groups',
     within: 2,
     change: skip('flush-on-token'),
@@ -48,7 +48,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'S4',
-    words: 'a client gets messages of the group from its request to join, not from its join',
+    words: 'a client gets group messages as soon as it requests to join, before it has joined',
     on: 'groups',
     within: 2,
     change: rewrite('no-delivery-before-join', 'this.joinDelivered(); $it'),

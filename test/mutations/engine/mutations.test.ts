@@ -48,10 +48,10 @@ function describeFindings(findings: readonly MutantFinding[]): string {
 /** Seeds that were run, per scenario: the unbroken engine has to be clean on them. */
 const used = new Map<Mutation['on'], number>()
 
-describe('the simulator detects a deliberately broken engine', { concurrency: 2 }, () => {
+describe('the simulator detects a bug injected into the cluster engine', { concurrency: 2 }, () => {
   for (const mutation of TABLE) {
     const { property, words, on, within, change } = mutation
-    it(`that violates ${property}: ${words}`, async () => {
+    it(`in which ${words} (property ${property})`, async () => {
       const until = { property, seeds: Math.min(SEEDS_CAUGHT, within) }
       const task = { mutation: mutate(change), scenarios: scenariosOf(mutation), until }
       const findings = await runMutant(task, CPU_LIMIT_MS)
@@ -73,7 +73,7 @@ describe('the simulator finds no violation in a correct engine', { concurrency: 
   })
 
   for (const on of Object.keys(SCENARIOS) as Mutation['on'][]) {
-    it(`on the seeds of the scenario ${on} that detected the broken engines`, async () => {
+    it(`with the random seeds that expose the injected bugs (scenario '${on}')`, async () => {
       const last = used.get(on) ?? 0
       assert.ok(last > 0, 'no mutant has run on it')
       const seeds = Array.from({ length: last }, (_, index) => SCENARIOS[on](index + 1))

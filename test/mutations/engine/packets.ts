@@ -14,7 +14,7 @@ function reorderTransitional(order: string): Change {
 export const PACKETS: readonly Mutation[] = [
   {
     property: 'B1',
-    words: 'a wrapped message is attributed to the node that wrapped it',
+    words: 'a message resent in recovery is attributed to the node that resent it',
     on: 'torn',
     within: 4,
     change: set('inner-origin', '{ ...$it, nodeId: wrapper.originNodeId }'),
@@ -56,7 +56,7 @@ export const PACKETS: readonly Mutation[] = [
   },
   {
     property: 'D1',
-    words: 'after a hole, packets of the first transitional member are not delivered',
+    words: 'after a sequence gap, packets of the first transitional member are not delivered',
     on: 'torn',
     within: 12,
     change: set('transitional-senders', '$it && $1 !== $0[0]'),
@@ -70,7 +70,7 @@ export const PACKETS: readonly Mutation[] = [
   },
   {
     property: 'D3',
-    words: 'after a hole, packets of nodes outside the transitional configuration are delivered too',
+    words: 'after a sequence gap, packets of nodes outside the transitional configuration are delivered too',
     on: 'torn',
     within: 8,
     change: force('transitional-senders', true),

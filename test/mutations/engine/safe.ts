@@ -13,7 +13,7 @@ export const SAFE: readonly Mutation[] = [
   },
   {
     property: 'D8',
-    words: 'a copy of an old token counts as its return',
+    words: 'a duplicate of an old token counts as a completed token rotation',
     on: 'torn',
     within: 2,
     change: rewrite(
@@ -26,7 +26,7 @@ export const SAFE: readonly Mutation[] = [
   },
   {
     property: 'D8',
-    words: 'the safe messages of one ring are taken for those of the next',
+    words: 'the safe-delivery position of one ring is carried over to the next',
     on: 'torn',
     within: 2,
     change: skip('safe-line-per-ring'),

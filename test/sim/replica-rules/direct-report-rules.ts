@@ -5,117 +5,121 @@ import type { DIRECT_REPORT_HISTORIES } from '../../support/replication/search/d
 
 type History = keyof typeof DIRECT_REPORT_HISTORIES
 
-const DISK_ERROR: History = 'a disk error voids the reports in flight'
-const TRANSFER: History = 'reports are ordered during a transfer'
+const DISK_ERROR: History = 'a disk error invalidates the acknowledgements in flight'
+const TRANSFER: History = 'acknowledgements fall back to the ring during a state transfer'
 
 export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, history: History, change: Change])[] = [
   [
-    'reports are put off beside a C daemon',
-    'reports are ordered beside a C daemon',
+    'ring-ordered disk acknowledgements are deferred although a C daemon gets no direct ones',
+    'acknowledgements fall back to the ring if a member runs the C daemon',
     skip('direct-reports-need-this-release'),
   ],
-  ['a term is steady during a transfer', TRANSFER, skip('steady-needs-all-holders')],
+  ['direct disk acknowledgements stay enabled during a state transfer', TRANSFER, skip('steady-needs-all-holders')],
   [
-    'a term is steady during a change of voters',
-    'reports are ordered during a change of voters',
+    'direct disk acknowledgements stay enabled during a change of voters',
+    'acknowledgements fall back to the ring during a change of voters',
     force('steady-needs-secured-changes', true),
   ],
-  ['direct reports are sent in any term', TRANSFER, force('unsteady-term-orders-reports', true)],
   [
-    'direct reports count in any term',
-    'a report that arrives during a change of voters does not count',
+    'direct disk acknowledgements are sent even while the term is not stable',
+    TRANSFER,
+    force('unsteady-term-orders-reports', true),
+  ],
+  [
+    'direct disk acknowledgements are counted even while the term is not stable',
+    'a direct acknowledgement that arrives during a change of voters is ignored',
     skip('direct-report-needs-steady-term'),
   ],
   [
-    'a change that a majority has stored is reported directly',
-    'a slow disk reports the opening of a term in order',
+    'a term or voter change is acknowledged directly instead of through the ring',
+    'a replica with a slow disk acknowledges the start of a term through the ring',
     skip('changes-are-reported-in-order'),
   ],
   [
-    'an early report counts when its entry is appended',
-    'reports that overtake their entry count only when it is safe',
+    'an early disk acknowledgement commits an entry before all nodes have received it',
+    'acknowledgements that overtake their entry count only once all nodes have received it',
     rewrite('record-is-not-safe-yet', '{ $it; this.#commitDirect() }'),
   ],
   [
-    'the checksum of a direct report is ignored',
-    'a report with another checksum does not count',
+    'the log checksum in a direct disk acknowledgement is ignored',
+    'an acknowledgement with a different log checksum is ignored',
     force('direct-report-must-match-log', true),
   ],
-  ['a direct report outlasts a disk error', DISK_ERROR, skip('withdrawal-voids-direct-reports')],
-  ['the report of a disk error is put off', DISK_ERROR, skip('withdrawal-is-ordered')],
+  ['a direct disk acknowledgement stays valid after a disk error', DISK_ERROR, skip('withdrawal-voids-direct-reports')],
+  ['the announcement of a disk error is deferred', DISK_ERROR, skip('withdrawal-is-ordered')],
   [
-    'the latest direct report counts',
-    'a late report does not replace a longer one',
+    'a delayed disk acknowledgement overrides one that covers more of the log',
+    'a delayed acknowledgement does not override one that covers more of the log',
     set('longest-direct-report-counts', 'true'),
   ],
   [
-    'direct reports count only at a direct one',
-    'an ordered report and a direct one are a majority',
+    'direct and ring-ordered disk acknowledgements do not add up to a majority',
+    'one acknowledgement through the ring and one direct one add up to a majority',
     skip('ordered-and-direct-reports-add-up'),
   ],
   [
-    'a direct report has a place in the view',
-    'a late report is not confirmed as a message of the view',
+    "a direct disk acknowledgement is counted as one of the view's ordered messages",
+    "a late direct acknowledgement is not confirmed as one of the view's ordered messages",
     skip('direct-report-has-no-place'),
   ],
   [
-    'a replica closes with a report that may be lost',
-    'a replica that closes repeats its last report in order',
+    'a replica closes without repeating its last disk acknowledgement through the ring',
+    'a closing replica repeats its last acknowledgement through the ring',
     set('departure-orders-last-report', 'undefined'),
   ],
   [
-    'a lost report is not requested',
-    'a replica that has lost reports asks for ordered ones',
+    'a lost disk acknowledgement is never requested again',
+    'a replica requests lost acknowledgements through the ring',
     skip('lost-report-is-requested'),
   ],
   [
-    'a replica without a directory waits only after a report',
-    'so does a replica without a directory that has lost all of them',
+    'a diskless replica does not notice that all disk acknowledgements were lost',
+    'a diskless replica that has lost all acknowledgements requests them through the ring',
     set('new-entry-awaits-reports', '0'),
   ],
   [
-    'direct reports count only after a checksum from every member',
-    'a replica that has no checksum from a frozen one counts direct reports',
+    'direct disk acknowledgements count only after every member has sent a checksum',
+    'a replica counts them even if a frozen peer has sent no log checksum',
     rewrite('steady-needs-all-holders', '{ $it; if (!context.comparison.areAllComparing) return false }'),
   ],
   [
-    'reports are requested only in a steady term',
-    'so does a replica whose term is not steady when its timer expires',
+    'missing disk acknowledgements are requested only while the term is stable',
+    'a replica requests missing acknowledgements on a timeout even if its term is not stable',
     rewrite('unsteady-replica-requests-reports', '{ $it; if (!this.#direct.isSteady) return false }'),
   ],
   [
-    'a late ordered report causes a takeover',
+    'a late disk acknowledgement causes a takeover although no write waits for it',
     'a stalled disk causes a takeover only when a write waits for it',
     skip('committed-write-needs-no-takeover'),
   ],
   [
-    'a withdrawn report counts as late',
-    'a failed disk causes a takeover without a write',
+    'a failed disk is treated as merely slow, and causes no takeover',
+    'a failed disk causes a takeover even if no write is pending',
     set('withdrawn-report-allows-takeover', 'true'),
   ],
   [
-    'reports are put off for good',
-    'writes order nothing but their commands, and one report a second',
+    'deferred disk acknowledgements are never sent through the ring',
+    'only commands, and one acknowledgement a second, pass through the ring',
     skip('tick-orders-reports'),
   ],
   [
-    'a report is ordered twice',
-    'reports that the engine has ordered are not repeated',
+    'a disk acknowledgement is sent through the ring twice',
+    'acknowledgements that already went through the ring are not repeated',
     force('ordered-direct-report-is-not-repeated', true),
   ],
   [
-    'a log that commits in memory sends direct reports',
-    'a commit in memory sends only its command, and one report a second',
+    'a log that commits in memory sends needless direct disk acknowledgements',
+    'an in-memory commit sends only its command, plus one acknowledgement a second',
     set('memory-commits-need-no-direct-report', '$1'),
   ],
   [
-    'a flush waits for the next second',
-    'a flush gets the reports at once, even from a disk that is late',
+    'a flush waits for the periodic disk acknowledgements instead of requesting them',
+    'a flush gets the acknowledgements without waiting for a timer, even from a slow disk',
     skip('flush-requests-reports'),
   ],
   [
-    'a probe waits for the next second',
-    'a probe of the voters asks for the reports once',
+    'a probe of the voters waits for the periodic disk acknowledgements',
+    'a probe of the voters requests their acknowledgements only once',
     skip('probe-requests-reports'),
   ],
 ]

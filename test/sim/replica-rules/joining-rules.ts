@@ -16,63 +16,63 @@ interface JoiningRule {
 
 export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
   {
-    words: 'a replica opens a term in a view that it has joined',
-    history: 'a replica that joins an open term and hears an old report has the write of that term',
+    words: 'a replica starts a term although it joined the view late and has missed messages',
+    history: 'a replica gets the writes of the running term even if it receives an outdated status report',
     change: ANY_REPLICA_OPENS,
   },
   {
     words: 'a replica returns to a view that it has left',
-    history: 'a replica that returns after an overflow follows no OPEN that was sent before',
+    history: 'a replica that rejoins after a queue overflow ignores earlier start-of-term messages',
     change: force('rejoin-needs-new-view', false),
   },
   {
-    words: 'a replica enters a view for a HELLO from before its overflow',
-    history: 'a replica that returns after an overflow is in no view that was opened before',
+    words: 'a replica joins a view through a HELLO message from before its queue overflowed',
+    history: 'a replica that rejoins after a queue overflow enters no view from before the overflow',
     change: skip('view-needs-hello-since-join'),
   },
   {
     words: 'a snapshot after a takeover rolls the state machine back',
-    history: 'a replica keeps a write that the holder of a takeover does not know to be committed',
+    history: 'a replica keeps a committed write even if the node that took over does not know of the commit',
     change: force('takeover-keeps-applied-entries', false),
   },
   {
-    words: 'an unused durable state replaces a later one in memory',
+    words: 'a never-used state on disk replaces a newer in-memory state',
     history: 'an interrupted first start does not replace the state that the others have created since',
     change: force('empty-directories-start-era', false),
   },
   {
-    words: 'the directory of that later state votes for the unused one',
+    words: 'a state directory that was reused for a newer state votes for the old, unused state',
     history: 'an interrupted first start does not replace the state that the others have created since',
     change: force('reused-directory-abstains', false),
   },
   {
-    words: 'a receiver counts only the holders that its donor knew',
-    history: 'a replica counts a holder that its donor had not heard from',
+    words: 'a snapshot receiver counts only the replicas that the snapshot sender knew of',
+    history: 'a new replica counts an up-to-date peer that the sender of its snapshot did not know of',
     change: force('matching-follower-is-holder', false),
   },
   {
-    words: 'a new view drops a forced recovery',
+    words: 'a view change cancels a pending forced recovery',
     history: 'a forced recovery succeeds if the replica with the best log has joined last',
     change: skip('new-view-keeps-forced-recovery'),
   },
   {
-    words: 'a new view waits for its timeouts again',
+    words: 'a view change restarts election timeouts that have already expired',
     history: 'a replica that has joined creates the state after one timeout for an absent voter',
     change: rewrite('new-view-keeps-timeouts', 'return this.#ownTimeouts'),
   },
   {
-    words: 'the node of an arriving process counts as absent',
+    words: 'a node whose replica is still joining counts as absent',
     history: 'a process that arrives during the new view of a replica does not block the first state',
     change: force('arriving-member-is-not-absent', false),
   },
   {
-    words: 'an excluded replica gives up its vote to a replica without a log',
-    history: 'a replica keeps its state while a second one on its node is in a view without a term',
+    words: "an excluded replica cedes its node's vote to a replica without a log",
+    history: 'a replica keeps its state while a second replica on its node has not yet joined a term',
     change: force('idle-sibling-takes-no-vote', true),
   },
   {
-    words: 'an excluded replica gives up its vote for an OPEN that has no effect',
-    history: 'an excluded replica keeps its state when an OPEN of an earlier view arrives',
+    words: 'an excluded replica abstains because of an outdated start-of-term message',
+    history: 'an excluded replica keeps its state when a start-of-term message of an earlier view arrives',
     change: skip('outdated-opening-takes-no-vote'),
   },
 ]

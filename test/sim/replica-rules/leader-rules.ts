@@ -9,18 +9,18 @@ const IDLE: History = 'an idle leader keeps its term while a new member is froze
 
 export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: History, change: Change])[] = [
   [
-    'a frozen leader stays',
-    'a restarted replica gets the state from another holder',
+    'a frozen leader is never replaced',
+    'a restarted replica gets the state from a peer that is not frozen',
     force('silent-leader-is-replaced', true),
   ],
   [
     'no replica sends heartbeats',
-    'a transfer restarts if its donor is frozen',
+    'a state transfer restarts if its sender is frozen',
     force('waiting-replicas-send-heartbeats', false),
   ],
   [
-    'only a known holder is timed out',
-    'a term whose holders have all exited ends although a new member is frozen',
+    'a silent member is timed out only if it is known to have the log',
+    'a term ends when all replicas with its log have exited, even if a new member is frozen',
     set('silent-member-may-lead', 'undefined'),
   ],
   [
@@ -29,28 +29,28 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
     rewrite('exclusion-keeps-certainty', 'this.#continuousPeers.cameAlong(along)'),
   ],
   [
-    'the copy of a busy non-voter is given up',
+    'the only copy of the state is abandoned because its non-voting replica is busy',
     'restarted voters wait for a non-voter that has the only copy in memory',
     set('busy-non-voter-is-awaited', '[]'),
   ],
-  ['heartbeats do not count', IDLE, force('message-resets-election-timeout', false)],
+  ['heartbeats do not reset the election timeout', IDLE, force('message-resets-election-timeout', false)],
   [
-    'a minority ends a term',
-    'a term in memory keeps committing if the others are no majority',
+    'a minority of replicas can depose the leader',
+    'an in-memory term keeps committing if only a minority requests an election',
     skip('replacement-needs-majority'),
   ],
   [
-    'the only holder is replaced',
-    'a forced recovery outlasts a pause of its only holder',
+    'the leader is replaced although it has the only copy of the state',
+    'a forced recovery survives a pause of the only replica that has the state',
     force('replacement-needs-copy', true),
   ],
   [
-    'the election timeout is fixed',
-    'the timeout doubles for donors that pause for each snapshot, and is reset later',
+    'the election timeout never backs off',
+    'the election timeout doubles if each snapshot pauses its sender, and is reset later',
     skip('election-timeout-doubles'),
   ],
   [
-    'a holder leaves its term before the others know',
+    'a replica leaves its term before the others learn of the new election',
     'a write that precedes the request for an election is kept',
     rewrite('holders-leave-term-together', 'this.#beginRound(next)'),
   ],

@@ -3,60 +3,64 @@
 import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import type { BrokenRule } from './rules.js'
 
-const GROWN = 'a single node grows, and restarts with its first list'
+const GROWN = 'a one-node cluster grows, and restarts with its original node list'
 const REPLACED = 'a replaced host returns'
 
 const TABLE: readonly (readonly [words: string, script: string, change: Change])[] = [
-  ['the given list wins over the stored one', GROWN, force('stored-list-wins', false)],
-  ['a list is not stored', GROWN, skip('store-adopted-list')],
+  ['the node list in the start options overrides the stored node list', GROWN, force('stored-list-wins', false)],
+  ['an adopted node list is not written to disk', GROWN, skip('store-adopted-list')],
   [
-    'a node is dropped while it still votes',
+    'a node is dropped from the node list while it is still a voter',
     'one of two nodes is removed while a service lags',
     unfiltered('drop-after-voters-follow'),
   ],
   [
-    'the voters follow an outdated list',
+    'the voter set follows an outdated node list',
     'a second node is added and removed at once while a service lags',
     skip('voters-follow-confirmed-list'),
   ],
   [
-    'a new state starts without the leaving voters',
-    'the only holder of a service is leaving, and is partitioned',
+    'an empty state is created without asking the voters that are being removed',
+    'the only node with the data of a service is partitioned while it is being removed',
     force('new-state-needs-leaving-voters', true),
   ],
   [
-    'a node without a list does not ask the members of its ring',
-    'a node loses its list unnoticed, and a node that it does not know is needed',
+    'a node that has lost its node list does not fetch it from the ring members',
+    'a node loses its node list, and needs a peer that it no longer knows',
     force('ask-ring-for-changed-list', false),
   ],
   [
-    'a node is dropped from a list that has changed since',
+    "a node's removal is completed although the node list has changed meanwhile",
     'a leaving node is added again before it is dropped',
     skip('drop-from-reviewed-list'),
   ],
   [
-    'a removal may lose the majority',
+    'a node can be removed even if that leaves no running majority',
     'a running node is removed while another is down',
     skip('removal-keeps-majority'),
   ],
   [
-    'a node with an old list excludes a new member',
+    'a node with an outdated node list excludes a new member',
     'a node is added while a member is behind',
     rewrite(
       'only-current-list-excludes',
       'this.#isCatchingUp = false; this.#sendExclusion(source, hello.nodeId, true)',
     ),
   ],
-  ['a superseded disk is admitted', REPLACED, skip('superseded-disk-is-refused')],
-  ['a node enters the ring before it has asked its peers', REPLACED, skip('ask-before-ring')],
-  ['a late exclusion stops a member', 'an exclusion arrives after a newer list', skip('stale-list-excludes-no-node')],
+  ['a replaced host is readmitted with its old disk', REPLACED, skip('superseded-disk-is-refused')],
+  ['a node joins the ring before it has asked its peers for the current node list', REPLACED, skip('ask-before-ring')],
   [
-    'the list of another cluster is adopted',
+    'an outdated removal notice stops a current member',
+    'a removal notice arrives after a newer node list',
+    skip('stale-list-excludes-no-node'),
+  ],
+  [
+    'the node list of another cluster is adopted',
     'a node of another cluster has the address of a member',
     skip('ignore-other-cluster'),
   ],
   [
-    'a list from before a forced recovery wins',
+    'a node list from before a forced recovery overrides the recovered one',
     'nodes with later changes return after a forced recovery',
     set('recovered-list-wins', '0'),
   ],

@@ -70,7 +70,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/replication/storage/damage', {
     'is not reported after a mere torn': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
-    'never loses data silently:': [
+    'never loses data silently if': [
       ['checksums are not compared', skip('block-checksum')],
       ['a directory without an identity is new', force('missing-identity-is-damage', true)],
       [

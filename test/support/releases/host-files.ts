@@ -90,7 +90,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     return { programs, host }
   }
 
-  it("an earlier release's credential files work over TLS, with their roles, prefixes and revocations", async t => {
+  it("accepts an earlier release's credential files over TLS, with their roles, prefixes and revocations", async t => {
     const { programs, host } = programsOnCopy(t)
     await startDaemon(programs)
     const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
@@ -102,7 +102,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
   })
 
   if (releaseHas(version, 'pipelinedWrites')) {
-    it("an earlier release's pipelined writes, and the credentials stored with its locks, are restored", async t => {
+    it("restores an earlier release's pipelined writes, and the credentials stored with its locks", async t => {
       const { programs, host } = programsOnCopy(t)
       await startDaemon(programs, PIPELINING)
       const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)

@@ -83,7 +83,7 @@ async function checkLocks(folder: string, { release }: Nodes, cluster: Cluster, 
 export function testStoredState(folder: string, reader: () => Promise<Release>): void {
   for (const [downtime, downMs] of Object.entries(DOWNTIMES)) {
     const part = downMs === MINUTE_MS ? 'killed' : 'closed'
-    it(`another release's files restore all services, the node list and a replica, ${downtime} after the nodes were ${part}`, async t => {
+    it(`recovers all services, the node list and a replica from another release's files, ${downtime} after the nodes were ${part}`, async t => {
       const nodes = await nodesOnCopy(t, await reader(), folder, { part, downMs })
       const one = await nodes.start(1, [1, 2])
       assert.deepEqual(
@@ -106,7 +106,7 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
     [1, 'logs'],
     [3, 'snapshots and logs'],
   ] as const) {
-    it(`a forced recovery without peers restores the data from the ${files} of node ${nodeId}`, async t => {
+    it(`restores the data from the ${files} of node ${nodeId} in a forced recovery without peers`, async t => {
       const nodes = await nodesOnCopy(t, await reader(), folder, { part: 'closed' })
       const cluster = await nodes.start(nodeId)
       // An earlier release recovers only the services that have read their directories.
@@ -121,7 +121,7 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
 
 export function testStoredBackup(folder: string, reader: () => Promise<Release>): void {
   for (const [downtime, downMs] of Object.entries(DOWNTIMES)) {
-    it(`another release's backup is restored after ${downtime}`, async t => {
+    it(`restores a backup of another release after ${downtime}`, async t => {
       const nodes = await nodesOnCopy(t, await reader(), folder, { downMs })
       await nodes.release.library.restoreBackup(join(folder, 'shop.backup'), nodes.options(9, [9]))
       const cluster = await nodes.start(9, [9])

@@ -35,7 +35,7 @@ function* expectResult(administrator: Administrator, caller: MemberHost, change:
 }
 
 export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
-  'a single node grows, and restarts with its first list': {
+  'a one-node cluster grows, and restarts with its original node list': {
     plan: { nodes: [1], isAuthenticated: false },
     *play(administrator, [one, two]) {
       const { cluster } = administrator
@@ -63,7 +63,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the only holder of a service is leaving, and is partitioned': {
+  'the only node with the data of a service is partitioned while it is being removed': {
     plan: { nodes: [1], services: ['maps', 'queues'] },
     *play(administrator, [one, two]) {
       const { cluster, operator } = administrator
@@ -83,7 +83,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node loses its list unnoticed, and a node that it does not know is needed': {
+  'a node loses its node list, and needs a peer that it no longer knows': {
     plan: { isAuthenticated: false },
     *play(administrator, [one, , three, four]) {
       const { cluster, operator } = administrator
@@ -114,7 +114,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'an exclusion arrives after a newer list': {
+  'a removal notice arrives after a newer node list': {
     *play(administrator, [one, two, three]) {
       const { cluster, operator } = administrator
       yield* expectResult(administrator, one, remove(three))

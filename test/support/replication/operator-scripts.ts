@@ -106,13 +106,17 @@ const lyingDisk: DiskFactory = prng => {
 export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   // Feature levels.
 
-  'a hold, a rollback and a finalize': {
+  'an upgrade is held back, rolled back and then finalized': {
     plan: { ...DURABLE, load: 0.1 },
     startsNodes: true,
     play: levels.holdAndFinalize,
   },
-  'a rollback after the switch': { plan: DURABLE, startsNodes: true, play: levels.lateRollback },
-  'a tie-breaker of unknown version': {
+  'a node is downgraded after the feature level has risen': {
+    plan: DURABLE,
+    startsNodes: true,
+    play: levels.lateRollback,
+  },
+  'a tie-breaker node runs an unknown release': {
     plan: { ...MEMORY, ...DAEMONS },
     startsNodes: true,
     play: levels.unknownTieBreaker,
@@ -122,27 +126,37 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     startsNodes: true,
     play: levels.upgradedTieBreaker,
   },
-  'an old server restarts on a new daemon': {
+  'a server of an old release restarts on an upgraded daemon': {
     plan: { ...DURABLE, ...DAEMONS },
     startsNodes: true,
     play: levels.oldVoterRestarts,
   },
-  'an old replica is busy on a new daemon': {
+  'a replica of an old release is busy on an upgraded daemon': {
     plan: { ...MEMORY, ...DAEMONS },
     startsNodes: true,
     play: levels.oldVoterIsBusy,
   },
-  'the old one of two nodes restarts': { plan: DEVICE, startsNodes: true, play: levels.oldVoterRestarts },
+  'the node with the older release restarts in a two-node cluster': {
+    plan: DEVICE,
+    startsNodes: true,
+    play: levels.oldVoterRestarts,
+  },
 
   // Directories that have not been read.
 
-  'the restored directory is unreadable at first': { plan: DURABLE, play: founding.restoredNodeStartsAs('unreadable') },
-  'the host reports are late after a restore': {
+  'a state directory restored from a backup is unreadable at first': {
+    plan: DURABLE,
+    play: founding.restoredNodeStartsAs('unreadable'),
+  },
+  'the hosts are slow to report their data after a restore from a backup': {
     plan: { ...DURABLE, ...DAEMONS },
     play: founding.restoredNodeStartsAs('daemon', { areReportsLate: true }),
   },
-  'the restored host has a C daemon and a client': { plan: C_DAEMONS, play: founding.restoredNodeStartsAs('client') },
-  'the restored host has only a C daemon': {
+  'a host restored from a backup runs only a C daemon and a client': {
+    plan: C_DAEMONS,
+    play: founding.restoredNodeStartsAs('client'),
+  },
+  'a host restored from a backup runs only a C daemon': {
     plan: C_DAEMONS,
     play: founding.restoredNodeStartsAs('daemon', { areHostsNew: false }),
   },
@@ -151,22 +165,22 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
     play: founding.soleWriterHasNoServer,
   },
-  'a server starts late after both sides have continued': {
+  'a server starts late after a split brain': {
     plan: { ...BOTH_SIDES, ...DAEMONS },
     play: founding.lateSoleVoter,
   },
 
   // Restarts.
 
-  'a replica joins just before the term opens': {
+  'a replica joins just before a term starts': {
     plan: { ...LOCKS, ...DAEMONS },
     startsNodes: true,
     play: founding.staggeredStart,
   },
 
-  'a clean rolling restart in memory': { plan: MEMORY, play: operations.cleanRollingRestart },
+  'in-memory replicas are restarted cleanly one by one': { plan: MEMORY, play: operations.cleanRollingRestart },
 
-  'the last holder stops while a new replica is slow': {
+  'the last replica with the state shuts down while a new replica is slow': {
     plan: { ...MEMORY, ...DAEMONS },
     *play(operator, [one, two, three]) {
       yield* operator.stop([one])
@@ -180,7 +194,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the ring changes when the last holder has just handed over': {
+  'the ring changes just after the last replica has handed over its state': {
     plan: MEMORY,
     *play(operator, [one, two, three]) {
       const { cluster } = operator
@@ -218,7 +232,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the last holder is killed in front of the others': {
+  'the last replica with the state is killed while its peers are connected': {
     plan: MEMORY,
     *play(operator, [one, two, three]) {
       const { cluster } = operator
@@ -232,7 +246,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the ring changes while a state continues from one directory': {
+  'the ring changes while the state is being recovered from a single disk': {
     plan: { ...MEMORY, onDisk: [1] },
     *play(operator, nodes) {
       const { cluster } = operator
@@ -244,7 +258,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the voters restart in memory, and a non-voter does not': {
+  'the in-memory voters restart while a non-voter keeps running': {
     plan: { ...MEMORY, voters: [1, 2] },
     play: operations.restartOfVoters,
   },
@@ -256,7 +270,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'clients start before their servers': { plan: { ...DURABLE, ...DAEMONS }, play: operations.clientsFirst },
 
-  'clients start before servers that follow the quorum': {
+  'clients start before servers that commit by cluster quorum': {
     plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
     *play(operator) {
       // The clients' writes are on no disk, so no replica may be left to report their loss.
@@ -265,7 +279,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the replica of a forced recovery joins a term of the others': {
+  'a force-recovered replica joins peers that already run a term': {
     plan: { ...DURABLE, ...DAEMONS },
     *play(operator, [one, two, three]) {
       const { cluster } = operator
@@ -296,21 +310,24 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'one of two voters gets a new disk': { plan: { ...DURABLE, voters: [1, 2] }, play: operations.lossOfHalfTheDisks },
 
-  'three voters roll onto new disks': { plan: DURABLE, play: operations.rollOntoNewDisks },
+  'three voters get new disks one after the other': { plan: DURABLE, play: operations.rollOntoNewDisks },
 
-  'five voters roll onto new disks': {
+  'five voters get new disks one after the other': {
     plan: { ...DURABLE, nodes: FIVE, voters: FIVE, onDisk: FIVE },
     play: operations.rollOntoNewDisks,
   },
 
-  'two servers roll onto new disks': {
+  'two servers get new disks one after the other': {
     plan: { ...DURABLE, ...DAEMONS, voters: [1, 2] },
     play: operations.rollOntoNewDisks,
   },
 
-  'two voters that follow the quorum roll onto new disks': { plan: DEVICE, play: operations.rollOntoNewDisks },
+  'two voters that commit by cluster quorum get new disks one after the other': {
+    plan: DEVICE,
+    play: operations.rollOntoNewDisks,
+  },
 
-  'a ring change voids a takeover, and the other voter gets a new disk': {
+  'a ring change cancels a takeover, and the other voter gets a new disk': {
     plan: { ...DEVICE, ...DAEMONS, nodes: THREE },
     startsNodes: true,
     *play(operator, nodes) {
@@ -320,7 +337,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a ring ends at a takeover, and the other voter gets a new disk': {
+  'the ring changes during a takeover, and the other voter gets a new disk': {
     plan: { ...WITH_NON_VOTER, ...DAEMONS },
     play: newDiskDuringTakeover,
   },
@@ -344,7 +361,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'all voters stop at once, and none waits': {
+  'all voters shut down at once without waiting for each other': {
     plan: DURABLE,
     *play(operator, nodes) {
       const { turns } = operator.cluster
@@ -417,7 +434,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the voters of locks change while two disks stall': {
+  'the voters of the lock service change while two disks stall': {
     plan: { ...LOCKS, nodes: [1, 2, 3, 4, 5], onDisk: [1, 2, 3, 4, 5] },
     *play(operator, [one, two, three]) {
       const { cluster } = operator
@@ -439,11 +456,11 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   // Upgrades and backups.
 
-  'an upgrade': { plan: UPGRADE, play: operations.upgrade },
+  'the nodes are upgraded to a new release': { plan: UPGRADE, play: operations.upgrade },
 
   'a node goes back to the old release': { plan: DURABLE, play: operations.rollBack },
 
-  'the switch to disks reaches one node': {
+  'the switch from in-memory to on-disk state reaches only one node': {
     plan: { ...UPGRADE, ...DAEMONS },
     *play(operator, nodes) {
       const { cluster } = operator
@@ -472,7 +489,10 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a restore, and a node of the old cluster': { plan: DURABLE, play: operations.backupAndRestore },
+  'a cluster restored from a backup meets a node of the old cluster': {
+    plan: DURABLE,
+    play: operations.backupAndRestore,
+  },
 
   'a backup is restored on one node of a running cluster': {
     plan: DURABLE,
@@ -488,21 +508,23 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   // Two clusters.
 
-  'a stray node meets a working cluster': apart(4, operator => twoClusters.strayNode(operator, 1)),
+  'a node of another cluster meets a working cluster': apart(4, operator => twoClusters.strayNode(operator, 1)),
 
-  'a stray node meets a busy cluster': apart(4, operator => twoClusters.strayNode(operator, 5 * TURNS_PER_SECOND)),
+  'a node of another cluster meets a busy cluster': apart(4, operator =>
+    twoClusters.strayNode(operator, 5 * TURNS_PER_SECOND),
+  ),
 
-  'a cluster starts and meets a stray node': apart(4, twoClusters.lateCluster),
+  'a starting cluster meets a node of another cluster': apart(4, twoClusters.lateCluster),
 
   'half of a cluster meets a cluster of one node': apart(5, twoClusters.strayMinority),
 
-  'an unused node meets a used one': apart(2, twoClusters.unusedNode),
+  'a node that was never written to meets an unrelated node with data': apart(2, twoClusters.unusedNode),
 
-  'a stray node without a directory meets a working cluster': apart(4, twoClusters.strayNodeInMemory, [3, 4]),
+  'a diskless node of another cluster meets a working cluster': apart(4, twoClusters.strayNodeInMemory, [3, 4]),
 
   // Following the quorum.
 
-  'one side writes, and the other only opens handles': {
+  'one side of a partition writes, and the other only opens handles': {
     plan: BOTH_SIDES,
     *play(operator, [one, two]) {
       split(operator, one)
@@ -516,7 +538,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a client without a directory brings the later write to the other side': {
+  'a diskless client carries the later write to the other side of a partition': {
     plan: { ...BOTH_SIDES, ...DAEMONS, nodes: THREE, onDisk: [1, 2] },
     *play(operator, [one, two, three]) {
       operator.cluster.checker.excuse('merge')
@@ -529,7 +551,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the side that has written joins a term of the other': {
+  'the side of a partition that has written joins a running term of the other side': {
     plan: { ...BOTH_SIDES, ...DAEMONS },
     startsNodes: true,
     *play(operator, [one, two]) {
@@ -547,9 +569,12 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the side that has written is busy at the merge': { plan: { ...BOTH_SIDES, ...DAEMONS }, play: busyWriterAtMerge },
+  'the side of a partition that has written is busy when the partition heals': {
+    plan: { ...BOTH_SIDES, ...DAEMONS },
+    play: busyWriterAtMerge,
+  },
 
-  'a side restarts after its last write, and loses the merge': {
+  'one side of a split brain restarts after its last write, and its writes are discarded': {
     plan: BOTH_SIDES,
     *play(operator, [one, two]) {
       const { cluster } = operator
@@ -567,7 +592,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'both sides write': {
+  'both sides of a partition write': {
     plan: BOTH_SIDES,
     *play(operator, [one, two]) {
       operator.cluster.checker.excuse('merge')
@@ -576,7 +601,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node is killed when its peer is ready again': {
+  'a node is killed as soon as its restarted peer is ready': {
     plan: DEVICE,
     *play(operator, [one, two]) {
       operator.cluster.kill(two)
@@ -600,7 +625,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node stops while a ring change voids its takeover': {
+  'a node shuts down while a ring change cancels its takeover': {
     plan: { ...DEVICE, ...DAEMONS, onDisk: [] },
     *play(operator, [one, two]) {
       const { cluster } = operator
@@ -639,11 +664,14 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'one of two voters is paused': { plan: DEVICE, play: pausedVoters },
 
-  'voters of three are paused': { plan: { ...DURABLE, ...DAEMONS, setup: 'device' }, play: pausedVoters },
+  'voters of a three-node cluster are paused': {
+    plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
+    play: pausedVoters,
+  },
 
   'a node fails while the other one is busy': { plan: DEVICE, play: busySurvivor },
 
-  'a pause is detected before the ring ends': {
+  'a node detects its own pause before the ring changes': {
     plan: DEVICE,
     *play(operator, [one, two]) {
       operator.cluster.pauseRing(two, true)
@@ -685,28 +713,31 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the disk of one of two nodes is sick': { plan: DEVICE, play: oneSickDisk },
-  'the replica with the sick disk reports late': { plan: DEVICE, play: lateSickReplica },
+  'the disk of one of two nodes is failing': { plan: DEVICE, play: oneSickDisk },
+  'a replica with a failing disk reports its status late': { plan: DEVICE, play: lateSickReplica },
   'the only voter restarts beside a busy non-voter': {
     plan: { ...WITH_NON_VOTER, ...DAEMONS },
     play: restartBesideOldTerm,
   },
-  'a write follows a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
-  'a write precedes a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('before') },
-  'a forgotten takeover misses a write': { plan: WITH_NON_VOTER, play: forgottenTakeover('partitioned') },
+  'a write follows a takeover that was never stored': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
+  'a write precedes a takeover that was never stored': { plan: WITH_NON_VOTER, play: forgottenTakeover('before') },
+  'a takeover that was never stored lacks a write': { plan: WITH_NON_VOTER, play: forgottenTakeover('partitioned') },
 
-  'a ring ends at a takeover on the voter': {
+  'the ring changes during a takeover by the voter': {
     plan: { ...WITH_NON_VOTER, onDisk: [] },
     play: ringEnd.takeoverLateOnVoter,
   },
-  'a ring ends at a takeover on the non-voter': {
+  'the ring changes during a takeover by the non-voter': {
     plan: { ...WITH_NON_VOTER, onDisk: [] },
     play: ringEnd.takeoverLateOnNonVoter,
   },
-  'a ring ends at a takeover that a voter misses': { plan: DEVICE, play: ringEnd.takeoverMissesVoter },
-  'the only copy closes before a quorum decision': { plan: { ...DEVICE, ...DAEMONS }, play: ringEnd.closeBeforeQuorum },
-  'a ring ends at the last departure': { plan: MEMORY, play: ringEnd.lateDeparture },
-  'a ring ends at a departure, in a partition': {
+  'the ring changes during a takeover that one voter misses': { plan: DEVICE, play: ringEnd.takeoverMissesVoter },
+  'the only replica with the state shuts down before quorum is decided': {
+    plan: { ...DEVICE, ...DAEMONS },
+    play: ringEnd.closeBeforeQuorum,
+  },
+  'the ring changes just as the last peer leaves cleanly': { plan: MEMORY, play: ringEnd.lateDeparture },
+  'the ring changes just as a replica leaves cleanly during a partition': {
     plan: { ...MEMORY, ...DAEMONS },
     play: ringEnd.lateDepartureInPartition,
   },
@@ -728,7 +759,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the power fails before a takeover of locks is on disk': {
+  'the power fails before a takeover of the lock service is on disk': {
     plan: { ...DEVICE, commitsInMemory: true },
     *play(operator, [one]) {
       operator.cluster.checker.excuse('locks')
@@ -740,7 +771,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the vote moves from a minority to the majority': {
+  'the deciding quorum vote moves from a minority of nodes to the majority': {
     plan: { ...DURABLE, setup: 'device' },
     *play(operator, [one, two]) {
       giveQuorumToOne(operator, one)
@@ -750,7 +781,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the vote moves away from a node that runs alone': {
+  'the deciding quorum vote moves away from a node that runs alone': {
     plan: { ...DEVICE, commitsInMemory: true },
     *play(operator, [one, two]) {
       giveQuorumToOne(operator, one)
@@ -764,7 +795,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node learns of its lost quorum before the ring': {
+  'a node learns of its loss of quorum before it learns of the ring change': {
     plan: DEVICE,
     *play(operator, [one, two]) {
       giveQuorumToOne(operator, one)
@@ -787,7 +818,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a ring ends before its quorum is decided': {
+  'a ring is replaced before its quorum is decided': {
     plan: DEVICE,
     *play(operator, [one, two]) {
       const { cluster } = operator

@@ -39,7 +39,7 @@ function openTwice(stage: ReplicaStage, era: number): ReplicaStage {
 }
 
 export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
-  'five nodes, three have a command, all fall apart, and the other two meet one of the three': () => {
+  'three of five nodes commit a command, all are partitioned, and the other two rejoin one of the three': () => {
     const stage = new ReplicaStage(5).submit(1, 'a').rings([1, 2, 3], [4, 5]).submit(1, 'b')
     assert.deepEqual(stage.shown, ['1 2 3: a b', '4 5: a, waits for voters 1 2 3'])
     stage.rings([1], [2], [3], [4], [5]).rings([3, 4, 5])
@@ -50,7 +50,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     ])
   },
 
-  'a lone node that goes from ring to ring': () => {
+  'an isolated node forms several rings in a row': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3])
     for (let i = 0; i < 5; i++) stage.rings([1])
     stage.submit(1, 'x').submit(2, 'b')
@@ -60,7 +60,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a b x'])
   },
 
-  'a replica that restarts empty, and the one that remembers': () => {
+  'one replica restarts empty while the only other one with the last command is partitioned': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').rings([1, 2], [3]).submit(1, 'b')
     // 3 was away, so it cannot know what 1 and 2 have done.
     stage.rings([1], [2]).restart(2).rings([2, 3])
@@ -76,7 +76,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1: a b, waits for voters 2 3', '2 3: a b c'])
   },
 
-  'two that restart empty while the third is cut off': () => {
+  'two replicas restart empty while the third is partitioned': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b').restart(2).restart(3)
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a b'])
     stage.kill(2).kill(3).settle().start(2).start(3)
@@ -87,7 +87,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.ok(stage.forceRecovery(3).submit(3, 'c').shown.includes('1 2 3: a c'))
   },
 
-  'an order to continue, and those that come back': () => {
+  'the majority returns after a forced recovery of the minority': () => {
     const stage = new ReplicaStage(3)
       .submit(1, 'a')
       .rings([1], [2, 3])
@@ -99,7 +99,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a e'])
   },
 
-  'three voters that become five': () => {
+  'the voter set grows from three to five before a partition': () => {
     const stage = new ReplicaStage(5, 3).submit(1, 'a').voters(1, 1, 2, 3, 4).voters(1, 1, 2, 3, 4, 5)
     // Nodes 1 and 2 were a majority of the three original voters.
     stage.rings([1, 2], [3, 4, 5]).submit(3, 'b').submit(1, 'x')
@@ -107,7 +107,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.throws(() => stage.voters(3, 3, 4), /cannot change/)
   },
 
-  'a change of voters that only one node knows of': () => {
+  'a change of voters reaches only one node': () => {
     const stage = new ReplicaStage(2).submit(1, 'a').reach(2).voters(2, 2).rings([1], [2]).submit(2, 'b')
     // If 2 went on alone, and died, 1 would not know.
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2', '2: a, waits for voters 1'])
@@ -115,7 +115,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2: a b'])
   },
 
-  'a replica that dies while it gives its state to the others': () => {
+  'a replica dies while it sends its snapshot to the others': () => {
     const stage = new ReplicaStage(4, 3).submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3], [4])
     // Node 1 has the best log, because only it contains 'b', which was not acknowledged.
     stage.reform([1, 2, 3]).until(() => stage.program(2).core.isReceiving && stage.program(3).core.isReceiving)
@@ -123,7 +123,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['2 3: a', '4: a, waits for voters 1 2 3'])
   },
 
-  'two replicas on a node, of which one has what was committed': () => {
+  'only one of two replicas on a node has the committed commands': () => {
     const stage = new ReplicaStage(3)
       .kill(3)
       .settle()
@@ -142,7 +142,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.equal(others, '2/2 3: a, waits for memory 1 2')
   },
 
-  'messages behind a gap': () => {
+  'messages are delivered after a gap in the sequence': () => {
     const stage = new ReplicaStage(3).submit(1, 'a')
     const { log } = stage.program(1).core.memory
     const { length } = log.point
@@ -153,7 +153,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.equal(stage.shown.length, 1)
   },
 
-  'a command that reaches only its sender': () => {
+  'a command reaches only its sender before a partition': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2, 3]).submit(2, 'c')
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a c'])
     // The others have since removed node 1. Its pending command, such as a lock request, may be stale, so it fails.
@@ -165,7 +165,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a c d e'])
   },
 
-  'a replica that alone has the best log': () => {
+  'only one replica has the latest log, and the others cannot catch up': () => {
     const stage = new ReplicaStage(3)
     for (const node of [2, 3]) stage.kill(node).settle().start(node, { backlogBytes: 0 })
     stage.submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3])
@@ -181,7 +181,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.equal(stage.shown.length, 1)
   },
 
-  'a log that is longer, and one of a later term': () => {
+  'a longer log competes with a log of a later term': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').reach(1).submit(1, 'b', 'c', 'd', 'e').rings([1], [2, 3])
     stage.submit(2, 'f').rings([1, 2], [3])
     assert.equal(stage.shown[0], '1 2: a f')
@@ -189,7 +189,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a f'])
   },
 
-  'a new state of which only its founder knows': () => {
+  'the creator of the initial state is partitioned before any peer learns of it': () => {
     const stage = new ReplicaStage(3, 3, false)
     stage.until(() => stage.isSending(1, GroupMessage.OPEN))
     stage.reach(1).settle().rings([1], [2, 3])
@@ -199,7 +199,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a'])
   },
 
-  'a new state whose founder is cut off before others have it': () => {
+  'the creator of the initial state is partitioned during the state transfer': () => {
     const stage = new ReplicaStage(3, 3, false)
     stage.until(() => stage.isSending(1, GroupMessage.CHUNK)).rings([1], [2, 3])
     assert.deepEqual(stage.shown, ['1: nothing, waits for voters 2 3', '2 3: nothing, waits for nodes 1'])
@@ -207,7 +207,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a'])
   },
 
-  'a new state that its founder has given to nobody': () => {
+  'the other replicas restart before they have received the initial state': () => {
     const stage = new ReplicaStage(3, 3, false).kill(3)
     stage.until(() => stage.program(1).core.follows).rings([1], [2, 3])
     // None of the other nodes' current replicas witnessed the creation of the state.
@@ -215,7 +215,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a'])
   },
 
-  'a new state, and replicas that come later': () => {
+  'most replicas of a new cluster start late': () => {
     const stage = new ReplicaStage(5, 5, false).kill(3).kill(4).kill(5).settle()
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for voters 3 4 5'])
     // The later ones could not tell whether their nodes had committed something with 1.
@@ -223,7 +223,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3 4 5: a'])
   },
 
-  'a partitioned replica that asks what is committed': () => {
+  'a partitioned replica requests a read barrier': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b')
     const { core } = stage.program(1)
     assert.equal(core.sync(), core.sync(), 'one serves both')
@@ -234,7 +234,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'rings that count from the beginning again': () => {
+  'the ring sequence numbers are reset': () => {
     const stage = new ReplicaStage(3).rings([1, 2, 3]).submit(1, 'a').rings([1], [2, 3]).forgetRings()
     stage.rings([2, 3]).submit(2, 'b').rings([2], [3])
     // The term of 2 and 3 has a lower number than that of 1, and is later.
@@ -242,7 +242,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'a power cut, and disks that are slow': () => {
+  'the power fails while disks are slow': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(2, 3).submit(1, 'b')
     // All nodes have the command, but only one has it on disk.
     assert.deepEqual(stage.shown, ['1 2 3: a'])
@@ -252,32 +252,32 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1: a b, waits', '2 3: a b c'])
   },
 
-  'a state that is given to replicas whose disks are slow': () => {
+  'a snapshot is sent to replicas with slow disks': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(2, 3).kill(2).kill(3).submit(1, 'b')
     // Without the recent entries, they get a snapshot.
     stage.program(1).core.memory.recent.clear()
     assert.deepEqual(stage.start(2).start(3).shown, ['1 2 3: a'])
   },
 
-  'a replica that comes back with the very log with which the term opened': () => {
+  'a replica returns with exactly the log from which the current term started': () => {
     const stage = durable(3).submit(1, 'a').kill(3).rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2: a'])
     stage.start(3).submit(1, 'b')
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'a replica that comes when a term is open, and hears a second opening of it': () => {
+  'a replica joins a running term and receives a second start message for it': () => {
     // Node 3 has the earlier log, without 'b'.
     const stage = durable(3).submit(1, 'a').cutPower(3).kill(3)
     assert.deepEqual(openTwice(stage, 0).submit(1, 'c').shown, ['1 2 3: a b c'])
   },
 
-  'a replica that comes when a term is open, and hears an opening of another era': () => {
+  'a replica joins a running term and receives a start message of another epoch': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').kill(3)
     assert.deepEqual(openTwice(stage, 1).submit(1, 'c').shown, ['1 2 3: a b c'])
   },
 
-  'a majority that restarts while the last one gives its state': () => {
+  'a majority restarts while the remaining replica is sending its snapshot': () => {
     const stage = new ReplicaStage(4, 3, true, true).submit(1, 'a').kill(4).settle()
     const donor = stage.program(1)
     const { finishSnapshot } = donor
@@ -289,7 +289,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.settle().shown, ['1 2 3 4: a b c'])
   },
 
-  'a voter that starts in an empty directory, and in its old one again': () => {
+  'a voter starts with an empty state directory, and later with its old one': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(3).kill(2).settle().start(2, { isEmpty: true }).submit(1, 'b')
     // If 2 counted, 3 would have to know, for it may meet the old directory of 2.
     assert.deepEqual(stage.shown, ['1 2 3: a'])
@@ -299,7 +299,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.ok(stage.shown.includes('3: a b, waits for memory 1 2'))
   },
 
-  'a ring whose number is given again, for a disk was too slow': () => {
+  'a ring number is reused because a slow disk did not store it': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(3).rings([1], [2, 3]).rings([2, 3]).rings([2, 3])
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a, waits for disk 1 3'])
     // 3 does not know any more in which rings it was. A term of 2 would be later than that of 1 and 3.
@@ -307,7 +307,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'a voter that is added while its directory does not count yet': () => {
+  'a voter is added before its state directory has been registered': () => {
     const stage = new ReplicaStage(2, 1, true, true).submit(1, 'a').kill(2).findOldDirectory(2).settle()
     const { core } = stage.listen(2, 1).stop(2, false).program(1)
     stage.until(
@@ -318,7 +318,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.submit(1, 'b').shown, ['1 2: a b'])
   },
 
-  'two voters, of which one has lost its disk': () => {
+  'one of two voters loses its disk': () => {
     const stage = durable(2).submit(1, 'a').kill(2).settle().start(2, { isEmpty: true }).submit(2, 'b')
     assert.deepEqual(stage.shown, ['1 2: a b'])
     // After a restart, 1 is not sure: it may have started in an old directory.

@@ -15,7 +15,7 @@ const DELAY = 200
 const ROUNDS = 20
 
 export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models?: number) => void>> = {
-  'members that come, go and stop in any order': (firstSeed = 1, models = MODELS) => {
+  'members join, leave and freeze in random order': (firstSeed = 1, models = MODELS) => {
     for (let seed = firstSeed; seed < firstSeed + models; seed++) {
       try {
         new ViewModel(seed).run()
@@ -26,7 +26,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     }
   },
 
-  'a view that a replica misses': () => {
+  'a replica misses a view change': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').kill(3).settle()
     const program = stage.program(2)
     const { handleNext } = program
@@ -43,7 +43,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'messages of a replica that take long': () => {
+  'the messages of one replica are delayed': () => {
     const stage = new ReplicaStage(3).submit(1, 'a')
     const program = stage.program(3)
     const { take } = program
@@ -65,7 +65,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.ok(![...'cdef'].every(isExcludedAgain))
   },
 
-  'a command that all have, and only one knows': () => {
+  'all replicas have a command, but only one receives the confirmations': () => {
     const stage = new ReplicaStage(3).submit(1, 'a')
     stage.program(1).submit('b')
     stage.until(() => stage.isSending(2, ViewMessage.CONFIRM) && stage.isSending(3, ViewMessage.CONFIRM))
@@ -75,7 +75,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1: a b, waits for voters 2 3', '2 3: a b'])
   },
 
-  'a command that only one has when its node is cut off': () => {
+  'the only node that has a command is partitioned': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').reach(1)
     stage.program(1).submit('b')
     stage.until(() => stage.isSending(1, GroupMessage.COMMAND)).until(() => !stage.isSending(1, GroupMessage.COMMAND))
@@ -83,7 +83,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a'])
   },
 
-  'a command that a stopped program lacks': () => {
+  'a frozen replica misses a command': () => {
     const stage = new ReplicaStage(5).submit(1, 'a').rings([1, 2, 3], [4, 5])
     // 1 and 2 go on without 3, and are too few.
     stage.reach(1, 2).submit(1, 'b').settle()
@@ -92,7 +92,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1 2: a, waits for voters 3 4 5', '3 4 5: a c'])
   },
 
-  'a stopped program that remembers, and others that restart empty': () => {
+  'a frozen replica keeps its stale log while the others restart empty': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle().submit(1, 'c')
     assert.deepEqual(stage.shown, ['1 2: a b c', '3: a'])
     stage.kill(1).kill(2).settle().start(1).start(2).settle()
@@ -102,7 +102,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for memory 1 2', '3: a b, waits for memory 1 2'])
   },
 
-  'a stopped program, and another one of its node that has what was committed': () => {
+  'a frozen replica misses a command that a second replica on its node commits': () => {
     const stage = new ReplicaStage(3).start(2, { pid: 2 }).submit(1, 'a').stop(2).rings([1, 2], [3]).settle()
     assert.deepEqual(stage.submit(1, 'b').shown, ['1 2/2: a b', '2: a', '3: a, waits for voters 1 2'])
     stage.kill(2, 2).restart(1).stop(2, false).rings([1, 2, 3]).settle()

@@ -9,7 +9,7 @@ function withWitness(node: number): ReplicaStage {
 }
 
 export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
-  'two voters and a witness, which alone knows of the last command': () => {
+  'only a witness node can tell a stale replica that it lacks the last command': () => {
     const stage = withWitness(3).submit(1, 'a').rings([1, 3], [2]).submit(1, 'b')
     assert.deepEqual(stage.shown, ['1 3: a b', '2: a, waits for voters 1 3'])
     stage.rings([1], [2, 3])
@@ -22,7 +22,7 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'a witness that restarts, and a replica that was away': () => {
+  'a restarted witness node meets a stale replica': () => {
     const stage = withWitness(3).submit(1, 'a').rings([1, 3], [2]).submit(1, 'b').rings([1], [3]).restart(3)
     stage.rings([2, 3])
     assert.deepEqual(stage.shown, [
@@ -32,19 +32,19 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
     ])
   },
 
-  'a witness on the lowest node': () => {
+  'the witness, which stores no data, has the lowest node id': () => {
     const stage = withWitness(1).submit(2, 'a').restart(3).submit(3, 'b').rings([1, 3], [2]).submit(3, 'c')
     assert.deepEqual(stage.shown, ['1 3: a b c', '2: a b, waits for voters 1 3'])
     assert.equal(stage.rings([1, 2, 3]).shown.length, 1)
   },
 
-  'a witness that has more than was committed': () => {
+  'a witness node has seen uncommitted commands': () => {
     const stage = withWitness(3).submit(1, 'a').reach(3).submit(1, 'b').rings([1], [2], [3]).rings([2, 3])
     // If 'b' had been acknowledged, node 2 would have it too.
     assert.deepEqual(stage.submit(2, 'c').shown, ['1: a, waits for voters 2 3', '2 3: a c'])
   },
 
-  'a term of which only the witness knows': () => {
+  'only the witness node learns of a new term': () => {
     const stage = withWitness(3).submit(1, 'a').rings([1], [2], [3])
     const first = stage.program(1)
     const { take } = first
@@ -67,7 +67,7 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.submit(1, 'b').shown, ['1 2 3: a b'])
   },
 
-  'a witness that outlives all replicas': () => {
+  'all data replicas restart empty while the witness node keeps running': () => {
     const stage = withWitness(3).submit(1, 'a').kill(1).kill(2).settle().start(1).start(2)
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for memory 1 2', '3: a, waits for memory 1 2'])
     assert.deepEqual(stage.forceRecovery(1).submit(1, 'b').shown, ['1 2 3: b'])

@@ -6,20 +6,20 @@ import { SET_TRANSFERS, TRANSFERS } from './transfers.js'
 
 export const SESSION_RULES: readonly BrokenRule[] = [
   {
-    words: 'a write applies without its mark',
+    words: 'a write under a lock is applied without checking that the lock still authorises it',
     change: force('marked-write-needs-its-mark', true),
     fault: /transfer \d+ is lost/,
     focus: TRANSFERS,
   },
   {
-    words: 'a write under several locks needs only the last mark',
+    words: 'a write under several locks is checked against only the last lock',
     change: set('write-needs-every-mark', '($it).slice(-1)'),
     fault: /transfer \d+ is lost/,
     firstSeed: 32,
     focus: SET_TRANSFERS,
   },
   {
-    words: 'a holder of several locks places only the first mark',
+    words: 'a holder of several locks registers only the first lock for its writes',
     change: set('set-places-every-mark', '[await place(holders[0])]'),
     fault: /transfer \d+ is lost/,
     firstSeed: 18,
@@ -32,26 +32,26 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     focus: { services: ['maps'] },
   },
   {
-    words: 'a resume does not fence the old connection',
+    words: 'resuming a session does not fence its old connection',
     change: set('session-epoch-fences', 'session === undefined'),
     fault: /an earlier connection writes/,
   },
   {
-    words: 'a client counts its lease from the reply',
+    words: 'a client counts its lease from the reply instead of from its request',
     firstSeed: 425,
     change: set('session-lease-from-sending', 'performance.now()'),
     fault: /two holders/,
     focus: { services: ['locks'] },
   },
   {
-    words: 'ending a session releases its locks at once',
+    words: 'revoking a session releases its locks before its lease has expired',
     firstSeed: 20,
     change: rewrite('revocation-releases-nothing', 'this.#release([this.#remove(session)])'),
     fault: /two holders/,
     focus: { services: ['locks'], isTolerable: false },
   },
   {
-    words: 'an ended session can be renewed',
+    words: 'a revoked session can be renewed',
     change: force('revoked-session-is-unusable', false),
     fault: /an ended session is renewed/,
     focus: { isTolerable: false },
@@ -62,19 +62,19 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     fault: /expires within its lease/,
   },
   {
-    words: 'an expiry ignores a renewal that has overtaken it',
+    words: 'a session expires although its renewal was committed first',
     firstSeed: 36,
     change: set('renewal-voids-expiry', 'session ? $2 : $3'),
     fault: /expires within its lease/,
   },
   {
-    words: 'a departure or a timeout returns an attempt',
+    words: 'a job delivery is not counted as an attempt if the worker leaves or times out',
     change: force('attempt-returns-on-evidence', true),
     fault: /is delivered twice/,
     focus: { services: ['queues'] },
   },
   {
-    words: 'a server takes back a job that it has sent',
+    words: 'a server requeues a job that it has already sent to a worker',
     change: force('sent-job-keeps-attempt', true),
     fault: /is delivered twice|two holders|loses job/,
     focus: { services: ['queues'] },

@@ -60,7 +60,7 @@ function allNodes(size: number): number[] {
 
 function title({ kinds, ring }: Combination): string {
   const ours = kinds.filter(kind => kind !== 'c').length
-  return `a ring of ${ours} TypeScript and ${kinds.length - ours} C nodes (${kinds.join(', ')}) over ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}`
+  return `a ring of ${ours} TypeScript and ${kinds.length - ours} C nodes (in the order ${kinds.map(kind => (kind === 'c' ? 'C' : 'TS')).join(', ')}) over ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}`
 }
 
 export function describeCombination(combination: Combination): void {

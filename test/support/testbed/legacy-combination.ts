@@ -46,7 +46,10 @@ const SETTLE_MS = 20_000
 const FROZEN_MS = 3000
 
 export function describeLegacyCombination({ version, ours, ring, security, faults = 0 }: LegacyCombination): void {
-  const title = `a ring of corosync ${version} and our node (${ours} id, ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}, ${security}, ${ring.rrp ?? 'one ring'})`
+  const transport = `${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}`
+  const encryption = security === 'clear' ? 'unencrypted' : `${security} encryption`
+  const redundancy = ring.rrp ? `${ring.rrp} redundant rings` : 'no redundant ring'
+  const title = `a corosync ${version} ring in which our node has the ${ours} id (${transport}, ${encryption}, ${redundancy})`
   describe(title, { skip: legacySkip(version) }, () => {
     let testbed: Testbed
     let peers: (LegacyPeer | LegacyRingMember)[]

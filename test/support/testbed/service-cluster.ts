@@ -57,7 +57,7 @@ export function allC(kinds: readonly DaemonKind[]): readonly DaemonKind[] {
 export function ringTitle(kinds: readonly DaemonKind[]): string {
   if (kinds.every(kind => kind === 'c')) return 'C daemons'
   if (kinds.every(kind => kind === 'ours')) return 'our daemons'
-  return `daemons ${kinds.join(', ')}`
+  return `mixed daemons (${kinds.map(kind => (kind === 'c' ? 'C' : 'TypeScript')).join(', ')})`
 }
 
 /** The command line of a daemon, without its options. */

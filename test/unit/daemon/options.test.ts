@@ -40,7 +40,7 @@ const STARTS: readonly (readonly [string, Partial<DaemonOptions>])[] = [
 
 describe("the daemon's command-line parser", () => {
   for (const [line, expected] of STARTS) {
-    it(`accepts '${line}'`, () => {
+    it(`accepts the arguments '${line}'`, () => {
       const args = line.split(' ').filter(word => word !== '')
       assert.deepEqual(parseCommandLine(args), { kind: 'start', options: { ...none, ...expected } })
     })

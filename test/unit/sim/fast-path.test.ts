@@ -91,15 +91,15 @@ class Parked extends Rotation {
 }
 
 const HISTORIES: Record<string, (ring: Parked) => void> = {
-  'nothing in a loan to a member': ring => {
+  'nothing in a token loan to a member': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.borrow(ring.member, 4)
   },
-  'nothing in a loan to the representative after a round': ring => {
+  'nothing in a token loan to the representative after a liveness check': ring => {
     ring.round()
     ring.borrow(ring.lender)
   },
-  'nothing in a message that is safe by an acknowledgement': ring => {
+  'nothing in a message that is declared safe after a direct acknowledgement': ring => {
     ring.deliverOn(ring.lender, ring.member)
     ring.acknowledge(ring.member, 1)
     ring.safe.reached(ring.lender, 1)
@@ -116,42 +116,43 @@ const HISTORIES: Record<string, (ring: Parked) => void> = {
     ring.fast.entered(ring.member, 'gather')
     ring.acknowledge(ring.member)
   },
-  'F2 in a message without a loan': ring => ring.borrow(ring.member),
-  'F2 in a fifth frame': ring => {
+  'F2 in a message sent without the token or a loan': ring => ring.borrow(ring.member),
+  'F2 in a fifth frame sent on one token loan': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.borrow(ring.member, 5)
   },
-  'F2 in a loan that is used after a visit': ring => {
+  'F2 in a token loan that is used after the next token visit': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.pass(ring.member)
     ring.borrow(ring.member)
   },
-  'F2 in a loan of a token that has left': ring => {
+  'F2 in a loan of a token that has already been passed on': ring => {
     ring.fast.tokenLeft(ring.lender, ring.token.tokenSeq)
     ring.fast.lends(ring.lender, 2, 0)
   },
-  'F2 in a held token that is used without a round': ring => ring.borrow(ring.lender),
+  'F2 in a held token that is used without a preceding liveness check of all members': ring => ring.borrow(ring.lender),
   'F2 in a held token that is used while no datagram arrives': ring => {
     ring.round()
     ring.borrow(ring.lender, 1, false)
   },
-  'F3 in an aru that changes between two visits': ring => ring.fast.accepted(ring.member, { ...ring.token, aru: 1 }),
-  'F3 in messages that are freed outside a visit': ring => ring.fast.released(ring.lender),
+  'F3 in an aru that changes between two token visits': ring =>
+    ring.fast.accepted(ring.member, { ...ring.token, aru: 1 }),
+  'F3 in messages that are freed outside a token visit': ring => ring.fast.released(ring.lender),
   'F4 in a token that is held too long': ring => {
     ring.checker.at(HOLD_MS + 1)
     ring.fast.checkHold(ring.lender)
   },
-  'F5 in a round that completes on an earlier answer': ring => {
+  'F5 in a liveness check that completes on a reply to an earlier one': ring => {
     ring.acknowledge(ring.member)
     ring.fast.roundStarted(ring.lender, 1)
     ring.fast.roundCompleted(ring.lender, 1)
   },
-  'F5 in a round that was never started': ring => ring.fast.roundCompleted(ring.lender, 1),
+  'F5 in a liveness check that completes without having been started': ring => ring.fast.roundCompleted(ring.lender, 1),
 }
 
-describe("the simulator's checker of the Totem fast path (rules F1 to F5, and D8) finds", () => {
+describe("the simulator's checker of the Totem fast path, in which an idle ring lends out its token,", () => {
   for (const [title, write] of Object.entries(HISTORIES)) {
-    it(title, () => {
+    it(`finds ${title.replace(/^nothing/, 'no violation').replace(/^[A-Z]\d/, 'a violation of rule $&')}`, () => {
       const ring = new Parked()
       write(ring)
       const found = ring.checker.violations.map(({ property }) => property)

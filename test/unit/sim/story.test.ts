@@ -97,7 +97,7 @@ describe("a failure declaration in the simulator's event log", () => {
     [{ kind: 'failedToReceive' }, 'declares itself failed: it misses messages that the others have received'],
   ]
   for (const [event, text] of cases) {
-    it(`includes its reason: ${event.kind}${event.kind === 'heldForFailed' ? ` ${event.because}` : ''}`, () => {
+    it(`includes its reason, as in "${text}"`, () => {
       assert.deepEqual(told([[7, 1, totem(event)]]), [`7 1 ${text}`])
     })
   }

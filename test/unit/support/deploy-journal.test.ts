@@ -25,7 +25,7 @@ describe('the data loss checker of the rolling deployment tests', () => {
     [['lock', 11, 100, 300], /^1 fencing tokens/],
   ]
   for (const [line, violation] of faults) {
-    it(`reports a violation for the journal entry ${line.join(' ')}`, () =>
+    it(`reports a violation for the journal entry '${line.join(' ')}'`, () =>
       assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
   }
 

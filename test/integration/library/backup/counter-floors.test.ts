@@ -59,7 +59,7 @@ describe('fencing tokens', () => {
     [[1, 2, 3], YEAR_MS],
     [[1, 2, 3], -YEAR_MS],
   ] as const) {
-    it(`keep increasing across repeated restores (${nodes.length} voters, a clock is off by ${errorMs} ms)`, () => {
+    it(`keep increasing across repeated restores (voters: ${nodes.length}, clock error: ${errorMs} ms)`, () => {
       const fixture = new TokenFixture(nodes)
       return fixture.play(async () => {
         await fixture.grant()

@@ -23,8 +23,16 @@ it('a call that waits for several locks fails when its node closes, and leaves n
   await cluster.advanceUntil(cluster.node(2).lock('a', { waitMs: 3000 }))
 })
 
+const CLIENTS = {
+  local: 'an embedded node',
+  remote: 'a client of a coordination server',
+  submitting: 'a client of a 0.1.0 server',
+  replicating: 'a client of a server older than 0.1.0',
+  tls: 'a TLS network client',
+}
+
 for (const kind of STORE_KINDS) {
-  describe(`the coordination API of a client of kind '${kind}'`, { timeout: 600_000 }, () => {
+  describe(`the coordination API of ${CLIENTS[kind]}`, { timeout: 600_000 }, () => {
     const stores = new StoreCluster(kind)
     before(() => stores.start())
     after(() => stores.close())

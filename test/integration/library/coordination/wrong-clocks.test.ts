@@ -69,7 +69,7 @@ class ClockFixture extends Fixture {
 for (const year of WRONG_YEARS) {
   describe(`the coordination services with a wall clock in the year ${year}`, () => {
     for (const kind of ['embedded', 'server'] as const) {
-      it(`work if all nodes have that clock, and after it is corrected: ${kind}`, () => {
+      it(`work if all nodes have that clock, and after it is corrected (${kind})`, () => {
         const fixture = new ClockFixture({ kind, isAgreedOnly: kind === 'server' })
         fixture.setClocks(year)
         return fixture.play(async () => {
@@ -83,7 +83,7 @@ for (const year of WRONG_YEARS) {
     }
 
     for (const isDurable of [true, false]) {
-      it(`work if one node joins with that clock, and after it has left: ${isDurable ? 'on disk' : 'in memory'}`, () => {
+      it(`work if one node joins with that clock, and after it has left (state ${isDurable ? 'on disk' : 'in memory'})`, () => {
         const fixture = new ClockFixture({ isDurable })
         const [wrong, ...others] = fixture.hosts
         return fixture.play(async () => {
@@ -108,7 +108,7 @@ for (const year of WRONG_YEARS) {
     }
 
     for (const nodes of [[1], [1, 2, 3]]) {
-      it(`work if the nodes ${nodes} always boot with that clock, and it is corrected while they run`, () => {
+      it(`work if the nodes [${nodes}] always boot with that clock, and it is corrected while they run`, () => {
         const fixture = new ClockFixture({ nodes })
         return fixture.play(async () => {
           await fixture.assertServices()

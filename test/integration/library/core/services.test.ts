@@ -25,7 +25,7 @@ async function alone(votequorum: boolean): Promise<NodeDescription> {
 }
 
 for (const engine of ['native', 'dgram'] as const) {
-  describe(`the services of an embedded node, engine ${engine}`, () => {
+  describe(`the services of an embedded node on the ${engine} engine`, () => {
     let cluster: Cluster
 
     before(async () => {
@@ -34,7 +34,7 @@ for (const engine of ['native', 'dgram'] as const) {
     after(() => cluster?.close())
 
     for (const [name, check] of Object.entries(serviceChecks))
-      it(`pass the API check for ${name}`, () => check(cluster))
+      it(`pass the API conformance test '${name}'`, () => check(cluster))
 
     it('report the cluster name and the local node', async () => {
       assert.deepEqual(await cluster.cmap.get('totem.cluster_name'), { type: 'str', value: 'embedded' })
@@ -69,7 +69,7 @@ for (const engine of ['native', 'dgram'] as const) {
     })
   })
 
-  describe(`an embedded node without a quorum provider, engine ${engine}`, () => {
+  describe(`an embedded node without a quorum provider, on the ${engine} engine,`, () => {
     it('has no votequorum service, and ends its trackers when it closes', async () => {
       const cluster = await startNode({ config: await alone(false), engine })
       assert.equal(await cluster.quorum.hasProvider(), false)

@@ -63,7 +63,7 @@ describe('an encryption setting that would have no effect', () => {
     ['totem.key', 'key', {}, { totem: ENCRYPTED }],
   ]
   for (const [i, [path, setting, fields, options]] of cases.entries()) {
-    it(`is refused, naming the correct location: ${path} (${i})`, async () => {
+    it(`is refused at ${path}, with an error that names the correct location (case ${i})`, async () => {
       const lines = (await refusalOf(fields, options)).split('\n')
       assert.equal(lines[lines.indexOf(`${path} has no effect`) + 2], `    help: move it to config.totem.${setting}`)
     })

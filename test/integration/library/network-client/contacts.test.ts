@@ -38,7 +38,7 @@ threading.Event().wait()`
 
 const CLIENTS = {
   'the Node.js client': { command: [process.execPath, '--input-type=module', '-e', NODE], options: {}, connections: 1 },
-  'the lease thread': {
+  "the client's lease renewal thread": {
     command: [process.execPath, '--input-type=module', '-e', NODE],
     options: { maxBlockedMs: 600_000 },
     connections: 2,
@@ -299,7 +299,7 @@ describe('server discovery and settings reload in network clients', { concurrenc
   }
 
   it('servers learned by the lease renewal thread reach the main thread, which has only older lists', async t => {
-    const site = new Site(t, 'the lease thread')
+    const site = new Site(t, "the client's lease renewal thread")
     const [a, b, c] = [await site.server(), await site.server(), await site.server()]
     site.writeFile([a])
     await site.start(a)

@@ -310,7 +310,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     [false, true, 30],
     [false, false, 11],
   ] as const) {
-    it(`gets ${expected} callbacks for a burst of 30 events with ${JSON.stringify({ absorbBursts, blocking })}`, async t => {
+    it(`gets ${expected} callbacks for a burst of 30 events with the options ${JSON.stringify({ absorbBursts, blocking })}`, async t => {
       const { subscriber, cpg, cluster } = start(t)
       // Limits the backlog to 10 events.
       t.mock.method(cluster.cmap, 'get', async () => ({ value: 10 }))

@@ -102,8 +102,12 @@ describe('pipelined checkpoint writes', () => {
     assert.equal(submit.callCount(), 2)
   })
 
-  for (const options of [{ mode: sa.SA_CKPT_WR_ALL_REPLICAS }, { value: 'no' }, { isOld: true }]) {
-    it(`are not used with ${JSON.stringify(options)}`, async t => {
+  for (const [condition, options] of [
+    ['the checkpoint is created with SA_CKPT_WR_ALL_REPLICAS', { mode: sa.SA_CKPT_WR_ALL_REPLICAS }],
+    ['pipelining is switched off', { value: 'no' }],
+    ['the client library has not enabled them', { isOld: true }],
+  ] as const) {
+    it(`are not used if ${condition}`, async t => {
       const { writer, stall } = await start(t, options)
       stall()()
       assert.equal(await writer.write(0, 'a'), sa.SA_AIS_ERR_INTERRUPT)

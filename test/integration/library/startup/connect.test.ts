@@ -75,7 +75,7 @@ describe('a client of a daemon', { skip }, () => {
   })
 
   for (const [name, check] of Object.entries(serviceChecks))
-    it(`passes the API check for ${name}`, () => check(cluster))
+    it(`passes the API conformance test '${name}'`, () => check(cluster))
 
   it('receives the joins, leaves and messages of CPG group members', async () => {
     const group = await cluster.cpg.join('g')

@@ -78,7 +78,7 @@ async function messages(group: Group, count: number): Promise<Uint8Array[]> {
 
 describe('an embedded node with recording enabled', () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`writes a recording that passes the protocol checks, engine ${engine}`, async () => {
+    it(`writes a recording that passes the protocol checks (${engine} engine)`, async () => {
       const { status, report } = await recordedAlone(engine)
       assert.equal(status, 0, report)
       assert.match(report, /^engines of node 1\n {2}B1 +no invention +kept +[1-9]/)
@@ -291,7 +291,7 @@ describe('an embedded node', () => {
   })
 
   for (const engine of ['native', 'dgram'] as const) {
-    it(`fails to start, with the reason, if it cannot store its ring id (${engine})`, async () => {
+    it(`fails to start, with the reason, if it cannot store its ring id (${engine} engine)`, async () => {
       const describeNode = describeNodes(1, await freePort())
       const stateDir = join(directory, 'nowhere')
       await assert.rejects(
@@ -337,7 +337,7 @@ describe('a process with an embedded node', () => {
     ['wait', 'SIGINT', 'dgram', 'SIGINT'],
     ['handle', 'SIGTERM', 'native', 9],
   ] as const) {
-    it(`leaves the ring on ${signal}, and exits with ${expected} (${how}, ${engine})`, async () => {
+    it(`leaves the ring on ${signal}, and exits with ${expected} (application behaviour: ${how}; ${engine} engine)`, async () => {
       const { one, child } = await other(how, engine)
       try {
         await child.until(/ready/)
@@ -365,7 +365,7 @@ describe('a process with an embedded node', () => {
   })
 
   for (const engine of ['native', 'dgram']) {
-    it(`exits by itself after closing its cluster (${engine})`, async () => {
+    it(`exits by itself after closing its cluster (${engine} engine)`, async () => {
       const { one, group, child } = await other('close', engine)
       try {
         const ended = await child.ended
@@ -428,7 +428,7 @@ describe('the resources of an embedded node', () => {
   })
 
   for (const engine of ['native', 'dgram'] as const) {
-    it(`are released when the thread that started it is terminated (${engine})`, async () => {
+    it(`are released when the thread that started it is terminated (${engine} engine)`, async () => {
       const config = describeNodes(1, await freePort())(1)
       const library = import.meta.resolve('corosync-ts')
       const program = `const { parentPort, workerData } = require('node:worker_threads')

@@ -137,7 +137,7 @@ describe('the IPC server', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  describe('survives a client that truncates', () => {
+  describe('survives a client that truncates the shared memory file of', () => {
     let cutOff = 0
     for (const ring of RINGS) {
       for (const file of FILES) {

@@ -42,14 +42,14 @@ describe('the buffer guards of the decoder fuzz tests', () => {
 describe('decoding of corrupt wire messages', () => {
   for (const decoder of DECODERS) {
     const { name, sample, payloadAt = sample.length } = decoder
-    it(`rejects every truncation of ${name}`, () => {
+    it(`rejects every truncation of the sample message '${name}'`, () => {
       assert.equal(decodeGuarded(decoder, sample), true)
       for (let length = 0; length < sample.length; length++) {
         assert.equal(decodeGuarded(decoder, sample, length), length >= payloadAt, `at ${length}`)
       }
     })
 
-    it(`does not crash on any single-byte change to ${name}`, () => {
+    it(`does not crash on any single-byte change to the sample message '${name}'`, () => {
       const bytes = Uint8Array.from(sample)
       let refused = 0
       for (let at = 0; at < bytes.length; at++) {

@@ -429,7 +429,7 @@ describe('a persistent link failure between two nodes', () => {
       [3, 2],
     ],
   ] as [number, number][][]) {
-    it(`causes one membership change, and another when it heals: ${pairs.join(' and ')}`, () => {
+    it(`causes one membership change, and another when it heals (cut node pairs: ${pairs.join(' and ')})`, () => {
       const { network, members } = form([1, 2, 3])
       const before = members.map(regular)
       cut(network, ...pairs)

@@ -22,9 +22,9 @@ async function linesBetween(name: string, first: string, last = '== the faults e
   return lines.slice(from, to + 1)
 }
 
-describe('in the failover simulation', () => {
+describe('in a simulation of service failover,', () => {
   for (const { title, name, notes } of Object.values(NAMED_CASES)) {
-    it(`${title} (scenario ${name})`, async () =>
+    it(`${title} (scenario id: ${name})`, async () =>
       assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
   }
 

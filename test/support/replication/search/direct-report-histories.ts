@@ -79,7 +79,7 @@ function withFlippedBit(code: ReplicaCode, at: number): ReportScript {
 }
 
 export const DIRECT_REPORT_HISTORIES = {
-  'writes order nothing but their commands, and one report a second': (code: ReplicaCode) =>
+  'only commands, and one acknowledgement a second, pass through the ring': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .assertSent(['COMMAND 1', ...fromAll('DIRECT_STORED')])
@@ -91,10 +91,10 @@ export const DIRECT_REPORT_HISTORIES = {
       .wait(3)
       .assertSent([]),
 
-  'a commit in memory sends only its command, and one report a second': (code: ReplicaCode) =>
+  'an in-memory commit sends only its command, plus one acknowledgement a second': (code: ReplicaCode) =>
     new ReportScript(code, locks).run('write 1').assertSent(['COMMAND 1']).wait(3).assertSent(fromAll('STORED')),
 
-  'a replica whose disk is behind sends a report or a checksum, not both': (code: ReplicaCode) =>
+  'a replica whose disk lags sends an acknowledgement or a checksum, not both': (code: ReplicaCode) =>
     new ReportScript(code, locks)
       .run('write 1')
       .run('pause disk 3', 'write 1')
@@ -104,7 +104,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .wait(3)
       .assertSent(['CHECKSUM 3']),
 
-  'a flush gets the reports at once, even from a disk that is late': (code: ReplicaCode) =>
+  'a flush gets the acknowledgements without waiting for a timer, even from a slow disk': (code: ReplicaCode) =>
     new ReportScript(code, locks)
       .run('pause disk 2', 'write 1')
       .give(1, 'flush')
@@ -112,7 +112,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('resume disk 2')
       .assertSent(['STORED 2']),
 
-  'a probe of the voters asks for the reports once': (code: ReplicaCode) =>
+  'a probe of the voters requests their acknowledgements only once': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .forgetSent()
@@ -120,7 +120,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .give(1, 'probe')
       .assertSent(['STORED_REQUEST 1', ...fromAll('STORED')]),
 
-  'reports that the engine has ordered are not repeated': (code: ReplicaCode) =>
+  'acknowledgements that already went through the ring are not repeated': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('direct: switch', 'write 1')
       .assertApplied(1, 'a b ')
@@ -128,7 +128,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .wait(2)
       .assertSent([]),
 
-  'a replica that has lost reports asks for ordered ones': (code: ReplicaCode) =>
+  'a replica requests lost acknowledgements through the ring': (code: ReplicaCode) =>
     storedByTwo(code)
       .inFlight(1, onlyFrom(1))
       .run('resume direct 1')
@@ -139,14 +139,14 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('write 1')
       .assertSent(['COMMAND 1', 'DIRECT_STORED 1', 'DIRECT_STORED 2']),
 
-  'so does a replica without a directory that has lost all of them': (code: ReplicaCode) =>
+  'a diskless replica that has lost all acknowledgements requests them through the ring': (code: ReplicaCode) =>
     new ReportScript(code, { ...maps, nonVoter: 3, diskless: 3 })
       .run('write 1')
       .run('pause direct 3', 'write 1')
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
 
-  'a replica whose disk has failed asks for ordered reports': (code: ReplicaCode) =>
+  'a replica whose disk has failed requests acknowledgements through the ring': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .give(3, 'disk error')
@@ -154,7 +154,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
 
-  'a replica whose own report the engine has ordered asks for ordered reports': (code: ReplicaCode) =>
+  'a replica whose own acknowledgement went through the ring requests the others that way too': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .run('pause direct 3', 'pause disk 3', 'write 3')
@@ -162,7 +162,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
 
-  'so does a replica whose term is not steady when its timer expires': (code: ReplicaCode) =>
+  'a replica requests missing acknowledgements on a timeout even if its term is not stable': (code: ReplicaCode) =>
     storedByTwo(code, voters)
       .run('pause send 2', '1 toggles voter 3')
       .run('resume direct 1')
@@ -170,7 +170,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 1')
       .assertSent(['STORED_REQUEST 1']),
 
-  'a replica that has no checksum from a frozen one counts direct reports': (code: ReplicaCode) =>
+  'a replica counts them even if a frozen peer has sent no log checksum': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('kill 3')
       .wait(2)
@@ -180,7 +180,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('write 3')
       .assertApplied(3, 'a b '),
 
-  'a replica that has no checksum from one without a directory can flush': (code: ReplicaCode) =>
+  'a replica can flush even if a diskless peer has sent no log checksum': (code: ReplicaCode) =>
     new ReportScript(code, { ...locks, nodes: [1, 2, 3, 4], nonVoter: 4, diskless: 4 })
       .run('kill 3')
       .wait(2)
@@ -199,7 +199,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('pause disk 2', 'write 1')
       .assertSent(['OPEN 1'], /OPEN/),
 
-  'a failed disk causes a takeover without a write': (code: ReplicaCode) =>
+  'a failed disk causes a takeover even if no write is pending': (code: ReplicaCode) =>
     new ReportScript(code, twoNodes)
       .run('write 1')
       .run('pause disk 2')
@@ -207,20 +207,20 @@ export const DIRECT_REPORT_HISTORIES = {
       .give(2, 'disk error')
       .assertSent(['OPEN 1'], /OPEN/),
 
-  'an ordered report and a direct one are a majority': (code: ReplicaCode) =>
+  'one acknowledgement through the ring and one direct one add up to a majority': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('pause disk 2', 'pause disk 3', 'write 1')
       .run('direct: switch', 'resume disk 2')
       .assertApplied(1, 'a b '),
 
-  'a late report does not replace a longer one': (code: ReplicaCode) =>
+  'a delayed acknowledgement does not override one that covers more of the log': (code: ReplicaCode) =>
     storedByTwo(code)
       .run('write 1')
       .inFlight(1, reports => [...onlyFrom(2)(reports).toReversed(), ...onlyFrom(1)(reports)])
       .run('resume direct 1')
       .assertApplied(1, 'a b c '),
 
-  'reports that overtake their entry count only when it is safe': (code: ReplicaCode) =>
+  'acknowledgements that overtake their entry count only once all nodes have received it': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('pause read 3', 'pause disk 3', 'write 1')
       .run('resume read 3')
@@ -228,14 +228,16 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('resume disk 3')
       .assertApplied(3, 'a b '),
 
-  'a report with another checksum does not count': (code: ReplicaCode) => withFlippedBit(code, CHECKSUM_AT),
+  'an acknowledgement with a different log checksum is ignored': (code: ReplicaCode) =>
+    withFlippedBit(code, CHECKSUM_AT),
 
-  'a report of another directory does not count': (code: ReplicaCode) => withFlippedBit(code, DIRECTORY_INCARNATION_AT),
+  'an acknowledgement from a different state directory is ignored': (code: ReplicaCode) =>
+    withFlippedBit(code, DIRECTORY_INCARNATION_AT),
 
-  'a disk error voids the reports in flight': (code: ReplicaCode) =>
+  'a disk error invalidates the acknowledgements in flight': (code: ReplicaCode) =>
     storedByTwo(code).give(2, 'disk error').run('resume direct 1').assertApplied(1, 'a '),
 
-  'a report from before a restart does not count, and does not unseat the new process': (code: ReplicaCode) =>
+  'an acknowledgement from before a restart is ignored, and does not evict the new process': (code: ReplicaCode) =>
     storedByTwo(code)
       .run('kill 2')
       .run('start 2', 'resume disk 3')
@@ -245,23 +247,23 @@ export const DIRECT_REPORT_HISTORIES = {
       .assertSent(['COMMAND 1', 'DIRECT_STORED 1', 'DIRECT_STORED 2'])
       .assertApplied(1, 'a b c '),
 
-  'a replica that closes repeats its last report in order': (code: ReplicaCode) =>
+  'a closing replica repeats its last acknowledgement through the ring': (code: ReplicaCode) =>
     storedByTwo(code).inFlight(1, onlyFrom(1)).run('resume direct 1').give(2, 'depart').assertApplied(1, 'a b '),
 
-  'a slow disk reports the opening of a term in order': (code: ReplicaCode) =>
+  'a replica with a slow disk acknowledges the start of a term through the ring': (code: ReplicaCode) =>
     new ReportScript(code, maps).run('pause disk 3', 'ring 123 safe').run('resume disk 3').assertServing(2),
 
-  'reports are ordered during a change of voters': (code: ReplicaCode) =>
+  'acknowledgements fall back to the ring during a change of voters': (code: ReplicaCode) =>
     new ReportScript(code, voters)
       .run('pause disk 2', 'pause disk 3', '1 toggles voter 3')
       .forgetSent()
       .run('write 1')
       .assertSent(['COMMAND 1', 'STORED 1']),
 
-  'a report that arrives during a change of voters does not count': (code: ReplicaCode) =>
+  'a direct acknowledgement that arrives during a change of voters is ignored': (code: ReplicaCode) =>
     storedByTwo(code, voters).run('pause send 2', '1 toggles voter 3').run('resume direct 1').assertApplied(1, 'a '),
 
-  'reports are ordered during a transfer': (code: ReplicaCode) =>
+  'acknowledgements fall back to the ring during a state transfer': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('kill 3')
       .move('start 3')
@@ -271,10 +273,10 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('write 1')
       .assertSent(['COMMAND 1', 'STORED 1', 'STORED 2']),
 
-  'reports are ordered beside a C daemon': (code: ReplicaCode) =>
+  'acknowledgements fall back to the ring if a member runs the C daemon': (code: ReplicaCode) =>
     new ReportScript(code, { ...maps, agreed: [3] }).run('write 1').assertSent(fromAll('STORED'), /STORED/),
 
-  'a late report is not confirmed as a message of the view': (code: ReplicaCode) =>
+  "a late direct acknowledgement is not confirmed as one of the view's ordered messages": (code: ReplicaCode) =>
     new ReportScript(code, { ...maps, agreed: [3] })
       .run('kill 3')
       .run('ring 123 safe')

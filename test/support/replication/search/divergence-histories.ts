@@ -65,28 +65,26 @@ export function playMixedDisks(code: ReplicaCode, mode: Mode, seed: number): voi
 }
 
 export const DIVERGENCE_HISTORIES = {
-  'two equal logs continue although the third is longer': (code: ReplicaCode) => {
+  'two equal logs outvote a third that is longer': (code: ReplicaCode) => {
     const cluster = withOddDisk(code, maps, 1, 'VWXYZ').start([1, 2])
     cluster.assertOutcomes('waits for diverged', 'waits for diverged', 'stopped')
     cluster.start([3]).write(2, 'e').assertOutcomes('halted', 'serves abcde', 'serves abcde')
     assert.equal(cluster.storedStateOf(1), 'aVWXYZ')
   },
 
-  'two equal logs continue although the third has other entries that it does not know to be committed': (
-    code: ReplicaCode,
-  ) => {
+  'two equal logs outvote a third whose differing entries are not known to be committed': (code: ReplicaCode) => {
     const odd = new DivergedCluster([code], maps).run('pause disk 2', 'pause disk 3').write(1, 'VWXYZ')
     const cluster = runOf(code, maps, 2, 'bcd').takeDisk(1, odd.stop([1, 2, 3], 'kill'))
     cluster.start([1, 2, 3]).assertOutcomes('serves abcd', 'serves abcd', 'serves abcd')
   },
 
-  'two equal logs continue although the third is that of the open term': (code: ReplicaCode) => {
+  'two equal logs outvote a third that belongs to the running term': (code: ReplicaCode) => {
     const others = runOf(code, maps, 1, 'bcd')
     const cluster = new DivergedCluster([code], maps).write(2, 'VWXYZ').stop([1, 3])
     cluster.takeDisk(1, others).takeDisk(3, others).start([1, 3]).assertOutcomes('serves abcd', 'halted', 'serves abcd')
   },
 
-  'two equal logs continue although the third has committed in a later term': (code: ReplicaCode) => {
+  'two equal logs outvote a third that has committed in a later term': (code: ReplicaCode) => {
     const mixed = () => {
       const odd = new DivergedCluster([code], maps).newRing().write(2, 'XY').stop([1, 2, 3]).newRing()
       const others = runOf(code, maps, 1, 'bcd')
@@ -97,13 +95,13 @@ export const DIVERGENCE_HISTORIES = {
     cluster.start([2]).assertOutcomes('serves abcd', 'serves abcd', 'halted')
   },
 
-  'a log from before the difference does not decide between two others': (code: ReplicaCode) => {
+  'a log that ends before the divergence does not break the tie between two others': (code: ReplicaCode) => {
     const cluster = new DivergedCluster([code], maps).newRing().write(2, 'XY').stop([1, 2, 3]).newRing()
     cluster.takeDisk(1, runOf(code, maps, 1, 'bcd')).takeDisk(3, runOf(code, maps, 1, ''))
     cluster.start([1, 2, 3]).assertOutcomes('waits for diverged', 'waits for diverged', 'waits for diverged')
   },
 
-  'three equal logs continue beside two that also differ from each other': (code: ReplicaCode) => {
+  'three equal logs outvote two that also differ from each other': (code: ReplicaCode) => {
     const mode = onFiveNodes(maps)
     const cluster = withOddDisk(code, mode, 1, 'VWXYZ').takeDisk(2, runOf(code, mode, 3, 'pqrs'))
     cluster.move('start all').settle().assertOutcomes('halted', 'halted', 'serves abcd', 'serves abcd', 'serves abcd')
@@ -132,7 +130,7 @@ export const DIVERGENCE_HISTORIES = {
     cluster.move('start 2', 'start 3').newRing().assertOutcomes('serves abcde', 'halted', 'serves abcde')
   },
 
-  'a replica that follows the quorum does not take over from one that differs': (code: ReplicaCode) => {
+  'a replica that commits by cluster quorum does not take over from a diverged peer': (code: ReplicaCode) => {
     const cluster = new DivergedCluster([code], {
       ...locks,
       nodes: [1, 2],
@@ -143,14 +141,14 @@ export const DIVERGENCE_HISTORIES = {
     cluster.stop([2]).settle().start([2]).assertOutcomes('waits for diverged', 'waits for diverged')
   },
 
-  'a replica that has halted continues once the others have its log': (code: ReplicaCode) => {
+  'a halted replica resumes once the others have adopted its log': (code: ReplicaCode) => {
     const cluster = withOddDisk(code, maps, 2, 'XY').start([1, 3, 2]).stop([1, 3])
     const others = runOf(code, maps, 2, 'XY')
     cluster.takeDisk(1, others).takeDisk(3, others).newRing().start([1, 2, 3])
     cluster.assertOutcomes('serves aXY', 'serves aXY', 'serves aXY')
   },
 
-  'a replica that differs does not take the snapshot for another member': (code: ReplicaCode) => {
+  'a diverged replica does not install a snapshot meant for another member': (code: ReplicaCode) => {
     const mode = onFiveNodes(locks)
     const odd = runOf(code, mode, 2, 'XY')
     const cluster = new DivergedCluster([code], mode).write(1, 'bcd').stop([4, 5]).takeDisk(5, odd)
@@ -163,7 +161,7 @@ export const DIVERGENCE_HISTORIES = {
     cluster.settle().assertOutcomes('serves abcd', 'serves abcd', 'serves abcd', 'serves abcd', 'halted')
   },
 
-  'a replica in memory that has missed a command halts': (code: ReplicaCode) => {
+  'an in-memory replica that has missed a command halts': (code: ReplicaCode) => {
     new DivergedCluster([code], memory)
       .writeWithout(1, 2, 'b')
       .write(2, 'c')
@@ -179,7 +177,9 @@ export const DIVERGENCE_HISTORIES = {
       .assertOutcomes('halted', 'serves abc', 'serves ')
   },
 
-  'a report about another log commits nothing, and its uncommitted entries are replaced': (code: ReplicaCode) => {
+  'an acknowledgement for a different log commits nothing, and the uncommitted entries are replaced': (
+    code: ReplicaCode,
+  ) => {
     const cluster = new DivergedCluster([code], durable).run('pause disk 1', 'pause disk 2', 'pause disk 3')
     // Node 2 has `c` at the index of `b`. Node 1 has stored both when it gets that report.
     cluster

@@ -8,7 +8,7 @@ import { Script } from './script.js'
 const { durable, memory, siblings } = MODES
 
 export const JOINING_HISTORIES = {
-  'a replica that joins an open term and hears an old report has the write of that term': (code: ReplicaCode) =>
+  'a replica gets the writes of the running term even if it receives an outdated status report': (code: ReplicaCode) =>
     new Script([code], durable, 'restarted')
       .run('start 1', 'write 1')
       .move('start 3')
@@ -22,7 +22,7 @@ export const JOINING_HISTORIES = {
       .run('timeout 3', 'timeout 2')
       .finish(),
 
-  'a replica that returns after an overflow follows no OPEN that was sent before': (code: ReplicaCode) =>
+  'a replica that rejoins after a queue overflow ignores earlier start-of-term messages': (code: ReplicaCode) =>
     new Script([code], durable, 'restarted')
       .move('start all')
       .until(/^1: VIEW.*new: 1 2 3/)
@@ -40,7 +40,7 @@ export const JOINING_HISTORIES = {
       .run()
       .finish(),
 
-  'a replica that returns after an overflow is in no view that was opened before': (code: ReplicaCode) =>
+  'a replica that rejoins after a queue overflow enters no view from before the overflow': (code: ReplicaCode) =>
     new Script([code], memory, 'running')
       .move('ring 12|3 safe')
       .until(/^1: VIEW/)
@@ -49,7 +49,7 @@ export const JOINING_HISTORIES = {
       .run('resume send 2')
       .finish(),
 
-  'a replica that returns after an overflow enters no extension of an outdated view': (code: ReplicaCode) =>
+  'a replica that rejoins after a queue overflow is not added to an outdated view': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       // Node 1 extends the view for node 3, but does not send that yet. Node 2 steps in, and node 3 starts a new view.
       .run('pause send 1', 'overflow 3')
@@ -60,7 +60,9 @@ export const JOINING_HISTORIES = {
       .until(/^1: VIEW.*extended/)
       .finish(),
 
-  'a replica keeps a write that the holder of a takeover does not know to be committed': (code: ReplicaCode) =>
+  'a replica keeps a committed write even if the node that took over does not know of the commit': (
+    code: ReplicaCode,
+  ) =>
     new Script([code], MODES['two-node-locks'], 'running')
       .run('stall 1', 'write 2')
       .run('ring 1|2 lost', 'wake 1', 'pause disk 1')
@@ -79,7 +81,7 @@ export const JOINING_HISTORIES = {
       .run('write 1')
       .assertServing(0),
 
-  'a replica counts a holder that its donor had not heard from': (code: ReplicaCode) =>
+  'a new replica counts an up-to-date peer that the sender of its snapshot did not know of': (code: ReplicaCode) =>
     new Script([code], durable, 'restarted')
       .run('pause promise 1', 'pause promise 2', 'start 1', 'start 2')
       .run('resume promise 2')
@@ -111,7 +113,7 @@ export const JOINING_HISTORIES = {
       .run('timeout 1')
       .assertServing(0),
 
-  'a replica keeps its state while a second one on its node is in a view without a term': (code: ReplicaCode) =>
+  'a replica keeps its state while a second replica on its node has not yet joined a term': (code: ReplicaCode) =>
     new Script([code], siblings, 'running')
       .run('kill 1', 'kill 2b')
       .move('stall 2', 'stall 3', 'start 2b')
@@ -120,7 +122,7 @@ export const JOINING_HISTORIES = {
       .until(/^2: VIEW.*new: 2\)/)
       .finish(),
 
-  'an excluded replica keeps its state when an OPEN of an earlier view arrives': (code: ReplicaCode) =>
+  'an excluded replica keeps its state when a start-of-term message of an earlier view arrives': (code: ReplicaCode) =>
     new Script([code], siblings, 'running')
       .run('kill 1', 'kill 2b')
       .move('ring 123 safe')

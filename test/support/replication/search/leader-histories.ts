@@ -12,7 +12,7 @@ import { Script } from './script.js'
 const { durable, locks, memory, voters } = MODES
 
 export const LEADER_HISTORIES = {
-  'the others open a term if the winner of an election is frozen': (code: ReplicaCode) =>
+  'the other replicas start a term if the winner of an election is frozen': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       .move('ring 123 safe')
       .until(/^1: STATUS/)
@@ -24,10 +24,10 @@ export const LEADER_HISTORIES = {
       .run('check majority')
       .finish(),
 
-  'a restarted replica gets the state from another holder': (code: ReplicaCode) =>
+  'a restarted replica gets the state from a peer that is not frozen': (code: ReplicaCode) =>
     new Script([code], durable, 'running').run('kill 3').run('stall 1', 'start 3').run('check majority').finish(),
 
-  'a transfer restarts if its donor is frozen': (code: ReplicaCode) =>
+  'a state transfer restarts if its sender is frozen': (code: ReplicaCode) =>
     new Script([code], memory, 'running')
       .run('kill 3')
       .move('start 3')
@@ -36,7 +36,7 @@ export const LEADER_HISTORIES = {
       .wait(ELECTION_TIMEOUT_TICKS + 1)
       .assertServing(2),
 
-  'a term whose holders have all exited ends although a new member is frozen': (code: ReplicaCode) =>
+  'a term ends when all replicas with its log have exited, even if a new member is frozen': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       .run('kill 2')
       .run('kill 3', 'write 1')
@@ -51,7 +51,7 @@ export const LEADER_HISTORIES = {
       .run('start 1')
       .run('check majority'),
 
-  'a replica that has exited leaves the log, which releases its locks': (code: ReplicaCode) =>
+  'the exit of another replica is still recorded, which releases its locks': (code: ReplicaCode) =>
     new Script([code], { ...locks, nodes: [1, 2, 3, 3] }, 'running')
       .run('stall 1', 'kill 3b')
       .wait(ELECTION_TIMEOUT_TICKS + 1)
@@ -71,7 +71,7 @@ export const LEADER_HISTORIES = {
     }
   },
 
-  'the locks wait for their only copy in memory if the other nodes restart at once': (code: ReplicaCode) => {
+  'the lock service waits for its only in-memory copy if the other nodes restart together': (code: ReplicaCode) => {
     const script = new Script([code], locks, 'running')
       .run('pause disk 2', 'pause disk 3', 'write 1')
       .run('stall 1', 'kill 2', 'kill 3', 'start all')
@@ -91,14 +91,14 @@ export const LEADER_HISTORIES = {
     }
   },
 
-  'a change of voters completes': (code: ReplicaCode) =>
+  'a change of voters still completes': (code: ReplicaCode) =>
     new Script([code], voters, 'running')
       .run('stall 1', '2 toggles voter 1')
       .wait(ELECTION_TIMEOUT_TICKS + 1)
       .until(/^2: OPEN.*holders 2 3/)
       .finish(),
 
-  'a frozen leader with nothing to do causes no election': (code: ReplicaCode) =>
+  'a frozen leader causes no election while there is nothing to do': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       .run('stall 1', 'write 2')
       .wait(4 * ELECTION_TIMEOUT_TICKS)
@@ -113,7 +113,7 @@ export const LEADER_HISTORIES = {
       .wait(4 * ELECTION_TIMEOUT_TICKS)
       .assertUnsent(/STATUS/),
 
-  'the timeout doubles for donors that pause for each snapshot, and is reset later': (code: ReplicaCode) => {
+  'the election timeout doubles if each snapshot pauses its sender, and is reset later': (code: ReplicaCode) => {
     const script = new Script([code], memory, 'running').run('kill 3').move('start 3')
     const pause = () => script.until(/^1: MARKER/).run('stall 1')
     pause().wait(ELECTION_TIMEOUT_TICKS).move('wake 1')
@@ -128,13 +128,13 @@ export const LEADER_HISTORIES = {
       .assertServing(2)
   },
 
-  'a term in memory keeps committing if the others are no majority': (code: ReplicaCode) =>
+  'an in-memory term keeps committing if only a minority requests an election': (code: ReplicaCode) =>
     new Script([code], locks, 'running')
       .run('stall 1', 'kill 3')
       .wait(4 * ELECTION_TIMEOUT_TICKS)
       .assertServing(1),
 
-  'a forced recovery outlasts a pause of its only holder': (code: ReplicaCode) =>
+  'a forced recovery survives a pause of the only replica that has the state': (code: ReplicaCode) =>
     new Script([code], memory, 'running')
       .run('ring 23|1 safe')
       .run('kill 2', 'kill 3')

@@ -233,7 +233,7 @@ function counts(tally: Record<string, number>): string {
 
 describe('packets captured from corosync 3.x C nodes', () => {
   for (const { name, ...expected } of CAPTURES) {
-    it(`decode and re-encode to the same bytes (${name})`, () => {
+    it(`decode and re-encode to the same bytes (capture ${name})`, () => {
       const capture = loadCapture(name)
       assert.equal(capture.incomplete, 0)
       const messages = OVER_KNET.includes(name) ? totemOverKnet(capture) : totemOverUdp(capture)

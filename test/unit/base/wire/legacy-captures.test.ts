@@ -106,7 +106,7 @@ function encode(wire: WireGeneration, bytes: Uint8Array, out: Uint8Array, counts
 
 describe('datagrams captured from corosync 1.4 and 2.4 C nodes', () => {
   for (const [name, expected] of Object.entries(CAPTURES)) {
-    it(`decode and re-encode to the same bytes (${name})`, () => {
+    it(`decode and re-encode to the same bytes (capture ${name})`, () => {
       const { generation, messages } = messagesOf(name)
       const wire = listener(generation)
       const counts = expected.map(() => 0)
@@ -149,7 +149,7 @@ describe('datagrams captured from corosync 1.4 and 2.4 C nodes', () => {
 
 describe('a captured legacy ring in which node 9 has a lower address than node 1', () => {
   for (const name of ['legacy14-nodeid-order-2n', 'legacy24-nodeid-order-2n']) {
-    it(`has node 9 as its representative (${name})`, () => {
+    it(`has node 9 as its representative (capture ${name})`, () => {
       const { generation, messages } = messagesOf(name)
       const wire = listener(generation)
       const commits = messages.filter(bytes => wire.open(bytes, 0, bytes.length) === MessageType.commitToken)

@@ -115,12 +115,12 @@ function check({ group, bytes }: Received, wire: ServiceWire, generation: OldGen
   return undefined
 }
 
-describe('service and sync messages of corosync 1.4 and 2.4 decode and re-encode in the capture', () => {
+describe('service and sync messages of corosync 1.4 and 2.4', () => {
   for (const [generation, names] of Object.entries(CAPTURES) as [OldGeneration, readonly string[]][]) {
     const wire = serviceWireOf(generation)
     for (const name of names) {
       const capture = `legacy${generation.replace('.', '')}-${name}`
-      it(capture, () => {
+      it(`survive decoding and re-encoding (packet capture ${capture})`, () => {
         const without = new Set<string>()
         let messages = 0
         for (const { packets } of oldRings(capture, generation)) {

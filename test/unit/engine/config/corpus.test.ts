@@ -61,9 +61,9 @@ const OWN_WORDING: Readonly<Record<string, string>> = {
     'Value of key "totem.config_version" is expected to be unsigned integer, but "1a" was given',
 }
 
-describe('the configuration parser matches the recorded result of corosync 3.1.7 for the case', () => {
+describe('the configuration parser, compared with recorded results of corosync 3.1.7,', () => {
   for (const expected of readJson<Case>('expected.json')) {
-    it(expected.id, () => {
+    it(`gives the expected result for the sample file '${expected.id}'`, () => {
       const path = join(DATA, 'cases', expected.id, 'corosync.conf')
       const result = load(
         path,
@@ -93,9 +93,9 @@ const LEGACY_WORDING: Readonly<Record<string, string>> = {
   'l-brace-next-line': 'Line is not opening or closing section or key value',
 }
 
-describe('for the recorded configuration cases of corosync 1.4.10, the parser', () => {
+describe('the configuration parser, compared with recorded results of corosync 1.4.10,', () => {
   for (const expected of readJson<LegacyCase>('expected-legacy.json')) {
-    it(expected.id, () => {
+    it(`gives the expected result for the sample file '${expected.id}'`, () => {
       const path = join(DATA, 'legacy-cases', expected.id, 'corosync.conf')
       const result = load(path, { COROSYNC_TOTEM_AUTHKEY_FILE: '/nonexistent/authkey' })
       assert.equal(result.ok, expected.started, printed(result))
@@ -132,9 +132,9 @@ const OF_SERVICES =
 /** Keys that exist only since corosync 3.1.10. */
 const OF_LATER_RELEASES = /^runtime\.config\.totem\.interface\.\d\.mcastport /
 
-describe('the loaded configuration matches the cmap dump of a running corosync 3.1.7 for the case', () => {
+describe('the loaded configuration', () => {
   for (const id of readdirSync(join(DATA, 'dumps'))) {
-    it(id, () => {
+    it(`matches the cmap dump of a running corosync 3.1.7 for the sample file '${id}'`, () => {
       const result = load(join(DATA, 'dumps', id, 'corosync.conf'))
       assert.ok(result.ok, printed(result))
       const { map } = result.configuration

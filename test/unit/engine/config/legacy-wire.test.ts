@@ -96,7 +96,7 @@ describe('the configuration files of captured legacy clusters', () => {
     if (name.includes('3.1.7')) continue
     const wires = ['1.4', '2.4'].filter(wire => name.includes(`legacy${wire.replace('.', '')}`))
     for (const wire of name.includes('legacy24-udp-plain') ? ['2.4'] : wires) {
-      it(`load correctly (${wire}, ${name})`, () => {
+      it(`load correctly with wire protocol ${wire} (captures: ${name})`, () => {
         const text = lines
           .join('\n')
           .replaceAll(/(::|nodeid: |10\.78\.0\.)i$/gm, '$11')

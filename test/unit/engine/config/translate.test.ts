@@ -63,12 +63,13 @@ function assertAccepted(old: string): void {
   assert.equal(translated(result.text).text, result.text)
 }
 
-describe('corosync --translate produces a valid corosync 3 file from the legacy file', () => {
+describe('corosync --translate produces a valid corosync 3 configuration', () => {
   const { cases } = JSON.parse(readFileSync(join(DATA, 'expected-legacy.json'), 'utf8')) as {
     cases: { id: string; started: boolean }[]
   }
   for (const { id } of cases.filter(({ started }) => started)) {
-    it(id, () => assertAccepted(readFileSync(join(DATA, 'legacy-cases', id, 'corosync.conf'), 'utf8')))
+    it(`from the legacy sample file '${id}'`, () =>
+      assertAccepted(readFileSync(join(DATA, 'legacy-cases', id, 'corosync.conf'), 'utf8')))
   }
 
   const recorded = readFileSync(join(DATA, '../captures/legacy-configs.txt'), 'utf8').split(/^### /m).slice(1)
@@ -84,14 +85,14 @@ describe('corosync --translate produces a valid corosync 3 file from the legacy 
         ['aes128', 'sha512'],
         ['none', 'sha384'],
       ])
-        it(`${name} with ${cipher} and ${hash}`, () =>
+        it(`from a legacy file with the cipher ${cipher} and the hash ${hash} (captures: ${name})`, () =>
           assertAccepted(text.replace('CIPHER', cipher!).replace('HASH', hash!)))
   }
 })
 
-describe('translating a file that is already valid for corosync 3', () => {
+describe('translating a configuration file that is already valid for corosync 3', () => {
   for (const id of readdirSync(join(DATA, 'cases')).filter(name => name.startsWith('ok-'))) {
-    it(`leaves it unchanged (${id})`, () => {
+    it(`leaves it unchanged (sample file '${id}')`, () => {
       const old = readFileSync(join(DATA, 'cases', id, 'corosync.conf'), 'utf8')
       const local = fakeHost()
       const result = translated(old, local)

@@ -35,7 +35,7 @@ const TEXTS: readonly (readonly [RrpEvent, status: string, log: string | undefin
 
 describe('the status text of a redundant ring', () => {
   for (const [event, status, log] of TEXTS) {
-    it(`matches the C daemon, as does the log line, for the event ${event.kind}${event.kind === 'forgiven' ? ` ${event.problems}` : ''}`, () => {
+    it(`matches the C daemon, as does the log line, for the event '${event.kind}'${event.kind === 'forgiven' ? ` with a problem count of ${event.problems}` : ''}`, () => {
       assert.equal(ringStatusText(1, { faulty: event.kind === 'faulty', last: event }, NAMES), status)
       const line = ringLogLine(event, NAMES)
       assert.equal(line && `${line.level}: ${line.text}`, log)

@@ -39,7 +39,7 @@ function assertWhole(network: RingNetwork, members: readonly Member[], text: str
 describe('a forged join message with a huge ring sequence number', () => {
   for (const ringSeq of [2 ** 36 + 1, 2 ** 36 + 2, 2 ** 37, 2 ** 52, Number.MAX_SAFE_INTEGER]) {
     for (const times of [1, 5]) {
-      it(`(${ringSeq}) does not isolate the one node of three that receives it ${times} times`, () => {
+      it(`does not isolate the one node of three that receives it (number: ${ringSeq}, copies: ${times})`, () => {
         const { network, members } = form([1, 2, 3])
         for (let i = 0; i < times; i++) {
           network.inject(joinBytes({ systemFrom: 9 + i, procList: [9 + i], ringSeq }), 2)
@@ -57,7 +57,7 @@ describe('a forged join message with a huge ring sequence number', () => {
     ['just below the limit', 2 ** 52 - 1],
     ['the largest safe integer', Number.MAX_SAFE_INTEGER],
   ] as const) {
-    it(`(${text}) does not prevent any node from forming rings`, () => {
+    it(`does not prevent any node from forming rings if the number is ${text}`, () => {
       const { network, members } = form([1, 2, 3])
       network.inject(joinBytes({ systemFrom: 9, procList: [9], ringSeq }))
       network.run(3000)
@@ -101,7 +101,7 @@ describe('forged join messages that list many nonexistent nodes', () => {
 
 describe("a forged join message with the receiver's own node id", () => {
   for (const failedList of [[1], [1, 2, 3]]) {
-    it(`does not stop the receiver if it lists ${failedList} as failed`, () => {
+    it(`does not stop the receiver if it lists the nodes [${failedList}] as failed`, () => {
       const { network, members } = form([1, 2, 3])
       // Send a join with different sets first, so that the second one arrives in GATHER.
       network.inject(joinBytes({ systemFrom: 9, procList: [9], ringSeq: 1000 }))

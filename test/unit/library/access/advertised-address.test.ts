@@ -55,7 +55,7 @@ describe('the host that a server advertises to clients', () => {
     ['a certified address of another interface', '0.0.0.0', '10.0.0.1', '10.1.0.1', '10.1.0.1'],
     ['omitted if the certificate names only a load balancer', '0.0.0.0', '10.0.0.1', 'all.example', undefined],
   ] as const) {
-    it(`is derived from the listener and its certificate, and is ${what}`, async () =>
+    it(`is ${what}`, async () =>
       assert.equal(await advertisedHost(placeOf(bound, ring, certified.split(' ')), facts), expected))
   }
 

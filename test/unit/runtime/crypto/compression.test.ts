@@ -48,12 +48,12 @@ function noise(length: number, seed = 1): Uint8Array {
   })
 }
 
-describe('packet compression', () => {
+describe('knet packet compression', () => {
   for (const [i, [model, library]] of MODELS.entries()) {
     const id = i + 1
     const skip = unless(library)
 
-    it(`decompresses what the C engine compressed: ${model}`, { skip }, () => {
+    it(`decompresses what the C engine compressed with ${model}`, { skip }, () => {
       const reader = create('none')
       let packets = 0
       for (const name of ['knet-zlib-2n', 'knet-compressed']) {
@@ -70,7 +70,7 @@ describe('packet compression', () => {
       assert.ok(packets > 0)
     })
 
-    it(`round-trips packets up to the largest size: ${model}`, { skip }, () => {
+    it(`round-trips packets up to the largest size (${model})`, { skip }, () => {
       const [writer, reader] = [create(model), create('none')]
       assert.deepEqual(writer.outgoing, { id, threshold: 100 })
       for (const length of [200, 1000, 65536]) {
@@ -81,18 +81,18 @@ describe('packet compression', () => {
       }
     })
 
-    it(`returns no output if a packet would not get shorter: ${model}`, { skip }, () => {
+    it(`returns no output if a packet would not get shorter with ${model}`, { skip }, () => {
       const writer = create(model)
       for (const length of [1, 101, 65536]) assert.equal(writer.compress(noise(length), 0, length), 0)
     })
 
-    it(`refuses input that would expand beyond the maximum packet size: ${model}`, { skip }, () => {
+    it(`refuses input that would expand beyond the maximum packet size (${model})`, { skip }, () => {
       const writer = create(model)
       const bytes = compressed(writer, new Uint8Array(65537))
       assert.equal(create('none').decompress(id, bytes, 0, bytes.length), -2)
     })
 
-    it(`does not crash on truncated, corrupted or random input: ${model}`, { skip }, () => {
+    it(`does not crash on truncated, corrupted or random ${model} input`, { skip }, () => {
       const reader = create('none')
       const bytes = compressed(create(model), sample(500))
       for (let length = 0; length < bytes.length; length++) {
@@ -132,7 +132,7 @@ describe('packet compression', () => {
 
 describe('the check of the configured compression model', () => {
   for (const [model, library] of MODELS) {
-    it(`does not warn if the library is installed: ${model}`, { skip: unless(library) }, () => {
+    it(`does not warn if the ${model} library is installed`, { skip: unless(library) }, () => {
       assert.deepEqual(compressionWarnings(model), [])
     })
   }

@@ -61,7 +61,7 @@ it("knet packet encryption produces the same packets with the host's OpenSSL as 
 for (const direct of [true, false]) {
   describe(direct ? 'knet packet encryption with OpenSSL' : 'knet packet encryption with node:crypto', () => {
     for (const { name, packets, ...algorithms } of sealedCaptures()) {
-      it(`decrypts packets of the C engine, and encrypts them again to the same bytes: ${name}`, () => {
+      it(`decrypts packets of the C engine, and encrypts them again to the same bytes (capture: ${name})`, () => {
         const security = create({ ...algorithms, direct })
         let salt = new Uint8Array(0)
         const again = create({ ...algorithms, direct, salts: (bytes, off) => bytes.set(salt, off) })
@@ -76,7 +76,7 @@ for (const direct of [true, false]) {
     }
 
     for (const { cipher, hash } of COMBINATIONS) {
-      it(`decrypts what the other implementation encrypted: ${cipher}, ${hash}`, () => {
+      it(`decrypts what the other implementation encrypted (cipher: ${cipher}, hash: ${hash})`, () => {
         const [one, other] = [create({ cipher, hash, direct }), create({ cipher, hash, direct: !direct })]
         for (const length of [1, 15, 16, 17, 1446, 65536]) {
           const text = plaintext(length)

@@ -44,7 +44,7 @@ it("corosync 1.x packet encryption can call the host's OpenSSL directly on this 
 for (const direct of [true, false]) {
   describe(direct ? 'corosync 1.x encryption with OpenSSL' : 'corosync 1.x encryption with node:crypto', () => {
     for (const { name, ...expected } of CAPTURES) {
-      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes: ${name}`, () => {
+      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes (capture ${name})`, () => {
         const security = create({ direct })
         let salt = new Uint8Array(0)
         const salts = (bytes: Uint8Array, off: number) => bytes.set(salt, off)

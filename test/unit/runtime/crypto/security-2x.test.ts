@@ -37,7 +37,7 @@ const COMBINATIONS = [
 for (const direct of [true, false]) {
   describe(direct ? 'corosync 2.x encryption with OpenSSL' : 'corosync 2.x encryption with node:crypto', () => {
     for (const { name, cipher, hash, packets } of CAPTURES) {
-      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes: ${name}`, () => {
+      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes (capture ${name})`, () => {
         const security = create({ cipher, hash, direct })
         let salt = new Uint8Array(0)
         const again = create({ cipher, hash, direct, salts: (bytes, off) => bytes.set(salt, off) })

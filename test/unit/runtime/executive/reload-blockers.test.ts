@@ -26,7 +26,7 @@ describe('a configuration value that knet rejects', () => {
     [link(0, 'knet_pong_count: 256'), /knet_pong_count is 256; the maximum is 255$/],
     [`token: 300\n${link(0, 'knet_pong_count: 200')}`, /too short for 200 pings on link 0$/],
   ] as const) {
-    it(`fails a reload that introduces it, but not one that leaves it unchanged: ${reason.source}`, () => {
+    it(`fails a reload that introduces it, but not one that leaves it unchanged (error: /${reason.source}/)`, () => {
       assert.match(blocker(mapWith(''), mapWith(totem)) ?? '', reason)
       assert.equal(blocker(mapWith(totem), mapWith(`${totem}\njoin: 60`)), undefined)
     })

@@ -134,7 +134,7 @@ describe('a ring id in `corosync-sim check`', () => {
   })
 })
 
-describe('`corosync-sim check` on Totem recordings detects a violation of', () => {
+describe('`corosync-sim check` on Totem recordings detects', () => {
   const cases: [property: string, what: string, one: string, two: string][] = [
     ['B1', 'a delivered packet that no node has sent', `${A1}, D 1.8 1 2`, `${A2}, E settled`],
     ['B2', 'a packet delivered twice', `${A1}, N 1.8 1, D 1.8 1 1, D 1.8 1 1`, A2],
@@ -196,7 +196,7 @@ describe('`corosync-sim check` on Totem recordings detects a violation of', () =
     ],
   ]
   for (const [property, what, one, two] of cases) {
-    it(`${property}: ${what}`, () => {
+    it(`${what} (property ${property})`, () => {
       const { status, output } = checked(trace(1, one), trace(2, two))
       assert.equal(status, 1, output)
       assert.match(output, new RegExp(`violation of ${property} `))
@@ -285,7 +285,7 @@ describe('`corosync-sim check` on invalid input', () => {
     ],
   ]
   for (const [what, text, message] of cases) {
-    it(`reports the location of the error: ${what}`, () => {
+    it(`reports the location of the error for ${what}`, () => {
       const { status, output } = checked(text)
       assert.equal(status, 2)
       assert.match(output, message)

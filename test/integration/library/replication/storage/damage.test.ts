@@ -162,7 +162,7 @@ describe('a damaged state directory', () => {
     ['killed after a short batch', ['c', 'd']],
     ['killed after a long batch', ['c', LONG]],
   ] as const) {
-    it(`never loses data silently: ${how}`, async () => {
+    it(`never loses data silently if its writer was ${how}`, async () => {
       const { files, writer } = await written(last)
       if (how === 'closed') await writer.directory.close()
       const intact = (await savedOf(files.contents))!
@@ -427,7 +427,7 @@ describe('a state directory in format version 1', () => {
     ['killed', 'abcd'],
     ['unsynced', 'cd'],
   ] as const) {
-    it(`is migrated despite a crash at any point: ${name}`, async () => {
+    it(`is migrated despite a crash at any point (initial state: ${name})`, async () => {
       const files = new SimulatedFiles(sample(name))
       const first = await resume(files)
       assert.equal(first.commands.join('').replace(/[^a-d]/g, ''), commands)

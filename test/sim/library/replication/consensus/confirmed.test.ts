@@ -18,7 +18,7 @@ describe('replicas that confirm delivery with explicit messages', () => {
   })
 
   for (const [name, play] of Object.entries(VIEW_HISTORIES))
-    it(`keep acknowledged commands in this fault history: ${name}`, () => play(TEST_SEED, 150))
+    it(`lose no acknowledged command when ${name}`, () => play(TEST_SEED, 150))
 
   it('do not wait for a paused process, and readmit it', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle()

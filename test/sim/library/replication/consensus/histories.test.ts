@@ -5,17 +5,17 @@ import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
 const DELIVERIES = {
   'safe delivery': 'direct',
   'views on safe delivery': 'safe',
-  'confirmations by message': 'agreed',
+  'explicit delivery confirmations': 'agreed',
 } as const
 
 /** Agreed delivery does not report gaps. Messages after a gap are never committed. */
-const NEEDS_SAFE_DELIVERY = 'messages behind a gap'
+const NEEDS_SAFE_DELIVERY = 'messages are delivered after a gap in the sequence'
 
 for (const [words, delivery] of Object.entries(DELIVERIES)) {
-  describe(`with ${words}, replicas keep acknowledged commands in this fault history`, () => {
+  describe(`with ${words}, replicas lose no acknowledged command`, () => {
     for (const [name, play] of Object.entries(REPLICA_HISTORIES)) {
       if (delivery === 'agreed' && name === NEEDS_SAFE_DELIVERY) continue
-      it(name, () => {
+      it(`when ${name}`, () => {
         ReplicaStage.delivery = delivery
         play()
       })

@@ -140,7 +140,7 @@ class History {
 
 describe('replicas whose voters follow the configuration', { concurrency: SEEDS.length }, () => {
   for (const seed of SEEDS) {
-    it(`keep one state with all acknowledged commands, and converge on the last configured voters (${seed})`, () =>
+    it(`keep one state with all acknowledged commands, and converge on the last configured voters (seed ${seed})`, () =>
       new History(seed).run())
   }
 })

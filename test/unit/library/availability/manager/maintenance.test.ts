@@ -115,7 +115,7 @@ describe('the maintenance mode of a service', () => {
     ['majority', 'leave'],
     ['split', 'killAgent'],
   ] as const) {
-    it(`fences a node only if it is still missing after the mode ends (${quorum}, ${loss})`, () => {
+    it(`fences a node only if it is still missing after the mode ends (quorum: ${quorum}, cause: ${loss})`, () => {
       const world = maintained(quorum)
       world[loss]('n1')
       world.run(2 * PROBE_WAIT_MS)
@@ -153,7 +153,7 @@ describe('the maintenance mode of a service', () => {
   }
 
   for (const loss of ['leave', 'killAgent'] as const) {
-    it(`gives a node time to return before fencing while "maintenance off" waits for another node (${loss})`, () => {
+    it(`gives a node time to return before fencing while "maintenance off" waits for another node (cause: ${loss})`, () => {
       const world = maintained()
       world.leave('n2')
       turn(world, false)
@@ -166,7 +166,7 @@ describe('the maintenance mode of a service', () => {
   }
 
   for (const quorum of ['majority', 'follow', 'split'] as const) {
-    it(`can be resumed after a premature "maintenance off", which cancels the pending fencing (${quorum})`, () => {
+    it(`can be resumed after a premature "maintenance off", which cancels the pending fencing (quorum: ${quorum})`, () => {
       const world = maintained(quorum)
       const other = SERVICE.replaceAll('web', 'db').replace('n1 n2', 'n2')
       world.submit({ do: 'replace', model: readModel(FILE + other) })

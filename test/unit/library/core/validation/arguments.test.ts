@@ -178,7 +178,7 @@ describe('an invalid argument to a library call', () => {
   ]
 
   for (const [name, ...calls] of mistakes) {
-    it(`is rejected with the actual and the expected value: ${name}`, async () => {
+    it(`is rejected with an error that states the actual and the expected value of \`${name}\``, async () => {
       for (const call of calls) await refused(name, call)
     })
   }

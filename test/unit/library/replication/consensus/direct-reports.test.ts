@@ -7,11 +7,11 @@ import { Script } from '../../../../support/replication/search/script.js'
 
 const code = await loadCode()
 
-describe('replicas that report their stored entries directly, bypassing the ring', () => {
+describe('when replicas acknowledge disk writes directly to each other instead of through the ring,', () => {
   for (const [name, play] of Object.entries(DIRECT_REPORT_HISTORIES)) it(name, () => void play(code))
 })
 
-describe('a write whose direct acknowledgements all arrive', () => {
+describe('a replicated write whose direct disk acknowledgements all arrive', () => {
   const maps = MODES['direct-maps']
   const four = { ...maps, nodes: [1, 2, 3, 4], nonVoter: 4 }
   const cases: readonly (readonly [string, Mode, readonly string[]])[] = [
@@ -22,7 +22,7 @@ describe('a write whose direct acknowledgements all arrive', () => {
     ['after a C daemon has left', { ...four, agreed: [4] }, ['kill 4']],
   ]
   for (const [name, mode, moves] of cases) {
-    it(`commits without a timer, whichever replicas have restarted: ${name}`, () => {
+    it(`commits without waiting for a timer ${name}, whichever replicas have restarted`, () => {
       for (const restarted of [[1], [3], [2, 3]]) {
         const script = new Script([code], mode, 'running').run(...moves).wait(2)
         for (const node of restarted) script.run(`kill ${node}`).wait(2).run(`start ${node}`).wait(10)

@@ -10,11 +10,11 @@ import { MODES } from '../../../../support/replication/search/modes.js'
 
 const code = await loadCode()
 
-describe('replicas whose logs have diverged', () => {
+describe('when the logs of replicas have diverged,', () => {
   for (const [name, play] of Object.entries(DIVERGENCE_HISTORIES)) it(name, () => play(code))
 
   for (const name of ['durable', 'maps', 'locks', 'c-daemon', 'quorum']) {
-    it(`halt the replica that differs, which keeps its files, in the mode '${name}'`, () => {
+    it(`the diverged replica halts and keeps its files (test configuration '${name}')`, () => {
       for (const commands of ['XY', 'XYZ', 'VWXYZ']) {
         for (const [odd, how] of [
           [1, undefined],

@@ -4,6 +4,6 @@ import { LEADER_HISTORIES } from '../../../../support/replication/search/leader-
 
 const code = await loadCode()
 
-describe('an election with a frozen replica', () => {
+describe('in leader elections with a frozen replica,', () => {
   for (const [name, play] of Object.entries(LEADER_HISTORIES)) it(name, () => void play(code))
 })

@@ -7,7 +7,7 @@ import { Script } from '../../../../support/replication/search/script.js'
 
 const code = await loadCode()
 
-describe('replicas that join a running group', () => {
+describe('when replicas join a running replication group,', () => {
   for (const [name, play] of Object.entries(JOINING_HISTORIES)) it(name, () => play(code))
 })
 

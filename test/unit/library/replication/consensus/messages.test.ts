@@ -81,7 +81,7 @@ const SAMPLES: readonly AnyGroupMessage[] = [
 describe('the messages between consensus replicas', () => {
   for (const sample of SAMPLES) {
     const [name] = Object.entries(GroupMessage).find(([, type]) => type === sample.type)!
-    it(`survive an encoding round trip, and are rejected if truncated: ${name}`, () => {
+    it(`survive an encoding round trip, and are rejected if truncated (message type ${name})`, () => {
       const bytes = encodeGroupMessage(sample)
       assert.deepEqual(decodeGroupMessage(bytes), sample)
       // A truncated payload cannot be detected.

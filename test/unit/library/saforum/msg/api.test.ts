@@ -505,7 +505,7 @@ const CHANGES = 15
 
 describe('SA Forum message queues on a ring that partitions and merges', () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    it(`neither lose nor duplicate a message (${seed})`, async () => {
+    it(`neither lose nor duplicate a message (seed ${seed})`, async () => {
       const { a, b, c, cpg, run } = await start()
       const queue = await a.open('queue', { creationFlags: msg.SA_MSG_QUEUE_PERSISTENT, size: [2 ** 20, 0, 0, 0] })
       await run(msg.saMsgQueueClose(queue))

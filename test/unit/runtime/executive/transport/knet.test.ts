@@ -352,7 +352,7 @@ describe('a change of the knet encryption keys', { skip: unless('binding') }, ()
     ['to other keys', { ...CRYPTO, key: new Uint8Array(128).fill(9) }],
     ['to no encryption', undefined],
   ] as const) {
-    it(`works on a node that loads the change after its peer has discarded the old keys: ${name}`, async () => {
+    it(`works on a node that loads the change after its peer has discarded the old keys (change ${name})`, async () => {
       const all = await fixture(2, 1, { crypto: CRYPTO })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       const [first, second] = [all.transport(0), all.transport(1)]
@@ -378,7 +378,7 @@ describe('a change of the knet encryption keys', { skip: unless('binding') }, ()
     ['cipher alone, from none', { ...CRYPTO, cipher: 'none' }, CRYPTO],
     ['from a hash alone to none', { ...CRYPTO, cipher: 'none' }, undefined],
   ] as const) {
-    it(`loses no packet in any of its phases: ${name}`, async () => {
+    it(`loses no packet in any of its phases (change of ${name})`, async () => {
       const all = await fixture(2, 1, { crypto: from })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       let received = 0

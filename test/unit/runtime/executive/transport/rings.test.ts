@@ -52,7 +52,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
     ['two active rings, unencrypted', { rings: 2, mode: 'active', wire: '1.4' }],
     ['two active rings, encrypted, without offload', { rings: 2, mode: 'active', security: sealed(7), offload: false }],
   ] as const) {
-    it(`delivers messages ahead of the token that was sent after them: ${name}`, async () => {
+    it(`delivers messages ahead of the token that was sent after them (${name})`, async () => {
       const { a, b } = await pair(options)
       let said = 0
       for (let round = 1; round <= 40; round++) {
@@ -77,7 +77,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
         ...(security === undefined ? { wire: '1.4' } : { security }),
       }
 
-      it(`continues when one of two redundant rings is cut, and reuses it after repair: ${how}`, async () => {
+      it(`continues when one of two redundant rings is cut, and reuses it after repair (${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
         const { a, b } = await pair(options)
         const map = new LiveMap()
         a.loop.transport.publish(map)
@@ -96,7 +96,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
         turnUntil('tokens on both', tokensMore(a, 50))
       })
 
-      it(`passes no token while both redundant rings are cut, and resumes afterwards: ${how}`, async () => {
+      it(`passes no token while both redundant rings are cut, and resumes afterwards (${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
         const { a, b } = await pair(options)
         turnUntil('tokens', tokensMore(a, 10))
         for (const node of [a, b]) for (const ring of [0, 1]) node.cut(ring)
