@@ -13,7 +13,7 @@ packages=(
   tshark iproute2 nftables ethtool util-linux chromium prometheus openssl dnsmasq-base
   augeas-tools rpm rpmlint dnf zypper python3 python3-venv librdmacm-dev libibverbs-dev
   postgresql curl e2fsprogs
-  debootstrap shellcheck flake8 mypy
+  debootstrap shellcheck flake8 mypy golang-go golang-etcd-server-dev
 )
 
 "$(dirname "$0")/install-runtimes.sh"

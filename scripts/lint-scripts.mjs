@@ -1,13 +1,14 @@
-// `npm run lint:scripts`: checks the files in shell, Python and plain JavaScript, committed or not, except those of
-// lint-exempt.txt and test/data/. Shell gets ShellCheck, and Python flake8; Biome lints all JavaScript. Outside test/,
-// mypy and tsc also check the types. Prints the findings, and exits with 1 if there are any, or if a tool is missing.
+// `npm run lint:scripts`: checks the files in shell, Python, Go and plain JavaScript, committed or not, except those of
+// lint-exempt.txt and test/data/. Shell gets ShellCheck, Python flake8, and Go gofmt and vet; Biome lints all
+// JavaScript. Outside test/, mypy and tsc also check the types. Prints the findings, and exits with 1 if there are any,
+// or if a tool is missing.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { lstatSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** @typedef {'shell' | 'python' | 'javascript'} Language */
+/** @typedef {'shell' | 'python' | 'go' | 'javascript'} Language */
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const exempt = new Set(readFileSync(join(root, 'scripts/lint-exempt.txt'), 'utf8').split('\n'))
@@ -17,6 +18,7 @@ const EXTENSIONS = {
   '.sh': 'shell',
   '.bash': 'shell',
   '.py': 'python',
+  '.go': 'go',
   '.js': 'javascript',
   '.mjs': 'javascript',
   '.cjs': 'javascript',
@@ -37,11 +39,12 @@ function languageOf(file) {
 /**
  * @param {string} program
  * @param {string[]} args
+ * @param {string} debianPackage
  * @returns {string} its output if it fails, else an empty string
  */
-function findingsOf(program, args) {
+function findingsOf(program, args, debianPackage = program) {
   const { error, status, stdout, stderr } = spawnSync(program, args, { cwd: root, encoding: 'utf8' })
-  if (error !== undefined) return `cannot run ${program} (${error.message}); on Debian: apt install ${program}\n`
+  if (error !== undefined) return `cannot run ${program} (${error.message}); on Debian: apt install ${debianPackage}\n`
   return status === 0 ? '' : stdout + stderr || `${program} failed without output\n`
 }
 
@@ -75,6 +78,17 @@ function typeErrorsOf(files) {
     .join('')
 }
 
+/**
+ * @param {string[]} files programs of one file each, which import Debian's Go libraries
+ * @returns {string} the findings of vet, which also checks the types, or else of gofmt
+ */
+function goFindingsOf(files) {
+  process.env.GO111MODULE = 'off'
+  process.env.GOPATH ??= '/usr/share/gocode'
+  const findings = files.map(file => findingsOf('go', ['vet', file], 'golang-go')).join('')
+  return findings || spawnSync('gofmt', ['-d', ...files], { cwd: root, encoding: 'utf8' }).stdout
+}
+
 /** @type {(file: string) => boolean} */
 const isSource = file => !file.startsWith('test/')
 
@@ -92,6 +106,7 @@ const CHECKS = [
         .map(file => findingsOf('mypy', ['--strict', '--follow-imports=silent', '--cache-dir=/dev/null', file]))
         .join(''),
   },
+  { name: 'go vet and gofmt', language: 'go', check: goFindingsOf },
   { name: 'tsc', language: 'javascript', applies: isSource, check: typeErrorsOf },
 ]
 

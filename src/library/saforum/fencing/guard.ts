@@ -1,6 +1,6 @@
 // Ties the checkpoint changes of one process to its locks (docs/internals/replication/locks.md, "Locks and
 // checkpoints"). A holder reads the checkpoints' epoch, then confirms its locks, and sends its changes with that epoch.
-// If the epoch has ended, it confirms them again and repeats the changes. In: changes and releases. Out: the same, in
+// If the epoch has changed, it confirms them again and repeats the changes. In: changes and releases. Out: the same, in
 // their order.
 
 import { Fifo } from '../../../base/fifo.js'
