@@ -106,7 +106,7 @@ const CHECKS = [
         .map(file => findingsOf('mypy', ['--strict', '--follow-imports=silent', '--cache-dir=/dev/null', file]))
         .join(''),
   },
-  { name: 'go vet and gofmt', language: 'go', check: goFindingsOf },
+  { name: 'go', language: 'go', check: goFindingsOf },
   { name: 'tsc', language: 'javascript', applies: isSource, check: typeErrorsOf },
 ]
 

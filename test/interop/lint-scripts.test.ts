@@ -15,6 +15,7 @@ const FAULTY = {
   'a.sh': '#!/bin/sh\nrm $1\n',
   launcher: '#!/usr/bin/env bash\nrm $1\n',
   'a.py': 'import os\n\nCOUNT: int = "one"\n',
+  'a.go': 'package main\n\nvar count int = "one"\n',
   'a.mjs': 'export const twice = value => 2 * value\n',
 }
 
@@ -37,7 +38,7 @@ describe('the linters for shell, Python and JavaScript scripts', { skip: interop
     const { status, stdout } = lint(t, FAULTY)
     for (const finding of [/In a\.sh line 2/, /In launcher line 2/, /a\.py:1:1: F401/, /a\.py:3: error/, /a\.mjs\(1,/])
       assert.match(stdout, finding)
-    assert.deepEqual(stdout.match(/^\w+(?=: FAILED)/gm), ['shellcheck', 'flake8', 'mypy', 'tsc'])
+    assert.deepEqual(stdout.match(/^\w+(?=: FAILED)/gm), ['shellcheck', 'flake8', 'mypy', 'go', 'tsc'])
     assert.equal(status, 1)
   })
 

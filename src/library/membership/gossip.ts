@@ -352,7 +352,7 @@ export class ListGossip {
     }
     if (other === undefined || !isSuperseded(nodeId, other, own)) return false
     if (this.#refused.get(nodeId) !== other.disk) {
-      const advice = 'Stop that host, or empty its state directory.'
+      const advice = 'Stop that host. To use it again, add it as a new node.'
       output.log('warning', `Node ${nodeId} at ${source} is refused: another disk has replaced its own. ${advice}`)
     }
     this.#refused.set(nodeId, other.disk)

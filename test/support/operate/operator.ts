@@ -194,6 +194,7 @@ export class Operator {
 
   async #restore(): Promise<string> {
     const { folder, copy } = this.#prng.pick(this.#backups.slice(-2))
+    await this.#site.runTask('verify', { backup: folder })
     const isDisaster = this.#prng.chance(0.4)
     let machines = this.#prng.shuffled(this.#machines)
     if (isDisaster) {
