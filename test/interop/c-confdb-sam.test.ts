@@ -24,7 +24,9 @@ const BUILDS = [
 ]
 
 for (const { name, flags, engine, wire } of BUILDS) {
-  describe(`the C libraries under ${name}, on the ${engine} engine with wire ${wire}`, { skip: interopSkip() }, () => {
+  describe(`with the C libraries built with ${name}, and a ${engine} daemon on the corosync ${wire} protocol,`, {
+    skip: interopSkip(),
+  }, () => {
     const prefix = `confdb${process.pid}`
     const programs: HostProcess[] = []
     let folder: string
@@ -129,7 +131,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.match(await reload(/port: 1/, 'port: 3'), /"app" "port" "3%00"/)
     })
 
-    it('SAM checks its arguments and the order of calls', async () => {
+    it('libsam rejects invalid arguments and calls in the wrong order', async () => {
       const { run } = sam()
       assert.equal(await run('register;initialize 0 3;initialize 0 1;initialize 0 1;start'), '-9;7;1;9;9')
       assert.equal(await run('signal 0;signal 999;signal 9;store 16777217;store 2;restore 1'), '7;7;1;8;1;7')
@@ -138,7 +140,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await run('start;start;finalize;finalize;start;size'), '1;9;1;9;9;-1')
     })
 
-    it('SAM restarts a process with its stored data, until the process exits after sam_stop', async () => {
+    it('libsam restarts a monitored process with its stored data, until the process exits after sam_stop', async () => {
       const { run, send, next, program } = sam()
       assert.equal(await run(`initialize 0 ${RESTART};register;start;threads;store 16777216`), '1;1;1;1;1')
       send('exit 0')
@@ -148,7 +150,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await program.exited, 5)
     })
 
-    it('SAM sends a warning signal to an unhealthy process, and kills it before it starts a replacement', async () => {
+    it('libsam sends a warning signal to an unhealthy process, and kills that process before restarting it', async () => {
       const { run, send, next, program } = sam()
       await run(`initialize 1500 ${RESTART};register;signal ${SIGUSR1};catch ${SIGUSR1};callback 1`)
       const pid = await run('pid')
@@ -159,7 +161,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.match(program.stderr, /health check timed out/)
     })
 
-    it('SAM keeps the stored data intact when a process freezes while storing it', async () => {
+    it("libsam keeps a process's stored data intact if the process freezes while storing new data", async () => {
       const { run, send, next } = sam()
       await run(`initialize 100 ${RESTART};signal 9;store 300000;register`)
       send('freeze')
@@ -168,7 +170,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
     })
 
     for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-      it(`SAM leaves no process running after its supervisor gets ${signal}`, async () => {
+      it(`libsam leaves no process running after the supervising process gets ${signal}`, async () => {
         const { run, send, program, state } = sam()
         await run(`initialize 0 ${RESTART | CMAP};register;start`)
         send('hang')
@@ -178,7 +180,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       })
     }
 
-    it('SAM stops a process that has called exec when its supervisor is killed', async () => {
+    it('libsam stops a monitored process that has called exec when the supervising process is killed', async () => {
       const { run, send, program } = sam()
       const supervisor = await run('pid')
       await run(`initialize 0 ${RESTART};register;start`)
@@ -187,13 +189,13 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await program.stop('SIGKILL'), 'SIGKILL')
     })
 
-    it('SAM with the quit policy exits with the same status as the monitored process', async () => {
+    it('libsam with the quit policy exits with the same status as the monitored process', async () => {
       const { send, program } = sam()
       send(`initialize 20 ${QUIT};register;catch ${SIGTERM};start;hang`)
       assert.equal(await program.exited, 'SIGKILL')
     })
 
-    it('SAM monitors a process only while the node has quorum', async () => {
+    it('libsam monitors a process only while the node has quorum', async () => {
       const { run, send, next, state, program } = sam()
       assert.equal(await run(`initialize 0 ${RESTART | QUORUM | CMAP};register;start`), '1;1;1')
       await reload(/expected_votes: 1/, 'expected_votes: 3')
@@ -207,7 +209,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       assert.equal(await state(), 'failed')
     })
 
-    it('SAM treats a frozen daemon as a loss of quorum', async () => {
+    it('libsam treats a frozen daemon as a loss of quorum', async () => {
       await reload(/secauth: off/, 'secauth: off\ntoken: 300')
       const { run, send, next, program } = sam()
       await run(`initialize 0 ${RESTART | QUORUM};register;start`)
@@ -220,7 +222,7 @@ for (const { name, flags, engine, wire } of BUILDS) {
       await reload(/token: 300\n/, '')
     })
 
-    it('SAM survives a frozen or restarted daemon, unless its policy needs quorum', async () => {
+    it('libsam survives a frozen or restarted daemon, unless its recovery policy needs quorum', async () => {
       const [plain, quorate, late] = [sam(), sam(), sam()]
       await plain.run(`initialize 0 ${RESTART | CMAP};register;start`)
       await quorate.run(`initialize 0 ${RESTART | QUORUM};register;start`)

@@ -60,7 +60,7 @@ describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
     return stdout
   }
 
-  it('export the functions of their headers, and use the upstream library names only in standard/', async () => {
+  it('export exactly the functions of their headers, with a prefix except in the drop-in builds', async () => {
     const exportsOf = async (path: string) => (await run('nm', ['-D', path])).stdout.match(/(?<= [TDBR] )\w+/g)!.sort()
     const directory = join(folder, 'asan/lib/corosync-ts')
     for (const file of readdirSync(directory).filter(name => /\.so\.\d+$/.test(name))) {
@@ -90,8 +90,8 @@ describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
     throttling: 'refuse multicasts while too many events are unread',
     fragments: 'never combine the fragments of different messages',
     frozen: 'end a waiting call when another thread finalizes the handle',
-    cfg_bounds: 'keep addresses and reasons within their bounds, and check the arguments of libcfg',
-    impostor: 'refuse a directory that another user could control',
+    cfg_bounds: 'check the arguments of libcfg calls, and never overrun a buffer for an address or a reason text',
+    impostor: 'refuse a socket directory that another user could control',
   }))
     it(title, async () => void (await runMock(mock, name)))
 
@@ -108,17 +108,17 @@ describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
     assert.equal((await run(program, { env })).stdout, (await run(program)).stdout)
   })
 
-  it('survive random handshakes, responses and events', async () => {
+  it('survive random handshakes, responses and events from the server', async () => {
     assert.ok(Number(await runMock(mock, 'fuzz', { SESSIONS: '2000', SEED: '1' })) > 10_000)
   })
 
   for (const [name, title] of Object.entries({
     membership: 'join, list, leave and rejoin groups, and check their arguments',
     sizes: 'send messages of any size and in any number of parts',
-    polling: 'keep the descriptor readable exactly while events are pending',
-    callbacks: 'let a callback call dispatch and finalize',
+    polling: 'keep the poll descriptor readable exactly while events are pending',
+    callbacks: 'allow calls to dispatch and finalize from inside a callback',
     cancellation: 'keep a handle usable after its dispatch thread is cancelled',
-    forking: 'pass handles to a forked child, and deliver its last messages before its leave event',
+    forking: "let a forked child use inherited handles, and deliver the child's last messages before its leave event",
     quorum: 'report quorum and votes as corosync 1.4 does',
   }))
     it(title, async () => {
@@ -135,7 +135,7 @@ describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
     await Promise.all([passes(1, stock, 'exchange'), passes(2, groups, 'exchange')])
   })
 
-  it("replace the distribution's libcfg, and give a program built for it the recorded results", async () => {
+  it("can replace the distribution's libcfg under an existing program, with the same results", async () => {
     const { stdout: asan } = await run('cc', ['-print-file-name=libasan.so'])
     const variables = [`LD_LIBRARY_PATH=${folder}/asan/lib/corosync-ts/standard`, `LD_PRELOAD=${asan.trim()}`]
     // The script stops both daemons. The distribution's library could not reach the portable one.
@@ -176,7 +176,7 @@ describe('the CPG, quorum and cfg C libraries', { skip: interopSkip() }, () => {
     }
   })
 
-  it('lose no accepted message while the daemon is frozen, and report its death without SIGPIPE', async t => {
+  it("lose no accepted message while the daemon is frozen, and report the daemon's death without SIGPIPE", async t => {
     // The daemon's wrapper stops with it, and would never exit.
     t.after(() => cluster.daemon(1).child.kill('SIGCONT'))
     await passes(1, groups, 'outage')

@@ -258,17 +258,34 @@ describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency:
     })
     after(() => cluster?.down())
 
-    for (const name of ['membership', 'checkpoints', 'events', 'deliveries', 'messages', 'locks', 'timers', 'groups']) {
-      it(`marshal calls and callbacks correctly (C test '${name}')`, () => passes('services', name))
+    for (const [name, subject] of Object.entries({
+      membership: 'cluster membership',
+      checkpoints: 'checkpoints',
+      events: 'event channels',
+      deliveries: 'event delivery',
+      messages: 'message queues',
+      locks: 'locks',
+      timers: 'timers',
+      groups: 'EVS groups',
+    })) {
+      it(`marshal the calls and callbacks for ${subject} correctly`, () => passes('services', name))
     }
     for (const name of ['checkpoints', 'events']) {
-      it(`offer both API versions of ${name}`, () => passes('versions', name))
+      it(`offer both versions of the SA Forum API for ${name}`, () => passes('versions', name))
     }
-    for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks', 'receipts']) {
-      it(`work correctly inside an application process (C test '${name}')`, () => passes('processes', name))
+    for (const [name, behaviour] of Object.entries({
+      threads: 'work correctly when several threads call them',
+      blocking: 'end a blocking dispatch when the handle is finalized',
+      cancellation: 'work correctly when a calling thread is cancelled',
+      signals: 'complete a large transfer that signals interrupt',
+      forks: 'work correctly in a process that forks',
+      receipts: 'do not redeliver a received queue message after the handle is finalized',
+    })) {
+      it(behaviour, () => passes('processes', name))
     }
     for (const name of ['backlogs', 'exits']) {
-      it(`deliver bursts of EVS messages in order, despite client ${name}`, () => passes('bursts', name))
+      it(`deliver bursts of EVS messages in order, even if ${name === 'exits' ? 'senders are killed' : 'a reader falls behind'}`, () =>
+        passes('bursts', name))
     }
     it('deliver large EVS messages intact to a fast and a slow reader', () => passes('bursts', 'large'))
 
@@ -301,7 +318,9 @@ describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency:
       assert.doesNotMatch(log(), /^line \d+|Sanitizer|runtime error/m)
     })
 
-    it('time out calls and drop locks while the server is frozen, and leak nothing', { timeout: WAIT_MS }, async t => {
+    it('time out calls and drop locks while the coordination server is frozen, and leak nothing', {
+      timeout: WAIT_MS,
+    }, async t => {
       const program = cluster.host(1).spawn(join(folder, 'processes'), ['frozen'])
       const holder = cluster.host(1).spawn(join(folder, 'processes'), ['lease'])
       for (const each of [program, holder]) await printed(each, /connected/)

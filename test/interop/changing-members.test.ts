@@ -29,7 +29,7 @@ const storedAddresses = (node: Cluster) => membershipOf(node).gossip.list.nodes.
 const closeAll = (...nodes: Cluster[]) => Promise.all(nodes.map(node => node.close()))
 
 describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurrency: 2 }, () => {
-  it('admits two new nodes at once by their shared key, and restarts from the stored node list', async t => {
+  it('admits two new nodes that have the shared key at once, and restarts from the stored node list', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const founders = await site.found(1, 2, 3)
     const added = await Promise.all([site.join(14), site.join(15, { member: ['127.0.0.99', '127.0.0.3'] })])
@@ -125,7 +125,7 @@ describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurren
     )
   })
 
-  it("stops a node that has another cluster's data, so that its id is free and its data is kept", async t => {
+  it("stops a joining node that has another cluster's data, and leaves that data intact", async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const own = { nodeId: 3, address: '127.0.0.13' }
     const startStray = (...nodes: ClusterMember[]) => site.startIn('stray', 3, [...nodes, own])
@@ -184,7 +184,7 @@ describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurren
     )
   })
 
-  it('stays ready with one node, and admits a second, while a listed node has never started', async t => {
+  it('stays ready with one node, and admits a second node, while another listed node has never started', async t => {
     const site = await changingCluster(t, ENCRYPTED)
     const [one] = await site.found(1)
     await one.addNode(addressed(7)[0]!)
@@ -215,7 +215,7 @@ describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurren
 })
 
 describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurrency: 2 }, () => {
-  it('replaces a dead node as its first node list change, and admits only nodes that were added', async t => {
+  it('can replace a dead node, and admits the replacement only after addNode', async t => {
     const site = await changingCluster(t, CLEAR)
     const [one, two, three] = await site.found(1, 2, 3)
     await three.close()
@@ -239,7 +239,7 @@ describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurr
     assert.deepEqual(one.ring, ring)
   })
 
-  it('accepts a new address for a node without a majority', async t => {
+  it("accepts a change of a node's address even while the cluster has no majority", async t => {
     const site = await changingCluster(t, CLEAR)
     const [one, two, three] = await site.found(1, 2, 3)
     await assert.rejects(one.setNodeAddress(3, '127.0.0.33'), /node 3 is running at 127.0.0.3; stop it there first/)
@@ -262,7 +262,7 @@ describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurr
     }
   })
 
-  it('prefers the configured node list to the stored one after a higher config_version or a restore', async t => {
+  it('prefers the configured node list to the stored list after config_version is raised or a backup is restored', async t => {
     const site = await changingCluster(t, CLEAR)
     const [one] = await site.found(1)
     await one.addNode({ nodeId: 2, address: '127.0.0.2' })
@@ -300,7 +300,7 @@ describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurr
     assert.equal(await first(one), 1)
   })
 
-  it('preserves the majority of a replica whose voters do not follow the node list', async t => {
+  it('refuses to remove a node if a replicated state machine with fixed voters would lose its majority', async t => {
     const site = await changingCluster(t, CLEAR)
     const nodes = await site.found(1, 2)
     const machine = { apply() {}, snapshot: () => 'empty', restore() {} }

@@ -136,7 +136,7 @@ describe('the corosync-ts/client package', { skip: interopSkip(), timeout: 3 * W
     assert.equal(await outputOf(start(t, exampleOf(PAGE, 'next') + request + request)), '{"visits":1}\n{"visits":2}\n')
   })
 
-  it('runs the worker of the manual, which exits on SIGTERM', async t => {
+  it("runs the manual's example queue worker, which exits on SIGTERM", async t => {
     const worker = start(t, exampleOf(PAGE, 'worker'))
     const id = await client.queue('mail').put('hello')
     await worker.until(/hello/)
@@ -173,7 +173,7 @@ describe('the corosync-ts/client package', { skip: interopSkip(), timeout: 3 * W
     it(`uses every service over TLS on ${runtime}, and verifies the server`, t =>
       tour(t, 'corosync-ts/client', runtime))
 
-  it('keeps a job despite a blocked event loop with maxBlockedMs, on each JavaScript runtime', async t => {
+  it('does not lose a queue job while the event loop is blocked if maxBlockedMs is set, on each runtime', async t => {
     const args = ['corosync-ts/client', JSON.stringify(options)]
     for (const runtime of Object.keys(RUNTIMES) as Runtime[])
       assert.equal(await outputOf(start(t, BLOCKING, args, runtime)), 'true\n', runtime)

@@ -213,7 +213,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       assert.equal(program.stdout, '1 hello\n')
     })
 
-    it('runs the example program', async () => {
+    it('runs the example client program', async () => {
       const program = testbed.host(1).spawn(process.execPath, [EXAMPLE])
       await says(program, 'members on nodes 1')
       program.child.stdin!.write('hello\n')
@@ -227,7 +227,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       assert.doesNotMatch(program.stdout, /test\.elsewhere/)
     })
 
-    it('keeps replicas on three hosts consistent', async () => {
+    it('keeps the replicas of a state machine consistent on three hosts', async () => {
       const programs = testbed.hosts.map(host => start(host, 'replica', `6,${host.index}`))
       await Promise.all(programs.map(program => says(program, 'done')))
       for (const program of programs) program.child.stdin!.write('end\n')

@@ -132,7 +132,7 @@ class Tracking {
   }
 }
 
-describe('the stock corosync-cmapctl, on the C daemon and on our daemon,', { skip: interopSkip() }, () => {
+describe('the stock corosync-cmapctl, run against both the C daemon and our daemon,', { skip: interopSkip() }, () => {
   let clusters: ServiceCluster[] = []
   let hosts: Host[]
 
@@ -290,7 +290,7 @@ describe('totem.config_version', { skip: interopSkip() }, () => {
   })
 
   for (const kinds of [['c', 'ours'] as const, ['ours', 'c'] as const]) {
-    it(`makes a node (${kinds[1] === 'c' ? 'the C daemon' : 'ours'}) exit if a peer has a higher version`, async () => {
+    it(`makes ${kinds[1] === 'c' ? 'the C daemon' : 'our daemon'} exit if a peer has a higher version`, async () => {
       const cluster = await ServiceCluster.create(kinds)
       try {
         for (const node of cluster.nodes) {

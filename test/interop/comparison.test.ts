@@ -20,13 +20,22 @@ const CONSENSUS_MS = 4380
 const RINGS: Readonly<Record<string, string>> = {
   C: 'a ring of C daemons',
   ours: 'a ring of our daemons',
-  'mixed-odd': 'a ring with C daemons on the even nodes',
-  'mixed-even': 'a ring with C daemons on the odd nodes',
+  'mixed-odd': 'a mixed ring (C daemons on even node ids)',
+  'mixed-even': 'a mixed ring (C daemons on odd node ids)',
 }
 const OUTCOMES: Readonly<Record<string, string>> = {
-  'no loss': 'keeps its quorum and healthy members',
+  'no loss': 'keeps quorum and loses no healthy member',
   'victim dead': 'removes only the dead node',
   'victim isolated': 'removes only the isolated node',
+}
+
+function faultTitle({ title, votes }: Disturbance): string {
+  const fault = title
+    .replace('the first cable', 'one of the two cables')
+    .replace(' is out ', ' is unplugged ')
+    .replace('have always rejected the spare link;', 'block the backup link and')
+    .replace(/answers (".*")/, 'rejects packets with ICMP $1')
+  return votes ? `${fault}, with unequal votes` : fault
 }
 
 function trialsOf(disturbance: Disturbance): Trial[] {
@@ -48,14 +57,15 @@ function check({ trial, outcome, logs }: TrialResult): void {
 }
 
 const waiting = DISTURBANCES.filter(({ expected }) => expected !== undefined)
-for (let number = 1; waiting.length > 0; number++) {
+while (waiting.length > 0) {
   const trials = waiting.splice(0, JOBS).flatMap(trialsOf)
-  describe(`under common failures (batch ${number}),`, { skip: interopSkip() }, () => {
+  describe('under fault injection,', { skip: interopSkip() }, () => {
     let results: TrialResult[]
     before(async () => {
       results = await runTrials(trials)
     })
     for (const [i, { disturbance, kind }] of trials.entries())
-      it(`${RINGS[kind.name]} ${OUTCOMES[disturbance.expected!]} when ${disturbance.title}`, () => check(results[i]!))
+      it(`${RINGS[kind.name]} ${OUTCOMES[disturbance.expected!]} when ${faultTitle(disturbance)}`, () =>
+        check(results[i]!))
   })
 }

@@ -54,7 +54,7 @@ describe("a JavaScript module that generates the daemon's configuration", { skip
     await assert.rejects(run('for (;;);', 300), /did not finish within 0.3 s/)
   })
 
-  it('is run by `corosync -t`, at startup and at each reload', async t => {
+  it('is run by `corosync -t`, at daemon startup, and at each reload', async t => {
     const text = `totem {\nversion: 2\ntransport: udpu\ninterface {\nmcastport: ${await freePort()}\n}\n}
 nodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}
 logging {\nto_syslog: no\nMORE\n}\n`

@@ -19,12 +19,12 @@ const TRANSCRIPTS = [
 const RINGS = ringsOfOurs(['c', 'ours', 'ours'], ['ours', 'c', 'c'])
 
 for (const kinds of RINGS) {
-  describe(`libcpg clients on ${ringTitle(kinds)} match the transcript recorded from C corosync`, {
+  describe(`libcpg clients on ${ringTitle(kinds)} see the same events as were recorded with C corosync`, {
     skip: interopSkip(),
   }, () => {
     for (const name of TRANSCRIPTS) {
       const transcript = loadTranscript(name)
-      it(`in the scenario '${name}' (${transcript.title})`, async () => {
+      it(`in this scenario: ${transcript.title}`, async () => {
         const cluster = await ServiceCluster.form(kinds)
         try {
           const steps = await new HostReplay(cluster, transcript).run()

@@ -11,7 +11,6 @@ import {
   measureCut,
   membersAgree,
   type NodeReport,
-  patternName,
 } from '../support/testbed/cuts.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
@@ -68,7 +67,7 @@ const measurements = interopSkip()
 for (const measurement of measurements) measurement.catch(() => {})
 
 for (const [i, { pattern, changes }] of EXPECTED.entries())
-  describe(`a ring of our daemons with a lasting network fault (${patternName(pattern)})`, {
+  describe(`a ring of ${pattern.nodes} of our daemons that keeps losing all packets ${lostPaths(pattern)}`, {
     skip: interopSkip(),
   }, () => {
     let reports: NodeReport[]
@@ -78,7 +77,7 @@ for (const [i, { pattern, changes }] of EXPECTED.entries())
       for (const { ended } of reports) assert.equal(ended, undefined)
     })
 
-    it(`settles within ${changes} membership changes and ${SETTLE_MS} ms, and then stays stable`, t => {
+    it(`becomes stable within ${SETTLE_MS} ms, with ${changes === 0 ? 'no' : `at most ${changes}`} membership change`, t => {
       boundedChanges(reports, 'whileCut', changes, line => t.diagnostic(line))
     })
 
@@ -95,11 +94,15 @@ for (const [i, { pattern, changes }] of EXPECTED.entries())
       assert.ok(share >= SERVED_SHARE_MIN, story)
     })
 
-    it(`merges into one ring after repair, within ${MAX_CHANGES_OF_HEALING} membership changes`, t => {
+    it(`is one ring after the network is repaired, with at most ${MAX_CHANGES_OF_HEALING} membership changes`, t => {
       boundedChanges(reports, 'afterHealing', changes === 0 ? 0 : MAX_CHANGES_OF_HEALING, line => t.diagnostic(line))
       assert.ok(inOneRing(reports))
     })
   })
+
+function lostPaths({ cuts }: CutPattern): string {
+  return cuts.map(([from, to]) => `from node ${from} to node ${to}`).join(' and ')
+}
 
 function boundedChanges(
   reports: readonly NodeReport[],

@@ -15,7 +15,7 @@ const RINGS = [
 ] as const
 
 for (const { transport, ours } of RINGS)
-  describe(`a ring of our daemon and two C daemons, with default timers and transport ${transport},`, {
+  describe(`a ring of our daemon and two C daemons, with default timers and the ${transport} transport,`, {
     skip: interopSkip(),
   }, () => {
     let testbed: Testbed

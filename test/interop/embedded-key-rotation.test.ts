@@ -79,7 +79,7 @@ describe('embedded nodes that rotate their encryption key by rolling restarts', 
     assert.deepEqual(stale.members, [5])
   })
 
-  it('keep a majority and log the cause if a node has missed the first step', async t => {
+  it('keep a majority and log the cause if one node has not been given the new key', async t => {
     const { restart, roll, logged } = await startCluster(t)
     await roll(2, 1)
     const early = await restart(3, 2)

@@ -34,7 +34,7 @@ function leftOver(port: string): readonly string[] {
 }
 
 describe('the example web service with failover', { skip: unless('loopback network') }, () => {
-  it('loses no visitor count when a node is killed, and leaves no process running', async t => {
+  it('keeps its visitor count when a node is killed, and leaves no process running', async t => {
     const project = editedExample(t, EDITS)
     const port = String(await freePort())
     const story = new Child(process.execPath, [join(project, 'failover.js'), port])

@@ -79,6 +79,15 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   },
 }
 
+const WORKLOADS: Readonly<Record<string, string>> = {
+  cache: 'Redis service',
+  web: 'nginx service',
+  db: 'PostgreSQL service',
+  app: 'container service',
+  files: 'file system mount service',
+  backend: 'systemd service',
+}
+
 async function install(site: RedisSite): Promise<void> {
   const files = {
     '/usr/local/bin/container-status': exampleOf(PAGE, 'container-status'),
@@ -117,7 +126,7 @@ mount --bind /srv/bin /usr/local/bin`,
   site.writeModel(model)
 }
 
-describe("the manual's failover recipes", { skip: interopSkip() }, () => {
+describe("with the manual's failover recipes,", { skip: interopSkip() }, () => {
   let site: RedisSite
 
   const exitOf = async (node: number, script: string) =>
@@ -152,7 +161,7 @@ describe("the manual's failover recipes", { skip: interopSkip() }, () => {
   })
 
   for (const [service, recipe] of Object.entries(RECIPES)) {
-    describe(`the example service '${service}'`, () => {
+    describe(`the example ${WORKLOADS[service]}`, () => {
       let active: number
 
       it('starts on one node', async () => {
@@ -170,7 +179,7 @@ describe("the manual's failover recipes", { skip: interopSkip() }, () => {
         assert.equal(await activeNode(recipe), active)
       })
 
-      it('is restarted when maintenance mode ends, if it was stopped meanwhile', async () => {
+      it('is restarted when maintenance mode ends, if it was stopped during maintenance', async () => {
         await amf(`maintenance on ${service}`)
         await site.sh(active, recipe.stop)
         await waitFor('the stop', async () => (await serving(recipe)) === undefined || undefined)
@@ -180,14 +189,14 @@ describe("the manual's failover recipes", { skip: interopSkip() }, () => {
     })
   }
 
-  it('move a mount back to its original node if the standby lacks the mount point', async () => {
+  it('a mount moves back to its original node if the standby lacks the mount point', async () => {
     const active = await activeNode(RECIPES.files!)
     await site.sh(3 - active, 'rmdir /srv/files')
     await assert.rejects(amf('swap files'))
     assert.equal(await waitFor('the mount', () => serving(RECIPES.files!)), active)
   })
 
-  it('distinguish a stopped or missing container from an unreachable container engine', async () => {
+  it('a stopped or missing container is distinguished from an unreachable container engine', async () => {
     const statusAfter = (command: string) => exitOf(CLIENT, `${command}; container-status app`)
     assert.equal(await statusAfter(':'), 3)
     assert.equal(await statusAfter('rm /run/app'), 3)

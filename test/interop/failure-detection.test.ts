@@ -60,7 +60,7 @@ for (const [name, config] of RINGS) {
     )
     after(() => cluster?.down())
 
-    it('are removed as soon as their host reports their exit, unless quorum depends on them', async () => {
+    it('are removed from the ring as soon as their host reports their exit, unless that would cost quorum', async () => {
       await cluster.stop(4, 'SIGKILL')
       await cluster.settled([1, 2, 3])
       assert.match(cluster.log(1), /its host sent a death notice\. failed=4/)
@@ -98,7 +98,7 @@ for (const [name, config] of RINGS) {
       return until(`node ${nodes.join(' or ')} to say ${wanted}`, 30_000, ask, () => said.join('\n'), 200)
     }
 
-    it('keeps a frozen daemon as a member, because its host still answers', async () => {
+    it('keeps a frozen daemon as a member, because its host still answers probes', async () => {
       const before = rings()
       cluster.daemon(4).signal('SIGSTOP')
       await pause(STAYS_MS)

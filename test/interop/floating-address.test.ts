@@ -31,7 +31,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
   })
 
   for (const kind of ['three nodes', 'quorum device'] as const) {
-    describe(kind, () => {
+    describe(kind === 'three nodes' ? 'on three nodes' : 'on two nodes with a quorum device', () => {
       let site: RedisSite
       before(async () => {
         site = await RedisSite.create(kind, OPTIONS[kind])
@@ -53,7 +53,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
         await logs(site, await site.serving(node => node !== 1), /This node takes over from n/)
       })
 
-      it('is not reconfigured by a file with a misspelt resource agent', async () => {
+      it('keeps its configuration if a new configuration file misspells a resource agent', async () => {
         const script = `sed -E 's/(ocf|address) = .*/ocf = heartbeat:IPAddr2/' /etc/corosync/amf.conf >/run/typo; ! corosync-amf load /run/typo`
         assert.match((await site.sh(1, script)).stderr, /IPAddr2 is not on this host.*nothing has changed/s)
       })
@@ -88,7 +88,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
       })
 
       if (kind === 'three nodes') {
-        it("cannot be given another host's address, but a stale neighbour entry is ignored", async () => {
+        it('refuses an address that another host uses, but not because of a stale neighbour cache entry', async () => {
           await site.whole()
           const [v4, v6] = [ADDRESS.replace(/\d+$/, '99'), 'fd77::99']
           const edit = `sed 's/= ${ADDRESS}/= ${v4}/; s/${ADDRESS_V6}/${v6}/' /etc/corosync/amf.conf >/run/new`
@@ -105,7 +105,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
           assert.match((await site.sh(1, load)).stdout, /can be loaded/)
         })
 
-        it('gets a warning from `corosync-amf load` that a manually started copy will be stopped', async () => {
+        it('makes `corosync-amf load` warn that a manually started Redis will be stopped', async () => {
           const added =
             'service = b {\nnodes = n1\ncomponent = db {\nstart = /bin/true\nstop = /bin/true\nmonitor = /bin/false\n}\n}'
           const edit = `echo '${added}' | cat /etc/corosync/amf.conf - >/run/new`
@@ -113,7 +113,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
           assert.match(stdout, /if started by hand: db\.\n.*can be loaded\. This was/)
         })
 
-        it('moves off a node that has no carrier, and repeats its address announcements', async () => {
+        it('moves off a node whose network link is down, and repeats its address announcements', async () => {
           await site.whole()
           const active = await site.serving()
           site.host(active).cut()
@@ -130,7 +130,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
           assert.doesNotMatch((await site.sh(next, 'ip -6 route')).stdout, /expires/)
         })
 
-        it('loses its addresses on a node whose cluster processes are all frozen', async () => {
+        it('has its floating addresses removed from a node whose cluster processes are all frozen', async () => {
           await site.whole()
           const active = await site.serving()
           await site.signal(active, { daemon: 'STOP', agent: 'STOP', guard: 'STOP', keeper: 'STOP' })
@@ -140,7 +140,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
         })
       }
 
-      it('gains fencing without a restart, and fences a node that is lost or whose stop fails', async () => {
+      it('can have fencing enabled without a restart, after which a failed node is fenced', async () => {
         await site.whole()
         const active = await site.serving()
         site.describe(site.fencing)
@@ -162,7 +162,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
     })
   }
 
-  describe('with two_node', () => {
+  describe('on two nodes with two_node set', () => {
     let site: RedisSite
     let active: number
     before(async () => {

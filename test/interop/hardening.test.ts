@@ -19,8 +19,8 @@ const RESERVE_MB = 64
 const CROWD = { steady: 150, victims: 50, kills: 60, ms: 8000, rate: 5, bytes: 200 }
 
 for (const kinds of ringsOfOurs(['ours', 'c'])) {
-  describe(`crashing, unprivileged and misbehaving clients on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
-    it('when many of 200 clients are killed, the others see one message order and nothing leaks', async t => {
+  describe(`in a cluster of ${ringTitle(kinds)},`, { skip: interopSkip() }, () => {
+    it('killing many of 200 clients leaks nothing, and the surviving clients see the same message order', async t => {
       const cluster = await ServiceCluster.form(kinds)
       t.after(() => cluster.down())
       // Warm up first, because compiled code and grown buffers stay allocated.
@@ -39,7 +39,7 @@ for (const kinds of ringsOfOurs(['ours', 'c'])) {
       assert.ok(after.residentMb < before.residentMb + RESERVE_MB, `${after.residentMb} MB`)
     })
 
-    it('a non-root user is refused until cmap grants access', async t => {
+    it('a client of a non-root user is refused until a cmap key grants access', async t => {
       const cluster = await ServiceCluster.form(kinds.slice(0, 1))
       t.after(() => cluster.down())
       const connect = async () => {
@@ -57,7 +57,7 @@ for (const kinds of ringsOfOurs(['ours', 'c'])) {
       assert.deepEqual(await connect(), ['INIT rc=11', ''])
     })
 
-    it('a non-root user is admitted if the configuration file lists it', async t => {
+    it('a client of a non-root user is admitted if the configuration file lists the user', async t => {
       const cluster = await ServiceCluster.form(kinds.slice(0, 1), { more: `uidgid {\n  uid: ${NOBODY}\n}` })
       t.after(() => cluster.down())
       const client = new Client(cluster.host(1), 'cpg', NOBODY_WRAPPER)

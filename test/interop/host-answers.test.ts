@@ -44,20 +44,24 @@ describe('the liveness probe of a host behind a router', { skip: interopSkip() }
   })
 
   for (const type of ['port-unreachable', 'host-prohibited', 'admin-prohibited', 'host-unreachable'])
-    it(`does not count a rejection by the router as an answer (${type})`, async () => {
+    it(`does not count the router's ICMP ${type} error as an answer from the host`, async () => {
       reject(router, 'forward', `reject with icmp type ${type}`)
       assert.equal(await answers(), false)
       router.network('nft', ['flush', 'ruleset'])
     })
 
-  it("does not count the router's TCP resets and UDP rejections as answers", async () => {
+  it("does not count the router's TCP resets and UDP rejections as answers from the host", async () => {
     reject(router, 'forward', 'meta l4proto tcp reject with tcp reset; meta l4proto udp reject')
     assert.equal(await answers(), false)
     router.network('nft', ['flush', 'ruleset'])
   })
 
-  for (const rule of ['reject', 'reject with icmp type host-prohibited', 'meta l4proto udp drop'])
-    it(`counts a rejection by the host's own firewall as an answer (${rule})`, async () => {
+  for (const [rule, behaviour] of Object.entries({
+    reject: 'rejects all packets',
+    'reject with icmp type host-prohibited': 'rejects packets with ICMP host-prohibited',
+    'meta l4proto udp drop': 'drops all UDP packets',
+  }))
+    it(`reports the host as alive if its own firewall ${behaviour}`, async () => {
       reject(far, 'input', rule)
       assert.equal(await answers(), true)
       far.network('nft', ['flush', 'ruleset'])

@@ -11,6 +11,11 @@ import { type HostProcess, interopSkip, until } from '../support/testbed/testbed
 
 const GARBAGE_MS = 2000
 const MODES = ['requests', 'unread', 'changing'] as const
+const SENDERS: Readonly<Record<string, string>> = {
+  requests: 'reads the replies',
+  unread: 'never reads the replies',
+  changing: 'modifies them while the daemon reads them',
+}
 /** The log limit for that time: one line per dropped connection, and a few per second of each other kind. */
 const LINES_MAX = 250
 const END_MS = 60_000
@@ -47,7 +52,7 @@ for (const kinds of daemonRings(['ours', 'c', 'ours'])) {
     after(() => cluster?.down())
 
     for (const mode of MODES)
-      it(`disturb neither the ring nor other clients (attack mode "${mode}")`, async t => {
+      it(`disturb neither the ring nor other clients if the sender ${SENDERS[mode]}`, async t => {
         const calm = await ring()
         const talkers = cluster.nodes.map(node => cluster.client(node, 'cpg'))
         for (const client of talkers) {

@@ -20,7 +20,7 @@ interface Explained {
   readonly absent?: readonly { readonly summary: string }[]
 }
 
-describe('`corosync-explain membership`', { skip: interopSkip() }, () => {
+describe('the diagnosis printed by `corosync-explain membership`', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
   /** Records from before this time belong to an earlier incident. */
   let stagedAt = 0
@@ -67,7 +67,7 @@ describe('`corosync-explain membership`', { skip: interopSkip() }, () => {
     )
   }
 
-  it('names a frozen daemon, which itself reports its pause afterwards', async () => {
+  it('names a frozen daemon, and that daemon reports its own pause after it resumes', async () => {
     stagedAt = Date.now()
     cluster.daemon(3).signal('SIGSTOP')
     for (const node of [1, 2]) await says(node, /^node 3 stopped sending, but its host answers: its daemon is frozen/)
@@ -104,7 +104,7 @@ describe('`corosync-explain membership`', { skip: interopSkip() }, () => {
     await cluster.settled()
   })
 
-  it('names a node whose key was changed at run time', async () => {
+  it('names a node whose encryption key was changed at run time', async () => {
     stagedAt = Date.now()
     configure(node => (node === 3 ? 2 : 1))
     await cluster.host(3).run('corosync-cfgtool', ['-R'])
@@ -112,7 +112,7 @@ describe('`corosync-explain membership`', { skip: interopSkip() }, () => {
     await says(3, /^nodes 1, 2 use another key/)
   })
 
-  it('names a node that started with a different key', async () => {
+  it('names a node that started with a different encryption key', async () => {
     await cluster.stop(3)
     stagedAt = Date.now()
     configure(node => (node === 3 ? 2 : 1))

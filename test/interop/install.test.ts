@@ -124,7 +124,7 @@ describe('the npm package, installed from a git URL,', () => {
   )
   after(() => rmSync(folder, { recursive: true, force: true }))
 
-  it('runs three nodes', async () => {
+  it('runs a cluster of three nodes', async () => {
     assert.match(await run('node', 'nodes.mjs', String(await freePort()), '3'), /^engines native native native$/m)
   })
 
@@ -212,7 +212,7 @@ describe('the npm package, installed from a git URL,', () => {
     assert.match(await run('node', 'failover.test.mjs'), /pass 1/)
   })
 
-  it('runs a node from a bundle, and explains how to enable the native engine there', async () => {
+  it('runs a node from a JavaScript bundle, and explains how to enable the native engine in a bundle', async () => {
     // With and without the condition `module`.
     for (const options of [[], ['--conditions=node']]) {
       await bundle('nodes.mjs', 'bundled/nodes.mjs', 'esm', ...options)

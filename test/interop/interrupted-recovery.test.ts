@@ -31,7 +31,7 @@ function lastRingSeq(peer: Peer): number {
   return Number.parseInt([...peer.log().matchAll(/A new membership \(\w+\.(\w+)\)/g)].at(-1)![1]!, 16)
 }
 
-describe('a Totem recovery with pending old messages that loses its token in the last rotation', {
+describe('a token loss in the last rotation of a Totem recovery, with old messages still pending,', {
   skip: interopSkip(),
 }, () => {
   let testbed: Testbed
@@ -43,7 +43,7 @@ describe('a Totem recovery with pending old messages that loses its token in the
   })
   after(() => testbed?.down())
 
-  it('is followed by a ring that all members install', async () => {
+  it('is followed by a new ring that all members install', async () => {
     for (const peer of peers) peer.start()
     await converged(peers, [1, 2, 3])
     const first = peers[0]!

@@ -56,7 +56,7 @@ function code(line: string): number {
 }
 
 for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
-  describe(`client and daemon interruptions on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`in a cluster of ${ringTitle(kinds)},`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     before(async () => {
       cluster = await ServiceCluster.create(kinds)
@@ -102,7 +102,7 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       for (const client of [here, there]) await client.end()
     })
 
-    it('a client that is frozen during a flood delays no others, and receives every message afterwards', async () => {
+    it('a client that is frozen during a message flood delays no other client, and gets every message afterwards', async () => {
       const load = installCpgload(cluster.testbed.directory)
       const run = (node: number, ...args: readonly string[]) => cluster.host(node).spawn(load, args)
       const ends = ['-n', String(FLOOD), '-t', '60', '-z']

@@ -80,8 +80,8 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
   }
 
   for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTransport[]) {
-    describe(`over ${transport}`, () => {
-      it('get echoes of messages of every length, at any position in the ring buffer', async () => {
+    describe(`over ${transport === 'shm' ? 'shared memory' : 'sockets'}`, () => {
+      it('get messages of every length echoed back, at any position in the ring buffer', async () => {
         const served = await serve({ transport })
         assert.deepEqual(await run(served.name, ['echo', 3000]), { code: 0, text: `echoed ${3000 * 49}` })
         await untilClean(served)
@@ -90,7 +90,7 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
         assert.deepEqual([requests, responses, processName], [3000 * 49, 3000 * 49, 'qb'])
       })
 
-      it('get echoes of large messages', async () => {
+      it('get large messages echoed back', async () => {
         const served = await serve({ transport })
         const size = transport === 'shm' ? 1 << 20 : 1 << 17
         assert.deepEqual(await run(served.name, ['large', size, 200]), { code: 0, text: 'echoed 200' })
@@ -124,7 +124,7 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
         assert.match(text, /^60000 taken/)
       })
 
-      it('see the flow control level, even if they connect after it has changed', async () => {
+      it("see the server's current flow control level, even if it was set before they connected", async () => {
         const served = await serve({ transport })
         // Clients send only on request: unread requests would fill the datagram queue, and fail every later send.
         async function connect(): Promise<Child> {
@@ -167,8 +167,13 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
         }
       })
 
-      for (const phase of ['connected', 'requests', 'waiting', 'events']) {
-        it(`leave no files or descriptors behind when they are killed (${phase})`, async () => {
+      for (const [phase, moment] of Object.entries({
+        connected: 'while idle',
+        requests: 'with requests still queued',
+        waiting: 'while waiting for a response',
+        events: 'with unread events',
+      })) {
+        it(`leave no files or descriptors behind when they are killed ${moment}`, async () => {
           const served = await serve({ transport })
           const { openFiles } = await served.server.report()
           if (phase === 'requests') served.server.say('rate off2')
@@ -196,7 +201,7 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
         assert.equal((await run(served.name, ['echo', 1])).code, 0)
       })
 
-      it("may run as another user, who then owns the connection's files", async () => {
+      it("may run as a different user than the server, and that user owns the connection's files", async () => {
         const served = await serve({ transport })
         const ids = { uid: NOBODY, gid: NOBODY }
         assert.deepEqual(await run(served.name, ['echo', 10], ids), { code: 0, text: 'echoed 490' })
@@ -218,7 +223,7 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
     })
   }
 
-  it('find a service under its name prefix, and not without the prefix', async () => {
+  it('find a service that has a name prefix only if they use that prefix', async () => {
     const served = await serve({ prefix: 'b-' })
     assert.equal((await run(served.name, ['echo', 1])).code, 0)
     assert.deepEqual(await run(served.name.slice(2), ['echo', 1]), { code: 1, text: `refused ${ECONNREFUSED}` })
@@ -245,7 +250,7 @@ describe('IPC clients linked with libqb', { skip: interopSkip() }, () => {
     assert.equal((await third.ended).code, 0)
   })
 
-  it('find a service on a file system socket when the host is configured for that', async () => {
+  it('find a service on a file system socket if the host is configured to use such sockets', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-ts-libqb-'))
     started.push({ stop: async () => {}, directory: folder })
     const served = await serve({ socketDirectory: '/tmp' })

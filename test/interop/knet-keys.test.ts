@@ -98,7 +98,7 @@ describe('the knet encryption of a busy ring of C daemons and our daemons', { sk
   })
 
   // In some changes a C daemon misses a message and keeps sending with the old key, which ours must still accept.
-  it('can change its key in rapid succession without a membership change', async () => {
+  it('can change its key several times in rapid succession without a membership change', async () => {
     const before = ringsLogged(peers)
     for (let round = 0; round < 10; round++) {
       await change('aes128/sha256', 20, 3)
@@ -121,7 +121,7 @@ describe('the knet encryption of a busy ring of C daemons and our daemons', { sk
     assert.deepEqual(ringsLogged(peers), before)
   })
 
-  it('is turned off by one reload, and on by another', async () => {
+  it('is turned off by one configuration reload, and on by another', async () => {
     for (const crypto of ['none', 'aes256/sha256'] as const) {
       await change(crypto, 4, 2)
       for (const peer of peers) {
@@ -215,7 +215,7 @@ const SESSIONS = [
 ] as const
 
 for (const { kinds, from } of SESSIONS)
-  describe(`a replay of captured knet traffic of a ring of C and TypeScript daemons, from ${from},`, {
+  describe(`a replay of a knet ring's own traffic, captured ${from === 'its beginning' ? 'while and after' : 'after'} the ring formed,`, {
     skip: interopSkip(),
   }, () => {
     let testbed: Testbed
@@ -243,7 +243,7 @@ for (const { kinds, from } of SESSIONS)
     after(() => testbed?.down())
 
     for (const way of ['damaged', 'whole'])
-      it(`has no effect on the ring when its datagrams are ${way}`, async t => {
+      it(`has no effect on the ring when the replayed datagrams are ${way === 'whole' ? 'intact' : way}`, async t => {
         const before = ringsLogged(peers)
         // Members of the group whose messages come again would hear them.
         const listening = peers.map(peer => peer.listen({ group: 'old-1', count: 1, seconds: 5 }))

@@ -55,7 +55,7 @@ describe(`the knet links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () =>
   })
   after(() => cluster?.down())
 
-  it('take new priorities and timers from a reload', async () => {
+  it('take new priorities and timers from a configuration reload', async () => {
     const before = memberships()
     ring.edit(text =>
       text
@@ -68,7 +68,7 @@ describe(`the knet links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () =>
     assert.deepEqual(memberships(), before)
   })
 
-  it('can be removed and added by a reload', async () => {
+  it('can be removed and added by a configuration reload', async () => {
     const before = memberships()
     const section = / {2}interface \{\n {4}linknumber: 1\n[^}]*\}\n/
     ring.edit(text => text.replace(/ *ring1_addr: .*\n/g, '').replace(section, ''))
@@ -80,7 +80,7 @@ describe(`the knet links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () =>
     assert.deepEqual(memberships(), before)
   })
 
-  it('refuse a reload that changes their addresses', async () => {
+  it('cannot have their addresses changed by a configuration reload', async () => {
     const before = memberships()
     ring.edit(text => text.replace('ring1_addr: 10.77.1.2', 'ring1_addr: 10.77.1.9'))
     for (const node of three) assert.equal(await ring.reload(node), 7, `on node ${node}`)
@@ -104,7 +104,7 @@ describe(`the knet links of ${ringTitle(kinds)}`, { skip: interopSkip() }, () =>
     assert.deepEqual(memberships(), before)
   })
 
-  it('are created for a node that a reload adds, and removed with the node', async () => {
+  it('are created when a reload adds a node, and removed when a reload removes the node', async () => {
     const section = '  node {\n    nodeid: 4\n    name: n4\n    ring0_addr: 10.77.0.4\n    ring1_addr: 10.77.1.4\n  }\n'
     ring.edit(text => text.replace(/\}\nquorum/, `${section}$&`))
     assert.equal(await ring.reload(2), 0)

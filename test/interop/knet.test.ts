@@ -47,7 +47,13 @@ const LOADS = [
 
 RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row) => {
   const ring: KnetRing = { compression, mode, crypto, path, links, ip, kinds }
-  const settings = `links: ${links}, link mode: ${mode}, IPv${ip}, crypto: ${crypto}, compression: ${compression}, MTU: ${path}`
+  const settings = [
+    `${links === 1 ? 'one link' : `${links} links`} in ${mode === 'rr' ? 'round-robin' : mode} mode`,
+    `IPv${ip}`,
+    crypto === 'none' ? 'unencrypted' : `${crypto} encryption`,
+    `${compression} compression`,
+    path === 'shrinking' ? 'a path MTU that shrinks' : `MTU ${path}`,
+  ].join(', ')
   const title = `a knet ring of C and TypeScript daemons (${settings})`
   describe(title, { skip: interopSkip() }, () => {
     let testbed: Testbed
@@ -83,7 +89,7 @@ RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row)
     })
 
     if (path === 'shrinking')
-      it('detects a smaller path MTU, and continues', async t => {
+      it('detects that the path MTU has shrunk, and keeps delivering messages', async t => {
         // A C daemon that encrypts tries a size again and again, each time for twice as long, before it tries a smaller
         // one.
         testbed.shrink(SHRUNK, crypto === 'none' ? 'at the switch' : 'at the hosts')

@@ -19,13 +19,15 @@ const RINGS: readonly [string, LegacyRing][] = [
   ['unencrypted udp', { transport: 'udp', totem: CLEAR }],
   ['udpu with the default security', { transport: 'udpu' }],
   ['broadcast', { transport: 'broadcast', totem: CLEAR }],
-  ['two rings, passive', { transport: 'udp', rrp: 'passive', totem: CLEAR }],
-  ['two rings, active', { transport: 'udpu', rrp: 'active' }],
+  ['two passive redundant rings', { transport: 'udp', rrp: 'passive', totem: CLEAR }],
+  ['two active redundant rings', { transport: 'udpu', rrp: 'active' }],
 ]
 
 for (const version of ['1.4', '2.4'] as const) {
   for (const [name, ring] of RINGS) {
-    describe(`a reference ring of C corosync ${version} over ${name}`, { skip: legacySkip(version) }, () => {
+    describe(`a cluster of unmodified C corosync ${version} daemons over ${name}`, {
+      skip: legacySkip(version),
+    }, () => {
       let testbed: Testbed
       let peers: (LegacyPeer | LegacyRingMember)[]
 
@@ -41,12 +43,12 @@ for (const version of ['1.4', '2.4'] as const) {
         await oneDirection(peers[1]!, peers, 'from-2', 64, 500)
       })
 
-      it('reports its network rings as active with no faults', async () => {
+      it('reports each of its rings as active with no faults', async () => {
         // On a busy machine a token is late now and then. That is a problem of its ring, forgiven after 2 s.
         await ringsShow(peers[0]!, /ring \d active with no faults/, testbed.links)
       })
 
-      it('continues when a node has left', async () => {
+      it('keeps running after a node has left', async () => {
         assert.equal(await peers[1]!.stop(), 0)
         await converged([peers[0]!], [1])
       })

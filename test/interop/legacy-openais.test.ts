@@ -26,7 +26,7 @@ let ourClient = ''
 
 for (const version of ['0.80', '1.1'] as const) {
   for (const secauth of ['off', 'on']) {
-    describe(`a ring of our nodes and openais ${version}, secauth ${secauth},`, {
+    describe(`a ring of our nodes and an openais ${version} node, with secauth ${secauth},`, {
       skip: openaisSkip(version) || legacySkip('1.4'),
     }, () => {
       const theirClient = join(directory, version)
@@ -75,7 +75,7 @@ for (const version of ['0.80', '1.1'] as const) {
         for (const node of [1, 2]) await lists(node, LISTED)
       })
 
-      it('delivers CPG messages of all nodes in one order', async () => {
+      it('delivers the CPG messages of all nodes in the same order everywhere', async () => {
         members = [1, 2, 3].map(node => client(node, 'cpg', '20'))
         const orders = await Promise.all(members.map(each => printed(each, /received 60 order \d+\n/)))
         assert.equal(new Set(orders.flat()).size, 1)
@@ -87,7 +87,7 @@ for (const version of ['0.80', '1.1'] as const) {
         await printed(members[2]!, /received 60.*members 2/s)
       })
 
-      it('refuses lock requests of C and Node.js clients while openais holds the lock', async () => {
+      it('refuses lock requests on our nodes while a client of openais holds the lock', async () => {
         assert.equal(await nodeClientResult(), 'error 6')
         assert.equal(await results(3), GRANTED)
         server = await startServerOn(testbed.host(1))
@@ -96,7 +96,7 @@ for (const version of ['0.80', '1.1'] as const) {
         assert.match(server.stdout + server.stderr, /lck returns TRY_AGAIN: it shares no state with openais on node 3/)
       })
 
-      it('still refuses lock requests after openais is partitioned and our node restarts', async () => {
+      it('keeps refusing lock requests on our node after the openais node is partitioned and our node restarts', async () => {
         testbed.host(3).cut()
         await server.stop('SIGKILL')
         await peers[0]!.kill()
@@ -106,13 +106,13 @@ for (const version of ['0.80', '1.1'] as const) {
         assert.equal(await results(1), REFUSED)
       })
 
-      it('grants locks after an administrator tells our node to forget the openais node', async () => {
+      it('grants locks on our node after an administrator tells it to forget the absent openais node', async () => {
         await testbed.host(1).run('sh', ['-ec', exampleOf('docs/how-to/migrate.md', 'forget')])
         await lists(1, 'none')
         assert.equal(await results(1), GRANTED)
       })
 
-      it('refuses lock requests again when the openais node returns', async () => {
+      it('refuses lock requests on our node again when a forgotten openais node rejoins', async () => {
         await peers[2]!.kill()
         testbed.host(3).heal()
         startOpenais(testbed.host(3), version)
@@ -120,7 +120,7 @@ for (const version of ['0.80', '1.1'] as const) {
         assert.equal(await results(1), REFUSED)
       })
 
-      it('grants locks when the openais node returns as plain corosync 1.4', async () => {
+      it('grants locks on our node once the openais node rejoins as plain corosync 1.4, without openais', async () => {
         await peers[2]!.kill()
         peers[2]!.start()
         await lists(1, 'none')

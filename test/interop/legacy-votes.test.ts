@@ -89,7 +89,7 @@ describe('dynamic linear voting between corosync 1.4 and our daemon, with `compa
 }, () => {
   const made = ring('compatibility: none\nquorum {\n  provider: corosync_quorum_ykd\n}\n')
 
-  it('makes their ring the primary component', async () => {
+  it('makes the ring of both nodes the primary component', async () => {
     for (const { host } of made.peers) {
       await until('the ring to be primary', SETTLE_MS, () => isPrimary(host.log()) || undefined)
     }

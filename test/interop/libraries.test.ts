@@ -54,11 +54,11 @@ describe('the scriptable C test clients', { skip: interopSkip() }, () => {
 })
 
 for (const kinds of RINGS) {
-  describe(`calls of the stock C libraries on ${ringTitle(kinds)} return the recorded results`, {
+  describe(`the stock C libraries on ${ringTitle(kinds)} return the same results as were recorded with C daemons`, {
     skip: interopSkip(),
   }, () => {
     for (const { name, nodes, config } of SCRIPTS) {
-      it(`for the test script '${name}'`, async () => {
+      it(`for a script of lib${name.replace('-device', ' quorum device')} calls`, async () => {
         const cluster = await ServiceCluster.form(kinds.slice(0, nodes), config)
         try {
           const script = new LibraryScript(cluster, name)

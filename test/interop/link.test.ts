@@ -56,7 +56,7 @@ describe('a network interface', { skip, timeout: 60_000 }, () => {
     await assertTalk(b, a)
   })
 
-  it('that loses its carrier still counts as up', async () => {
+  it('that loses its carrier is still treated as up by the transport', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.ip('link set eth0 down')
     const report = await a.do({ until: { state: 'down', ms: 600 } })
@@ -75,7 +75,7 @@ describe('a network interface', { skip, timeout: 60_000 }, () => {
     await assertTalk(a, b)
   })
 
-  it('that changes its address stays in use with bindnetaddr', async () => {
+  it('that changes its address stays in use if it was selected by bindnetaddr', async () => {
     const open = { transport: 'udp', group: '239.192.77.1', bindAddress: '10.99.0.0', bindExact: false, members: [] }
     const transport = (nodeId: number) => ({ ...unicastTransport(nodeId, V4, PORT), ...open }) as TransportConfig
     await a.open(transport(1))
@@ -160,7 +160,7 @@ describe('the UDP transport over IPv6', { skip, timeout: 60_000 }, () => {
     assert.equal(settled.started, true)
   })
 
-  it('carries our full-size frames unfragmented, but fragments those of the C engine', async () => {
+  it("carries our daemon's largest frames unfragmented, but fragments the C daemon's largest frames", async () => {
     await a.open(unicastTransport(1, V6, PORT))
     await b.open(unicastTransport(2, V6, PORT))
     await assertTalk(a, b)
@@ -178,7 +178,7 @@ describe('the UDP transport over IPv6', { skip, timeout: 60_000 }, () => {
 })
 
 describe('frames larger than the interface MTU', { skip, timeout: 60_000 }, () => {
-  it('fall back from segmentation offload to single sends after one refusal', async () => {
+  it('are sent one by one after the kernel has once refused segmentation offload for them', async () => {
     await a.open(unicastTransport(1, V4, PORT))
     await b.open(unicastTransport(2, V4, PORT))
     for (const round of [1, 2, 3]) {

@@ -54,7 +54,7 @@ const EMBEDDED = [
 
 describe('run-time DNS lookups of node names', { skip: interopSkip(), concurrency: true }, () => {
   for (const { what, isDual, options } of EMBEDDED) {
-    it(`let embedded nodes start in any order, move and swap addresses (${what})`, async t => {
+    it(`let embedded nodes start in any order, change their addresses and swap them (${what})`, async t => {
       const { testbed, publish, move, announce } = await network(t, isDual)
       const nodes = new Map<number, HostProcess>()
       const start = (id: number) => {
@@ -112,7 +112,7 @@ describe('run-time DNS lookups of node names', { skip: interopSkip(), concurrenc
     })
   }
 
-  it('let a daemon with `name_lookup: live` start alone, explain an absent peer, and follow its move', async t => {
+  it('let a daemon with `name_lookup: live` start alone, log why a peer is absent, and follow its new address', async t => {
     const { testbed, publish, move } = await network(t)
     testbed.configure({ transport: 'knet', totem: `${SHORT_TIMERS}\nname_lookup: live` }, 2)
     const [one, two] = [testbed.host(1), testbed.host(2)]

@@ -40,7 +40,7 @@ for (const [first, second] of PAIRS) {
       assert.ok(host.daemon?.running)
     })
 
-    it('starts the second daemon once the first has exited', async () => {
+    it(`can start a ${name(second)} once the running daemon has exited`, async () => {
       const host = testbed.host(1)
       assert.equal(await host.daemon?.stop('SIGTERM'), 0)
       const formed = (host.log().match(/A new membership/g) ?? []).length

@@ -78,7 +78,7 @@ describe("the availability manager's maintenance mode", { skip: interopSkip() },
   })
   after(() => site?.down())
 
-  it('keeps services running, with their output, while no node runs corosync', async () => {
+  it('keeps services running and writing output while no node runs corosync', async () => {
     assert.equal(await isPermanent(), false)
     assert.match(await output(standby(), 'corosync-amf maintenance on'), /redis is in maintenance mode/)
     assert.equal(await isPermanent(), true)
@@ -97,7 +97,7 @@ describe("the availability manager's maintenance mode", { skip: interopSkip() },
     await site.sh(standby(), 'test -e /run/dummy')
   })
 
-  it('adopts running services at its end without a failed request, and stops a duplicate copy', async t => {
+  it('ends by adopting the running services without a failed request, and by stopping a duplicate instance', async t => {
     await site.sh(active, 'rm $(grep -l safComp=talker /run/corosync-amf/*.json)')
     site.startMissing(active)
     await site.sh(standby(), 'corosync-amf maintenance off; test ! -e /run/dummy')
@@ -110,7 +110,7 @@ describe("the availability manager's maintenance mode", { skip: interopSkip() },
     t.diagnostic(`${replies.length} requests`)
   })
 
-  it('restarts a stopped component only when it ends, and monitors adopted components', async () => {
+  it('delays the restart of a stopped component until maintenance ends, when monitoring also resumes', async () => {
     await site.sh(active, 'corosync-amf maintenance on other; kill $(cat /run/talker); rm /run/talker')
     const server = await site.serverOf(active)
     await site.signal(active, { component: 'KILL' })

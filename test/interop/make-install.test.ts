@@ -122,7 +122,7 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
     assert.doesNotMatch(unit, /^StateDirectory/m)
   })
 
-  it('builds a V8 code cache that matches the programs with their replaced paths', () => {
+  it('builds a V8 code cache that is valid for the programs after their default paths are replaced', () => {
     const chunks = filesIn(`${program}/dist/exports`).filter(file => /(?<!location)\.cjs$/.test(file))
     assert.ok(chunks.some(file => textOf(file).includes(sysconfdir)))
     for (const file of chunks) {
@@ -156,7 +156,7 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
     assert.equal((await daemon.ended).code, 0)
   })
 
-  it('installs nothing below DESTDIR if it would overwrite a foreign file', () => {
+  it('installs nothing below DESTDIR if that would overwrite a file that it did not install', () => {
     const destdir = join(folder, 'the destination')
     const other = `${destdir}${prefix}/sbin/corosync`
     fs.mkdirSync(dirname(other), { recursive: true })

@@ -28,7 +28,7 @@ describe('the guide to embedded nodes', { timeout: 120_000 }, () => {
     ['library', '{ pages: 3 }\n'],
     ['more', 'send mail\nhello\n'],
   ] as const) {
-    it(`has an example that runs as printed: ${name}`, async () => {
+    it(`has an example of ${name === 'library' ? 'a one-node cluster' : 'leader election, queues and multicast'} that runs as printed`, async () => {
       await save('app.mjs', 'docs/how-to/embedded-node.md', name)
       const child = new Child(process.execPath, ['app.mjs'], { cwd: PROJECT })
       assert.deepEqual([(await child.ended).code, child.stdout, child.stderr], [0, output, ''])

@@ -21,7 +21,7 @@ const NEVER_EXPIRE = ['base_reachable_time_ms=3600000', 'delay_first_probe_time=
 )
 
 describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, () => {
-  it('waits for its address, follows a new address with a new node id, and ignores a floating address', async t => {
+  it('waits for an address, takes a new node id when the address changes, and ignores a floating address', async t => {
     const testbed = await Testbed.create({ hosts: 2 })
     t.after(() => testbed.down())
     useNetworkFile(testbed, () => 'wire: 2.4')
@@ -53,10 +53,10 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
   })
 
   for (const [name, wire, engine] of [
-    ['wire 1.4', '1.4', 'native'],
-    ['wire 3 on the portable engine', '3', 'portable'],
+    ['corosync 1.4 protocol', '1.4', 'native'],
+    ['corosync 3 protocol, without native modules', '3', 'portable'],
   ])
-    it(`rejoins with a new MAC address after a crash or link loss, despite stale neighbour caches: ${name}`, async t => {
+    it(`rejoins with a new MAC address after a crash or link loss, despite stale neighbour caches (${name})`, async t => {
       const testbed = await Testbed.create({ hosts: 3 })
       t.after(() => testbed.down())
       useNetworkFile(testbed, host => `wire: ${wire}\ntransport: udp\nnodeid: ${host.index}\ntoken: 1000`)

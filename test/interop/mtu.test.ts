@@ -42,7 +42,7 @@ describe('a switch that silently drops large packets', { skip: interopSkip(), co
 
   for (const [title, kinds, config, advice] of [
     ['udp beside a C daemon', ['ours', 'c'], { transport: 'udp' }, 'netmtu to 1083'],
-    ['wire 1.4', ['ours', 'ours'], { totem: '  wire: 1.4\n  secauth: off\n' }, 'netmtu to 9\\d\\d'],
+    ['the corosync 1.4 protocol', ['ours', 'ours'], { totem: '  wire: 1.4\n  secauth: off\n' }, 'netmtu to 9\\d\\d'],
     ['knet', ['ours', 'ours'], { transport: 'knet', totem: quickLinks(1) }, 'knet_mtu to 1111'],
   ] as const) {
     it(`is diagnosed as a path MTU problem when the drops begin later, on ${title}`, async t => {

@@ -95,7 +95,7 @@ describe('the limit of 384 nodes', { skip: unless('binding') }, () => {
     ['udpu', 1],
     ['knet', 8],
   ] as const) {
-    it(`rejects a reload that adds a node, but not one that replaces nodes (${transport}, links: ${links})`, async t => {
+    it(`rejects a reload that adds a 385th node, but not a reload that replaces nodes (${transport}, ${links === 1 ? 'one link' : 'several links'})`, async t => {
       const { list, start } = await site(t, transport, links)
       list(upTo(384))
       const daemon = start()

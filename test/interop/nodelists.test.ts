@@ -10,7 +10,7 @@ const bin = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, impo
 /** Nodes that start together have 15 s to find each other. */
 const SAID_MS = 60_000
 
-describe('nodes whose nodelists differ', { skip: interopSkip(), concurrency: true }, () => {
+describe('two nodes whose nodelists differ', { skip: interopSkip(), concurrency: true }, () => {
   for (const transport of ['knet', 'udpu'] as const)
     it(`both log why they do not form a ring (${transport})`, async () => {
       const testbed = await Testbed.create({ hosts: 2 })

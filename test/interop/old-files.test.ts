@@ -84,7 +84,7 @@ for (const secauth of ['off', 'on by default']) {
       await pacemaker.standby(where, false)
     })
 
-    it('runs the Pacemaker resource after a full restart with the output of `corosync --translate`', async () => {
+    it('runs a Pacemaker resource after a full restart on the configuration from `corosync --translate`', async () => {
       for (const node of cluster.nodes) await pacemaker.stop(node)
       for (const node of cluster.nodes) assert.equal(await cluster.stop(node), 0)
       const first = cluster.host(1)

@@ -6,7 +6,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 describe('the scripts of the corosync-node operations guide', { skip: interopSkip() }, () => {
   // With this seed, the node that is renumbered is the replacement, so the old host finds its id absent.
-  it('keep the documented guarantees when a replaced host boots again', t =>
+  it('keep the documented guarantees through a host replacement, a renumbering, a backup and a restore', t =>
     playHistory({
       seed: 6,
       steps: ['replace', 'renumber', 'backup', 'restore'],

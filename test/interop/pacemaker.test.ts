@@ -90,7 +90,7 @@ for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
     after(() => cluster?.down())
 
     for (const link of [0, 1]) {
-      it(`keeps the resource where it is while link ${link} is cut`, async t => {
+      it(`keeps a resource on its node while link ${link} is cut`, async t => {
         const [host, watched] = [cluster.host(where), pacemaker.watch()]
         const [up, down] = ['3', '1'].map(state =>
           cluster.nodes.map(node => (node === where ? 'n' : state)).join(''),
@@ -132,7 +132,7 @@ describe('a rolling replacement of the daemons under Pacemaker', { skip: interop
   after(() => cluster?.down())
 
   for (const kind of ROLLS) {
-    it(`keeps the resource running when the new daemons are ${kind === 'c' ? 'C daemons' : 'ours'}`, async t => {
+    it(`keeps a resource running when the new daemons are ${kind === 'c' ? 'C daemons' : 'TypeScript daemons'}`, async t => {
       const watched = pacemaker.watch()
       t.after(() => watched.stop())
       for (const node of cluster.nodes) {

@@ -165,7 +165,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.equal((await run(NOTIFIER, 'status')).code, 3)
   })
 
-  it('has a lens with which Augeas edits the configuration', async () => {
+  it('includes an Augeas lens that can edit the configuration', async () => {
     await succeeds('cp', CONFIGURATION, '/before')
     await succeeds('augparse', '/usr/share/augeas/lenses/tests/test_corosync.aug')
     await succeeds('sh', '-ec', exampleOf('docs/how-to/install.md', 'augeas'))
@@ -202,7 +202,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('rm', '/var/log/corosync/corosync-services.out')
   })
 
-  it('starts the coordination server under aisexec before the availability agent, and stops it after', async () => {
+  it('has aisexec start the coordination server before the availability agent, and stop them in reverse order', async () => {
     const log = () => succeeds('cat', '/var/log/corosync/corosync.log')
     const logged = (line: RegExp) => until(`${line}`, 60_000, async () => line.exec(await log()) ?? undefined)
     await succeeds('sh', '-c', `{ cat ${EXAMPLE}; printf 'amf {\nmode: enabled\n}\n'; } >/ais.conf`)
@@ -248,7 +248,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     }
   })
 
-  it('creates the example configuration on a host that never had corosync, and keeps it once edited', async () => {
+  it('creates the example configuration on a host that never had corosync, and never discards edits to it', async () => {
     await install()
     assert.match(await succeeds('sh', '-c', 'echo /etc/rc2.d/*corosync-notifyd'), /^\S+\/K\d+corosync-notifyd\n$/)
     await succeeds('cp', EXAMPLE, '/conffile')

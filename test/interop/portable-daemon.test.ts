@@ -49,7 +49,7 @@ async function leave(peers: readonly Peer[]) {
 describe('a portable daemon, which uses no native modules,', { skip: interopSkip(), concurrency: 2 }, () => {
   for (const transport of ['knet', 'udp', 'udpu'] as const) {
     const isKnet = transport === 'knet'
-    it(`shares a ring with C and native daemons over ${transport}${isKnet ? ', with secauth, kills and cuts' : ''}`, async t => {
+    it(`shares a ring with C daemons and our native daemons over ${transport}${isKnet ? ' with secauth, despite killed daemons and cut links' : ''}`, async t => {
       const { testbed, peers } = await createCluster(['portable', 'c', 'daemon'], {
         links: isKnet ? 2 : 1,
         record: false,
@@ -64,7 +64,7 @@ describe('a portable daemon, which uses no native modules,', { skip: interopSkip
     })
   }
 
-  it('finds its own address without a carrier, even if the kernel allows binding to any address', async t => {
+  it('finds its own address on an unplugged interface, even if the kernel allows binding to any address', async t => {
     const { testbed, peers } = await createCluster(['c', 'portable'], { record: false })
     t.after(() => testbed.down())
     const host = testbed.host(2)
@@ -89,7 +89,7 @@ describe('a portable daemon, which uses no native modules,', { skip: interopSkip
     ['2.4', { transport: 'udp', ip: 6, rrp: 'active' }],
   ]
   for (const [version, ring] of RINGS) {
-    it(`joins a ring that uses wire protocol ${version} with secauth and the settings ${JSON.stringify(ring)}`, async t => {
+    it(`joins an encrypted ring on the corosync ${version} protocol over ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}, with ${ring.rrp ?? 'no'} redundant rings`, async t => {
       const { testbed, peers } = await createLegacyRing(version, ['portable', 'ours'], {
         ...ring,
         totem: `${TOKEN}  secauth: on\n`,

@@ -16,7 +16,7 @@ import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 const LIBRARY_PROCESS = fileURLToPath(new URL('../support/library/library-process.js', import.meta.url))
 const WAIT_MS = 30_000
 
-describe('an encrypted ring of a C daemon, our native engine, and our portable engine on Node.js, Deno and Bun', {
+describe('an encrypted ring of a C daemon, our native engine, and our pure JavaScript engine on Node.js, Deno and Bun', {
   skip: interopSkip(),
 }, () => {
   const all = [1, 2, 3, 4, 5]
@@ -60,7 +60,7 @@ describe('an encrypted ring of a C daemon, our native engine, and our portable e
     testbed.host(victim.node).heal(0)
   })
 
-  it('readmits the portable nodes after they are killed and restarted', async () => {
+  it('readmits the pure JavaScript nodes after they are killed and restarted', async () => {
     await Promise.all(portable.map(peer => peer.kill()))
     await converged(peers.slice(0, 2), [1, 2], WAIT_MS)
     for (const peer of portable) peer.start()
@@ -84,7 +84,7 @@ describe('an embedded node', {
   concurrency: 2,
 }, () => {
   for (const [runtime, engine] of PROCESSES) {
-    it(`is reported dead on SIGKILL, and leaves cleanly on SIGTERM and close() (${runtime}, ${engine} engine)`, async t => {
+    it(`on ${runtime} is reported dead after SIGKILL, but leaves cleanly on SIGTERM or close() (engine option: ${engine})`, async t => {
       const port = await freePort()
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { transport: 'knet', secauth: 'on', key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b'.repeat(5) }

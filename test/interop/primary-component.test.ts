@@ -8,7 +8,7 @@ import { startServerOn } from '../support/saforum/c-programs.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { until } from '../support/testbed/testbed.js'
 
-it('a YKD primary component survives a partition and a clean stop; a restarted node needs a forced recovery', async t => {
+it('dynamic linear voting (YKD) survives a partition and a clean stop, but a node restarted alone needs a forced recovery', async t => {
   const cluster = await ServiceCluster.create(['ours', 'ours', 'ours'])
   t.after(() => cluster.down())
   useYkdFile(cluster)

@@ -14,7 +14,7 @@ const MESSAGES = 50
 const START_MS = 20_000
 
 for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
-  describe(`our command-line tools on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`among our command-line tools, run against ${ringTitle(kinds)},`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
 
     const start = (node: number, name: string, ...args: string[]): HostProcess =>
@@ -46,7 +46,7 @@ for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
       assert.doesNotMatch(own + seen(), /incorrect/)
     })
 
-    it('cpgbench and evsbench print a result for every round', async () => {
+    it('cpgbench and evsbench print a result for every benchmark round', async () => {
       const rounds = (text: string) => text.match(/^ *\d+ (?:messages received|Writes) /gm)?.length
       assert.equal(rounds(await run('cpgbench', '-t', '0.1')), 7)
       assert.equal(rounds(await run('evsbench', '-t', '0.01')), 50)

@@ -50,7 +50,7 @@ describe('the Python client on a host with corosync-node', { skip: interopSkip()
   it('works when it is copied as a single file', async () =>
     assert.equal(await output('python3 alone/first.py'), 'nail\n'))
 
-  it('does not default to corosync-node if the host also has a daemon, like corosync-services', async () => {
+  it('does not connect to corosync-node by default if the host also has a corosync daemon', async () => {
     const signs = [
       'mkdir -p /var/lib/corosync/services-1',
       'touch /var/lib/corosync',

@@ -81,12 +81,12 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
       for (const node of [1, 2]) await settled(node, { quorate: true, total: 2, nodes: 2 })
     })
 
-    it('leaves a single surviving node without quorum while the device is down', async () => {
+    it('that is down leaves a single surviving node without quorum', async () => {
       await cluster.stop(2, 'SIGKILL')
       await settled(1, { quorate: false, total: 1, nodes: 1 })
     })
 
-    it('restores the quorum of a single node when the device returns', async () => {
+    it('that comes back restores the quorum of a single surviving node', async () => {
       startArbiter()
       await settled(1, { quorate: true, total: 2, nodes: 1 })
     })

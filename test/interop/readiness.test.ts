@@ -26,7 +26,7 @@ async function firstReady(node: Cluster): Promise<void> {
 }
 
 describe('the readiness check of an embedded node', { skip: interopSkip() }, () => {
-  it('passes only when the next node can safely stop, even after this node has lost its volume', async t => {
+  it('passes only once another node can safely be stopped, even if the checked node has lost its disk', async t => {
     const site = await changingCluster(t, { handOverMs: 0 })
     const [one, two, old] = await site.found(1, 2, 3)
     await old.close()

@@ -14,17 +14,19 @@ describe('a daemon client with automatic reconnection', { skip: interopSkip(), c
     passes('manyChannels', 'ours', { hasServer: true }))
   it('keeps its watches when its coordination server changes to another release', () =>
     passes('serverReleases', 'ours', { hasServer: true }))
-  it('waits for a coordination server that restarts without its daemon', () => passes('serverOnly', 'ours'))
+  it('waits for a coordination server that restarts while the daemon keeps running', () => passes('serverOnly', 'ours'))
   it('rejoins groups and resumes its subscriptions after our daemon restarts', () => passes('subscriptions', 'ours'))
   it('rejoins groups and resumes its subscriptions after the C daemon restarts', () => passes('subscriptions', 'c'))
   it('times out calls, and can be closed, during an outage', () => passes('closing', 'c'))
-  it('times out calls, and can be closed, during an outage with a coordination server', () =>
+  it('that uses a coordination server times out calls, and can be closed, during an outage', () =>
     passes('closing', 'c', { hasServer: true }))
   it('closes if the daemon returns as another node or in another cluster', () => passes('identity', 'c'))
-  it('reports the loss of a state of which it held the only replica', () => passes('onlyCopy', 'c'))
+  it('reports data loss after a daemon restart if it held the only replica of the data', () => passes('onlyCopy', 'c'))
   it('has already lost its locks when it reports an outage', () => passes('listener', 'c'))
   it('reports one outage if the daemon dies again during the reconnection', () => passes('flapping', 'c'))
-  it('stops a supervised process until quorum returns', () => passes('supervision', 'c'))
-  it('rejoins a group whose connection a running daemon has closed', () => passes('oneConnection', 'ours'))
+  it('stops a process that it supervises when the daemon dies, and restarts the process when quorum returns', () =>
+    passes('supervision', 'c'))
+  it("rejoins a CPG group after the daemon, still running, has closed the group's connection", () =>
+    passes('oneConnection', 'ours'))
   it('ends the subscriptions that the restarted daemon does not support', () => passes('downgrade', 'ours'))
 })

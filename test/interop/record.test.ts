@@ -28,7 +28,7 @@ function check(...files: readonly string[]) {
   return { status, stdout, stderr }
 }
 
-describe('the recording of a ring of two C daemons, an embedded node and our daemon', { skip }, () => {
+describe('the recorded trace of a ring of two C daemons, an embedded node and our daemon', { skip }, () => {
   let testbed: Testbed
   let peers: Peer[]
   let engineFile: string

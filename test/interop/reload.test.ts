@@ -45,7 +45,7 @@ for (const kinds of RINGS) {
       assert.equal(rings(), before)
     })
 
-    it('applies the new token timeout to the next token loss', async () => {
+    it('makes the next token loss be detected with the new token timeout', async () => {
       const cluster = ring.cluster
       cluster.partition([1, 2], [3])
       const pattern = /token timed out \((\d+)ms\)/
@@ -91,7 +91,7 @@ for (const kinds of RINGS) {
       await ring.expect('logging.debug', undefined)
     })
 
-    it('removes a node from the ring, and readmits it', async () => {
+    it('can remove a node from the ring, and a second reload readmits the node', async () => {
       ring.edit(text => withoutNode(text, 3), [1, 2])
       assert.equal(await ring.reload(), 0)
       await ring.expect('nodelist.node.2.nodeid', undefined, [1, 2])
@@ -164,7 +164,7 @@ for (const kinds of RINGS) {
       await ring.expect('config.reload_status', '1', [1])
     })
 
-    it('has its error printed by our corosync-cfgtool if the daemon stores a reason in cmap', async () => {
+    it('that fails makes our corosync-cfgtool print the reason, if the daemon stores it in cmap', async () => {
       const ourTool = () => ring.cluster.host(1).run(process.execPath, [CFGTOOL, '-R'])
       // Debian's daemon is older than this key: it keeps what a client writes, as if it had failed in part.
       const reason = ['config.reload_error_message', 'str', 'Failed to set knet ping timers']

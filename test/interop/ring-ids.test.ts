@@ -50,7 +50,7 @@ describe('the ring id of a ring with a C daemon and our daemon', { skip: interop
     assert.equal(loggedRing(testbed.host(2)), name)
   })
 
-  it('is the same in both versions of corosync-quorumtool, on either daemon', async () => {
+  it('is printed identically by the stock corosync-quorumtool and by our version, on either daemon', async () => {
     for (const host of testbed.hosts)
       for (const tool of ['corosync-quorumtool', bin('corosync-quorumtool')]) {
         const { stdout } = await host.run(tool, ['-s'])
@@ -58,7 +58,7 @@ describe('the ring id of a ring with a C daemon and our daemon', { skip: interop
       }
   })
 
-  it('is printed by testcpg as in the logs', async () => {
+  it('is printed by testcpg in the same form as in the logs', async () => {
     const program = testbed.host(1).spawn(bin('testcpg'), [])
     const shown = await until(
       'the ring in testcpg',
@@ -71,7 +71,7 @@ describe('the ring id of a ring with a C daemon and our daemon', { skip: interop
     assert.equal(shown, name)
   })
 
-  it('is printed by corosync-explain as in the logs', async () => {
+  it('is printed by corosync-explain in the same form as in the logs', async () => {
     const { stdout } = await testbed.host(2).run(bin('corosync-explain'), [])
     assert.ok(stdout.includes(`until ring ${name} was formed`), stdout)
   })

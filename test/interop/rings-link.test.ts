@@ -75,7 +75,7 @@ describe('two redundant rings', { skip, timeout: 60_000 }, () => {
     }
   })
 
-  it('fall back to the Totem timeouts when both are down, and work again when one recovers', async () => {
+  it('are reported as down when both interfaces are down, and work again when one interface recovers', async () => {
     await open([v4(0), v4(1)], 'active')
     await assertTalk(a, b, { copies: 2 })
     for (const link of [0, 1]) await a.ip(`link set eth${link} down`)
@@ -87,7 +87,7 @@ describe('two redundant rings', { skip, timeout: 60_000 }, () => {
     await assertTalk(a, b)
   })
 
-  it('have a ring without a carrier marked faulty by the node that receives fewer packets on it', async () => {
+  it("let a node mark one ring as faulty when its peer's interface on that ring is down", async () => {
     await open([v4(0), v4(1)], 'passive')
     await assertTalk(a, b)
     await assertTalk(b, a)
@@ -114,7 +114,7 @@ describe('the corosync 1.x/2.x transport with a single ring', { skip, timeout: 6
     })
   }
 
-  it('carries frames that exceed the interface MTU with their security header', async () => {
+  it('carries frames that exceed the interface MTU once the security header is added', async () => {
     await open([v4(0)], 'none')
     // With salt, padding and digest, more than 1472 bytes.
     await assertTalk(a, b, { size: 1450 })

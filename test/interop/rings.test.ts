@@ -40,7 +40,7 @@ for (const rings of [
   { wire: '1.4', transport: 'udpu', mode: 'active', security: 'secauth: on' },
   { wire: '2.4', transport: 'udpu', mode: 'passive', security: 'secauth: on' },
 ] as const) {
-  const name = `two ${rings.mode} redundant rings (wire ${rings.wire}, ${rings.transport}, ${rings.security})`
+  const name = `two ${rings.mode} redundant rings (corosync ${rings.wire} protocol, ${rings.transport}, ${rings.security})`
   describe(name, { skip: interopSkip(), timeout: 180_000 }, () => {
     let testbed: Testbed
     let peers: Peer[]

@@ -19,7 +19,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const [OUTSIDER, ADMINISTRATOR, SOCKET_GROUP] = [61_001, 61_002, 61_003]
 
-it('corosync-services admits its socket group and uidgid users, but only the latter to the availability manager', {
+it("corosync-services admits both its socket's group and uidgid users, but only uidgid users may use the availability manager", {
   skip: interopSkip(),
 }, async t => {
   const prefix = `corosync-services-access-${process.pid}-`

@@ -187,7 +187,7 @@ for (const isHosted of [true, false]) {
       })
 
       if (isHosted) {
-        it('keeps its counter increasing after all clients are killed', async () => {
+        it('keeps a counter that its holders increment from going back, even after all clients are killed', async () => {
           const last = sharing.held.at(-1)!
           for (const program of sharing.programs.values()) program.signal('SIGKILL')
           for (const program of sharing.programs.values()) await program.exited

@@ -52,7 +52,7 @@ c.call("map.set", map="raw", key="out", value=c.call("map.get", map="raw", key="
     await site.fails(`$cs set m $'\\xff' 1`, 1, /an argument is not UTF-8/)
   })
 
-  it('lists a map that has the same name as a subcommand', async () => {
+  it('can list a map that has the same name as a subcommand', async () => {
     assert.equal(await site.output('$cs set lock a b; $cs lock'), 'map lock: 1 entry\n')
     assert.equal(JSON.parse(await site.output('$cs lock --json')).maps[0].name, 'lock')
   })

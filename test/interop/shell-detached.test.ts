@@ -28,7 +28,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
 
   const isRunning = async (name: string) => (await site.output(`flock -n ${name} true || echo runs`)) === 'runs\n'
 
-  it('keeps running after the command, without the lock or a connection to the server', async () => {
+  it('keeps running after the wrapped command exits, and inherits neither the lock nor the server connection', async () => {
     const result = await site.run(`$cs lock a -- sh -c '${daemon('a')}'`)
     assert.deepEqual(result, { code: 0, stdout: '', stderr: '' })
     await site.output('$cs lock -n a -- true')
@@ -36,19 +36,19 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     assert.ok(await isRunning('a'))
   })
 
-  it("keeps running after the command fails, while processes in the command's session are stopped", async () => {
+  it("keeps running after the wrapped command fails, while processes in that command's session are stopped", async () => {
     const script = `${daemon('b')}; exec 9>attached; flock 9; trap "" TERM; set -m; sleep 1000 & exit 143`
     await site.fails(`$cs lock -k 0.1 b -- bash --norc -c '${script}'`, 143, /background processes\n.*SIGKILL/)
     assert.deepEqual([await isRunning('b'), await isRunning('attached')], [true, false])
   })
 
-  it('keeps running if it leaves the session only after the command has exited', async () => {
+  it('keeps running even if it detaches only after the wrapped command has exited', async () => {
     const late = 'while kill -0 $$; do sleep 0.05; done; exec setsid sleep 1000'
     await site.output(`$cs lock -k 60 c -- sh -c 'exec 9>c; flock 9; trap "" TERM; (${late}) >/dev/null 2>&1 &'`)
     assert.ok(await isRunning('c'))
   })
 
-  it('outlives its job without reading the input, and survives a later job with --stop-detached', async () => {
+  it('outlives the queue job that started it, and is not stopped by a later job with --stop-detached', async () => {
     await site.output(`head -c 200000 /dev/zero | $cs put --bytes q; $cs put q second
       $cs take q -- sh -c '${daemon('first')}'
       $cs take --stop-detached q -- sh -ec 'grep second; ${daemon('second')}'`)
@@ -67,7 +67,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
   for (const [name, wrapper, end, status, reason] of [
     ['leader', 'elect', 'true', 0, 'the leadership ends'],
     ['option', 'lock --stop-detached', 'true', 0, '--stop-detached is set'],
-    ['killed', 'lock', 'kill -34 $$', 162, 'signal 34 killed the command'],
+    ['killed', 'lock', 'kill -34 $$', 162, 'a real-time signal killed the wrapped command'],
     ['handled', 'lock', 'trap "exit 0" HUP; kill -HUP $PPID; while :; do sleep 0.05; done', 0, 'SIGHUP was forwarded'],
   ] as const) {
     it(`is stopped if ${reason}`, async () => {
@@ -80,7 +80,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     ['late-signal', 'kill -HUP $PPID', 0, 'SIGHUP was forwarded'],
     ['late-loss', 'kill -KILL $(pgrep -o -P $PPID)', 124, 'the guard process exited'],
   ] as const) {
-    it(`is stopped if ${reason} during the cleanup of the session`, async () => {
+    it(`is stopped if ${reason} while leftover background processes were being stopped`, async () => {
       const script = `${daemon(name)}; ${duringCleanup(name, fault)}`
       await site.fails(
         `$cs lock -k 60 ${name} -- sh -c '${script}'`,
@@ -91,7 +91,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     })
   }
 
-  it("must exist for a lock loss during the cleanup to override the command's exit status", async () => {
+  it('must exist for a lock loss after the command has exited to be reported in the exit status', async () => {
     const script = `${duringCleanup('none', 'kill -KILL $(pgrep -o -P $PPID)')}; exit 7`
     await site.fails(`$cs lock -k 60 none -- sh -c '${script}'`, 7, /background processes/)
   })
@@ -101,7 +101,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     assert.ok(await isRunning('nested'))
   })
 
-  it('outlives an inner lock, and dies when the outer wrapper is killed', async () => {
+  it('outlives the inner of two nested lock commands, but dies when the outer lock command is killed', async () => {
     const program = site.start(`export start='${daemon('inner')}'
       $cs elect outer -- sh -ec '$cs lock -n inner -- sh -c "$start"; echo $PPID; exec sleep 1000'; exit`)
     const [, wrapper] = await printed(program, /(\d+)\n/)
@@ -111,7 +111,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     assert.equal(await isRunning('inner'), false)
   })
 
-  it('is stopped if the command exits with 0 after the lock was lost', async () => {
+  it('is stopped if the wrapped command exits with 0 after the lock was lost', async () => {
     const script = `trap "" TERM; ${daemon('lost')}; trap "exit 0" TERM; kill -KILL $(pgrep -o -P $PPID)
       while :; do sleep 0.05; done`
     await site.fails(`$cs lock lost -- sh -c '${script}'`, 124, /stopped the command: the guard/)

@@ -39,7 +39,7 @@ describe('a lock for shell commands in a three-node cluster', { skip: interopSki
     await holder.stop('SIGKILL')
   })
 
-  it('stops the command on a partitioned node within the lease, despite a longer grace period', async t => {
+  it('stops its command on a partitioned node before the lease expires, even if the grace period is longer', async t => {
     const { program } = await site.holder('partition', { node: 3, options: '-k 1000' })
     const next = await site.successor('partition')
     t.after(() => site.cluster.heal())

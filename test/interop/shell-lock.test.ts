@@ -15,7 +15,7 @@ describe('a command run by `corosync-services lock`', { skip: interopSkip(), con
   const inState = (pid: unknown, states: string) =>
     `until [[ $(ps -o s= -p ${pid}) =~ ^${states}$ ]]; do sleep 0.05; done`
 
-  it('is killed when the lease ends if its wrapper process is suspended, and otherwise keeps running', async () => {
+  it("is killed when the lock's lease expires because corosync-services is suspended", async () => {
     const healthy = await site.holder('healthy')
     const { program, wrapper } = await site.holder('stopped')
     const next = await site.successor('stopped')
@@ -48,7 +48,7 @@ describe('a command run by `corosync-services lock`', { skip: interopSkip(), con
     assert.deepEqual(await site.run(script), { code: 0, stdout: 'shared\n', stderr: '' })
   })
 
-  it('dies with all its process groups when its wrapper is killed, before the next holder starts', async () => {
+  it('dies with all its process groups before the next lock holder starts, if corosync-services is killed', async () => {
     const { program, wrapper, fence } = await site.holder('wrapper', { background: 'timeout 1000 sleep 1000' })
     const next = await site.successor('wrapper')
     await site.output(`kill -KILL ${wrapper}`)
@@ -75,7 +75,7 @@ describe('a command run by `corosync-services lock`', { skip: interopSkip(), con
     assert.match(program.stderr, /the guard process exited with SIGKILL/)
   })
 
-  it('dies if its wrapper and guard process are both killed, and keeps the lock while a child survives', async () => {
+  it('dies if corosync-services and its guard process are both killed, while a surviving child keeps the lock held', async () => {
     const { wrapper, guard, command, child } = await site.holder('both', { background: 'set -m; sleep 1000' })
     // Stopped first, so that neither can react to the death of the other.
     await site.output(`kill -STOP ${wrapper} ${guard}; kill -KILL ${guard} ${wrapper}; ${inState(command, 'Z?')}`)
@@ -84,7 +84,7 @@ describe('a command run by `corosync-services lock`', { skip: interopSkip(), con
     assert.equal(await finished(next), 0)
   })
 
-  it('has its background processes stopped before the next holder starts', async () => {
+  it('has its background processes stopped before the next lock holder starts', async () => {
     const { program, command } = await site.holder('background', { options: '-k 0.1' })
     const next = await site.successor('background')
     await site.output(`kill -USR2 ${command}`)
@@ -93,14 +93,14 @@ describe('a command run by `corosync-services lock`', { skip: interopSkip(), con
     assert.match(program.stderr, /stopping its background processes.*SIGKILL.*--kill-after/s)
   })
 
-  it("has even another user's daemon stopped before the next holder starts, if its wrapper is killed", async () => {
+  it('has even a daemon that it started as another user stopped before the lock passes on, if corosync-services is killed', async () => {
     const { wrapper } = await site.holder('daemon', {
       background: 'read < <(env -i su nobody -s /bin/sh -c "setsid -f sleep 1000; echo"); sleep 1000',
     })
     await site.output(`kill -KILL ${wrapper}; $cs lock daemon -- flock -n daemon true`)
   })
 
-  it('receives the signals sent to its wrapper, and keeps the lock while it handles them', async () => {
+  it('receives the signals sent to corosync-services, and keeps the lock while it handles them', async () => {
     const { program, wrapper, guard, command } = await site.holder('signals')
     await site.output(`kill -TERM ${wrapper} ${guard}`)
     await printed(program, /terminated/)

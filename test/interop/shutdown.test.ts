@@ -26,7 +26,7 @@ async function tracker(cluster: ServiceCluster, answer: '0' | '1' | 'none'): Pro
 }
 
 for (const kinds of RINGS) {
-  describe(`an administrative shutdown on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
+  describe(`an administrator's request to shut down a node, on ${ringTitle(kinds)},`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let requester: Client
     before(async () => {
@@ -57,7 +57,7 @@ for (const kinds of RINGS) {
       await silent.end()
     })
 
-    it('is still cancelled by a veto when another client dies before it replies', async () => {
+    it("is still cancelled by one client's veto when another client dies without replying", async () => {
       const [refusing, going] = [await tracker(cluster, '0'), await tracker(cluster, 'none')]
       const answer = requester.ask('shutdown 0')
       await going.waitFor('the question', lines => lines.includes('SHUTDOWN_ASKED flags=0'))
@@ -78,7 +78,7 @@ for (const kinds of RINGS) {
       await silent.end()
     })
 
-    it('fails to kill a node that is not a member', async () => {
+    it('fails if it asks to kill a node that is not a member', async () => {
       assert.equal(await requester.line('kill 77 because'), 'KILL 77 rc=12')
     })
 
@@ -99,7 +99,7 @@ for (const kinds of RINGS) {
       await requester.end()
     })
 
-    it('by a kill from another node makes the daemon exit at once, without a clean leave', async () => {
+    it('makes the daemon exit at once, without a clean leave, if it is a kill request from another node', async () => {
       cluster.start(1)
       await cluster.settled()
       const killer = cluster.client(2, 'cfg')
@@ -117,7 +117,7 @@ for (const kinds of RINGS) {
       await killer.end()
     })
 
-    it('lets the killed daemon restart despite leftover files, and stop cleanly on a signal', async () => {
+    it('leaves a killed daemon able to restart despite leftover files, and then to stop cleanly', async () => {
       cluster.start(1)
       await cluster.settled()
       assert.equal(await cluster.stop(1), 0)

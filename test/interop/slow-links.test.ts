@@ -45,7 +45,7 @@ async function queueOfSender(testbed: Testbed): Promise<{ bytes: number; drops: 
 }
 
 describe('a message flood on a rate-limited link', { skip: interopSkip() }, () => {
-  it("waits for room in a transmit queue that is smaller than one token visit's data, over knet", async t => {
+  it('waits for room in a transmit queue that is too small for the data sent per token visit, over knet', async t => {
     const { testbed, peers } = await form(t, 'knet', ['daemon', 'daemon', 'c'])
     testbed.host(1).network('tc', shaper('eth0', 'rate 20mbit burst 96k limit 200k'))
     assert.deepEqual(await flood(peers, 60), [])
@@ -84,7 +84,7 @@ describe('a message flood on a rate-limited link', { skip: interopSkip() }, () =
     })
   }
 
-  it('does not overrun a slow switch port despite the larger flow control window, over udpu', async t => {
+  it('does not overrun a slow switch port, over udpu', async t => {
     const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon'])
     testbed.switchCommand('tc', shaper('v0-2', 'rate 8mbit burst 4k limit 60k'))
     assert.deepEqual(await flood(peers, 40), [])

@@ -128,7 +128,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
   })
 
   // Only leases that must expire are short, and an earlier expiry has the same result.
-  it('stop a command before the next lock holder starts, if its wrapper is killed or frozen', async () => {
+  it('stop a command run under a lock before the next holder starts, if the locking tool is killed or frozen', async () => {
     const [killed, frozen] = await Promise.all([hold('lock --lease 8 a'), hold('elect --lease 8 b')])
     killed.wrapper.kill('SIGKILL')
     frozen.wrapper.kill('SIGSTOP')
@@ -169,7 +169,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
     assert.match(await tool('node'), /no shared item named 'node'/)
   })
 
-  it('take a backup that omits the availability manager, and restore it on a single node', async () => {
+  it("take a backup without the availability manager's state, and restore it on a single node", async () => {
     for (const key of 'abcde') await client.map('large').set(key, large)
     assert.match(await tool('backup b'), /: locks, maps, queues, events, sa .*omits the availability manager/s)
     await site.run('node --restore b')
@@ -180,7 +180,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
     await node.stop()
   })
 
-  it('stop a command when the majority is lost, explain why, and force the recovery of one node', async () => {
+  it('stop a command run under a lock when the majority is lost, explain why, and can force a recovery', async () => {
     await client.close()
     const { wrapper, pid } = await hold('lock --lease 8 d')
     await Promise.all([2, 3].map(id => nodes.get(id)!.stop()))

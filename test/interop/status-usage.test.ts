@@ -90,7 +90,7 @@ describe("the status page's section on locks, queues and maps", { skip: unless('
     await fits('narrow', PHONE, 1700)
   })
 
-  it('hides names by default, and never shows values', async () => {
+  it('hides their names by default, and never shows stored values', async () => {
     await node(2).channel('news')
     const all = async (url: string) =>
       (

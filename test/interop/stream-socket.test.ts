@@ -26,7 +26,7 @@ async function connectAs(daemon: SingleDaemon, uid: number, groups: number[] = [
 }
 
 describe("the daemon's IPC stream socket", { skip: interopSkip() }, () => {
-  it("admits uidgid users on the native engine, even if another user has taken a client's directory", async t => {
+  it("admits a uidgid user on the native engine, even if another user already owns that user's socket directory", async t => {
     const prefix = `stream-native-${process.pid}-`
     const daemon = await SingleDaemon.start(prefix, { more: UIDGID })
     t.after(() => daemon.end())
@@ -40,7 +40,7 @@ describe("the daemon's IPC stream socket", { skip: interopSkip() }, () => {
     await daemon.child.until(/Denied connection attempt from 61001:61001/)
   })
 
-  it('admits only ipc_group members on the portable engine, and only in its network namespace', async t => {
+  it("admits only members of ipc_group in the daemon's network namespace, when the daemon uses no native modules", async t => {
     const more = `${UIDGID}system {\nipc_group: ${GROUP}\n}\n`
     const daemon = await SingleDaemon.start(`stream-portable-${process.pid}-`, {
       more,

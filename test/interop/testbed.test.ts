@@ -22,8 +22,8 @@ function hasEnded(pid: number): boolean {
   }
 }
 
-describe('the network namespace testbed of a test process that is killed', { skip: interopSkip() }, () => {
-  it('is not kept alive by the wrapper process of a frozen program', async t => {
+describe('the network namespace testbed', { skip: interopSkip() }, () => {
+  it('leaves no wrapper process of a frozen program behind when the test process is killed', async t => {
     const user = new HostProcess(spawn(process.execPath, ['--input-type=module', '-e', USER]), 'itself')
     t.after(() => user.signal('SIGKILL'))
     const wrapper = await until(

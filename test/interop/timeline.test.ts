@@ -202,7 +202,7 @@ describe("the simulator's HTML timeline of a partition and a merge", { skip, tim
     assert.match(await page.evaluate(DETAILS), /Select anything/)
   })
 
-  it('lets the mouse or a line of the event log select an item', async () => {
+  it('selects an item when the user clicks it, or clicks its line in the event log', async () => {
     const middle = (selector: string) =>
       page.evaluate<{ x: number; y: number }>(`(() => {
         const box = document.querySelector('${selector}').getBoundingClientRect()

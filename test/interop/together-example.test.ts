@@ -65,7 +65,7 @@ describe('the example programs in examples/together', { skip: unless('loopback n
     for (const program of programs) await until([program], /^node 1: hello$/m)
   })
 
-  it('share a counter, and print one at a time under a lock', async () => {
+  it('share a counter, and take turns to print under a lock', async () => {
     // The first requests may time out while the cluster is still starting, so the programs keep competing.
     const programs = await start(
       ['counter', 'printer'],
@@ -76,7 +76,7 @@ describe('the example programs in examples/together', { skip: unless('loopback n
     await until(programs, /was not free within 3000 ms: process \d+ on node \d/)
   })
 
-  it('elect one leader, and take over its leadership and its job when it is killed', async () => {
+  it('elect one leader, and a successor takes over its job when the leader is killed', async () => {
     const jobs = Array.from({ length: 100 }, (_, i) => `${i}\n`).join('')
     const programs = await start(['election', 'jobs'], [jobs, '', ''])
     const [, node] = await until(programs, /node (\d) works in term/)

@@ -71,7 +71,7 @@ const FIXTURES = {
 } satisfies Partial<Record<ToolName, () => Fixture>>
 
 for (const name of Object.keys(FIXTURES) as (keyof typeof FIXTURES)[]) {
-  describe(`the real ${name}, used to control a failover service,`, { skip: interopSkip() }, () => {
+  describe(`the real ${name} program, used by failover scripts to control a service,`, { skip: interopSkip() }, () => {
     const { commands, outcomes } = TOOLS[name]
     let testbed: Testbed
     let fixture: Fixture
@@ -133,7 +133,7 @@ for (const name of Object.keys(FIXTURES) as (keyof typeof FIXTURES)[]) {
     for (const [condition, row] of Object.entries(outcomes)) {
       const state = condition.replace(/[A-Z]/, letter => ` and ${letter.toLowerCase()}`)
       for (const action of ACTIONS)
-        it(`has the recorded exit code and effect for the ${action} action while the service is ${state}`, () =>
+        it(`behaves as the simulator assumes when asked to ${action} a service that is ${state}`, () =>
           compare(condition, action, row[action]))
     }
   })

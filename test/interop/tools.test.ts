@@ -28,12 +28,28 @@ const ALL = [
   QDEVICE,
 ]
 
+const SITUATIONS = new Map<ToolSetup, string>([
+  [ONE_NODE, 'for a single node'],
+  [NO_PROVIDER, 'for a single node without a quorum provider'],
+  [HEALTHY, 'for three healthy nodes'],
+  [NODES_GO, 'when nodes go down until quorum is lost'],
+  [UNPLUGGED, 'when a link is faulty'],
+  [CMAPCTL, 'when corosync-cmapctl sets and gets keys'],
+  [CPGTOOL, 'when corosync-cpgtool lists groups'],
+  [RELOAD, 'when the configuration is reloaded'],
+  [SHUTDOWN, 'when a node is shut down'],
+  [VETO, 'when a client vetoes a shutdown'],
+  [UDP, 'for the udp transport'],
+  [TWO_NODE, 'for a two-node cluster'],
+  [QDEVICE, 'for a cluster with a quorum device'],
+])
+
 function repeats(tools: 'c' | 'ours', kinds: readonly DaemonKind[], setups: readonly ToolSetup[]): void {
-  describe(`${tools === 'c' ? "Debian's" : 'our'} tools with ${ringTitle(kinds)} match the recorded transcripts`, {
+  describe(`${tools === 'c' ? "Debian's" : 'our'} tools with ${ringTitle(kinds)} print the same output as was recorded on a C cluster`, {
     skip: interopSkip(),
   }, () => {
     for (const setup of setups) {
-      it(`of the C cluster in the scenario ${setup.scenario.files.join(', ')}`, async t => {
+      it(SITUATIONS.get(setup)!, async t => {
         const run = await repeat(kinds, setup, tools)
         t.diagnostic(`${run.repeated} blocks repeated`)
         for (const [reason, count] of run.leftOut) t.diagnostic(`${count} left out: ${reason}`)

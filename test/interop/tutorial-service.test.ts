@@ -14,7 +14,7 @@ import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
-it('the tutorial starts three encrypted, durable nodes with health checks, and a fourth joins', async t => {
+it("the tutorial's commands start three encrypted, durable nodes with health checks, and add a fourth node", async t => {
   const cwd = mkdtempSync(join(tmpdir(), 'corosync-tutorial-'))
   const nodes: Child[] = []
   t.after(async () => {

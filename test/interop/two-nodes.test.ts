@@ -99,8 +99,8 @@ describe('SA Forum checkpoints', { skip: interopSkip(), concurrency: true }, () 
     })
   }
 
-  describe('with two_node', () => {
-    it('stay writable on both sides of a partition, and writes that the merge discards are reported', async t => {
+  describe('on two nodes with two_node set', () => {
+    it('stay writable on both sides of a partition, and writes discarded at the merge are reported', async t => {
       const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], { quorum: 'two_node: 1' }))
       t.after(() => site.cluster.down())
       // The replicas merge after the daemons. Until then, a side does not wait for a slow server of the other.
@@ -135,7 +135,7 @@ describe('SA Forum checkpoints', { skip: interopSkip(), concurrency: true }, () 
   })
 
   describe('with a three-member udpu list and no nodelist', () => {
-    it('need a majority of the members', async t => {
+    it('are available only with a majority of the members', async t => {
       const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours', 'ours']))
       t.after(() => site.cluster.down())
       const members = [1, 2, 3].map(node => `member {\n  memberaddr: 10.77.0.${node}\n}\n`).join('')

@@ -14,6 +14,34 @@ const NEW = 1
 const NODES = [1, 2, 3]
 const ORDERS = ['123', '132', '213', '231', '312', '321'].map(order => [...order].map(Number))
 
+const SUBJECTS: Readonly<Record<string, string>> = {
+  memory: 'in-memory replicas',
+  durable: 'replicas on disk',
+  maps: 'the map service',
+  locks: 'the lock service',
+  'c-daemon': 'the map service behind C daemons',
+  quorum: "a service that follows the daemon's quorum",
+  witness: 'replicas whose last node is a witness',
+  voters: 'replicas on disk whose voters change',
+  siblings: 'replicas of which two share a node',
+  'new-disk': 'a service in which one replica may restart with an empty disk',
+  'two-nodes': 'a service with two voters and one non-voter',
+  'two-node-locks': 'the lock service on two nodes',
+  'mixed-daemons': 'replicas behind both C daemons and our daemons',
+  'c-siblings': 'replicas behind C daemons, two of which share a node',
+  concurrent: 'replicas that all write at the same time',
+  'memory-voters': 'in-memory replicas whose voters change',
+  'first-witness': 'replicas whose first node is a witness',
+  'direct-maps': 'the map service, with disk writes acknowledged outside the ring order',
+  'direct-locks': 'the lock service, with disk writes acknowledged outside the ring order',
+  'direct-quorum': "a service that follows the daemon's quorum, with disk writes acknowledged outside the ring order",
+  'direct-two-nodes':
+    'a service with two voters and one non-voter, with disk writes acknowledged outside the ring order',
+  'direct-voters': 'replicas whose voters change, with disk writes acknowledged outside the ring order',
+  'direct-new-disk':
+    'a service in which one replica may lose its disk, with disk writes acknowledged outside the ring order',
+}
+
 /** `odd` joins after the others have opened a term and have committed `missed`, and opens that term again. */
 function diverge(mode: Mode, odd: 1 | 2, missed: string): DivergedCluster {
   const opener = 3 - odd
@@ -60,15 +88,15 @@ for (const name of ['durable', 'maps'] as const) {
     [1, ''],
     [2, ''],
   ] as const) {
-    describe(`a replica on node ${odd} that has diverged ${missed ? 'and lacks a write' : 'in its log only'} (test configuration '${name}')`, () => {
+    describe(`a ${name === 'maps' ? 'replica of the map service' : 'durable replica'} on node ${odd} whose log diverged under release 0.3.0, ${missed ? 'and which lacks a write' : 'but which has every write'},`, () => {
       const diverged = () => diverge(MODES[name], odd, missed)
       const outcomes = (ofOdd: string) => NODES.map(node => (node === odd ? ofOdd : `serves a${missed}cde`))
 
-      it('keeps serving under 0.3.0', () => {
+      it('keeps serving as long as it runs release 0.3.0', () => {
         diverged().assertOutcomes(...outcomes('serves acde'))
       })
 
-      it('halts if it is upgraded first, or together with all other nodes', () => {
+      it('halts if it is the first to be upgraded, or if all nodes are upgraded together', () => {
         for (const how of ['close', 'kill'] as const) {
           const first = diverged().stop([odd], how).start([odd], NEW)
           first.assertOutcomes(...outcomes('halted'))
@@ -81,7 +109,7 @@ for (const name of ['durable', 'maps'] as const) {
         }
       })
 
-      it('overwrites no upgraded replica, and leaves a majority, in any order of a rolling upgrade', () => {
+      it('never overwrites an upgraded replica or costs the majority, in any order of a rolling upgrade', () => {
         for (const order of ORDERS)
           for (const how of ['close', 'kill'] as const)
             for (const changesRing of [false, true]) upgrade(diverged(), order, how, changesRing)
@@ -91,7 +119,7 @@ for (const name of ['durable', 'maps'] as const) {
 }
 
 describe('in a cluster that mixes this release with 0.3.0', () => {
-  it('an upgraded majority waits for an older replica with a longer, diverged log, which halts once upgraded', () => {
+  it('an upgraded majority waits for a 0.3.0 replica with a longer, diverged log until that replica is upgraded and halts', () => {
     const others = new DivergedCluster(releases, MODES.maps).write(1, 'bcd').stop(NODES)
     const cluster = new DivergedCluster(releases, MODES.maps).write(2, 'VWXYZ').stop(NODES).newRing()
     cluster.takeDisk(1, others).takeDisk(3, others).start([2]).start([1, 3], NEW)
@@ -99,14 +127,14 @@ describe('in a cluster that mixes this release with 0.3.0', () => {
     cluster.stop([2]).start([2], NEW).assertOutcomes('serves abcd', 'halted', 'serves abcd')
   })
 
-  it('each release commits on the acknowledgements of the other, even after a rollback', () => {
+  it('replicas of each release commit writes that the other release acknowledges, even after a rollback', () => {
     const cluster = new DivergedCluster(releases, MODES.maps).stop([1, 2]).start([1], NEW).write(3, 'b').write(1, 'c')
     cluster.start([2], NEW).stop([3]).start([3], NEW).stop([1]).write(2, 'd').stop([3]).start([3]).write(3, 'e')
     assert.equal(cluster.acknowledged, 'bcde')
   })
 
   for (const [name, mode] of Object.entries(MODES)) {
-    it(`no single fault or restart with either release loses a write (test configuration '${name}')`, () => {
+    it(`no single fault or restart loses a write to ${SUBJECTS[name] ?? name}`, () => {
       assert.equal(searchBounds(mode, releases, 'running', { faults: 1 }), undefined)
     })
   }

@@ -6,7 +6,7 @@ import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testRollbackFiles } from '../support/releases/upgrade.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('a rollback to the previous release', { skip: interopSkip() }, () => {
+describe('after a rollback to the previous release,', { skip: interopSkip() }, () => {
   testRollbackFiles(PREVIOUS_RELEASE)
   testKeptFiles()
 })

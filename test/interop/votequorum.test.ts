@@ -120,7 +120,7 @@ for (const kinds of RINGS) {
     )
 
     it(
-      'with two_node waits for both nodes unless overridden, and then survives a death or a partition',
+      'with two_node first waits for both nodes unless overridden, and then keeps quorum after a crash or partition',
       votes(
         2,
         LINES({ two_node: 1 }),
@@ -288,7 +288,7 @@ for (const kinds of RINGS) {
 
 for (const kinds of RINGS) {
   describe(`dynamic linear voting on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
-    it('keeps a partition primary if it has at least half of the last primary membership', async () => {
+    it('keeps a partition primary if it has at least half of the members of the previous primary component', async () => {
       const cluster = await ServiceCluster.form(kinds, { quorum: '  provider: corosync_ykd\n' })
       try {
         const votes = new Votes(cluster)

@@ -70,7 +70,7 @@ describe(`coordination state replicated on three of five nodes, on ${ringTitle(K
   })
   after(() => cluster?.down())
 
-  it('has its shared_state settings in the cmap of both kinds of daemon', async () => {
+  it('shows its shared_state settings in the cmap of both the C daemon and our daemon', async () => {
     for (const node of [1, 2]) {
       const { stdout } = await cluster.host(node).run('corosync-cmapctl', ['nodelist.node.'])
       const lines = stdout.split('\n').filter(line => line.includes('shared_state'))
@@ -85,7 +85,7 @@ describe(`coordination state replicated on three of five nodes, on ${ringTitle(K
     await locks(5)
   })
 
-  it('stays available after both nodes without a replica and one replica have died', async () => {
+  it('stays available after the death of both non-replica nodes and of one replica node', async () => {
     for (const node of [4, 5]) await cluster.stop(node, 'SIGKILL')
     await cluster.settled([1, 2, 3])
     await locks(1)

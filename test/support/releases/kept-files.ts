@@ -15,7 +15,7 @@ import { assertNothingSetAside, Nodes, WAIT } from './nodes.js'
 import { loadRelease, previousBuild, THIS_BUILD } from './release.js'
 
 export function testKeptFiles(): void {
-  it('0.3.0 reopens a state directory in which this release has set a diverged log aside, and leaves that log', {
+  it('release 0.3.0 opens a state directory that holds a quarantined diverged log, and leaves that log untouched', {
     timeout: 200_000,
   }, async t => {
     const build = previousBuild('0.3.0')

@@ -71,7 +71,7 @@ export function testRollbackFiles(version: ReleasedVersion): void {
   const hasAgents = releaseHas(version, 'runStates')
   const hasPrimary = releaseHas(version, 'primaryComponent')
 
-  describe(`release ${version}, on files that this release wrote with the feature level held back,`, {
+  describe(`release ${version}, given files that this release wrote with its new features disabled,`, {
     timeout: 300_000,
   }, () => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
@@ -90,7 +90,7 @@ export function testRollbackFiles(version: ReleasedVersion): void {
     if (hasAgents) testStoredAgents(folder, reader)
     if (hasPrimary) testStoredPrimary(folder, () => previousBuild(version))
 
-    it('refuses the files on all nodes once the level has been raised, and leaves them unchanged', async t => {
+    it('refuses the files on all nodes if the new features were enabled later, and leaves the files unchanged', async t => {
       const upgraded = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'closed' })
       await upgraded.startAll()
       await upgraded.ready()

@@ -14,7 +14,7 @@ import { entryPoint, previousBuild, type ReleasedVersion, THIS_BUILD } from './r
 const refusalOf = (message: RegExp) => ({ code: 'CS_ERR_NOT_SUPPORTED', message })
 
 export function testWorkerUpgrade(version: ReleasedVersion): void {
-  const title = `queues enable their new features at feature level 6, and workers of ${version} keep working`
+  const title = `queue workers of release ${version} keep working when an upgraded cluster enables new queue features (feature level 6)`
   it(title, { timeout: 3 * WAIT_MS }, t => upgradeWorkers(t, version))
 }
 

@@ -59,8 +59,7 @@ function allNodes(size: number): number[] {
 }
 
 function title({ kinds, ring }: Combination): string {
-  const ours = kinds.filter(kind => kind !== 'c').length
-  return `a ring of ${ours} TypeScript and ${kinds.length - ours} C nodes (in the order ${kinds.map(kind => (kind === 'c' ? 'C' : 'TS')).join(', ')}) over ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}`
+  return `a ring of mixed nodes (${kinds.map(kind => (kind === 'c' ? 'C' : 'TypeScript')).join(', ')}) over ${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}`
 }
 
 export function describeCombination(combination: Combination): void {
@@ -82,12 +81,12 @@ export function describeCombination(combination: Combination): void {
     })
     after(() => testbed?.down())
 
-    it('forms with all nodes', async () => {
+    it('forms with all nodes as members', async () => {
       for (const peer of peers) peer.start()
       for (const peer of peers) await hasFullRing(peer, peers.length)
     })
 
-    it('lists our members in corosync-cpgtool on the C node', async () => {
+    it('shows the CPG members of TypeScript nodes in corosync-cpgtool on a C node', async () => {
       const group = 'listed'
       const listening = someOurs.listen({ group, count: 1, seconds: 20 })
       // One more message makes the listener exit.
@@ -101,7 +100,7 @@ export function describeCombination(combination: Combination): void {
 
     for (const lossy of [false, true]) {
       for (const [bytes, count, lossyCount] of LOADS) {
-        it(`delivers ${bytes} B messages in both directions${lossy ? ` with ${LOSS_PERCENT} % loss` : ''}`, async t => {
+        it(`delivers ${bytes}-byte messages between C and TypeScript nodes${lossy ? ` with ${LOSS_PERCENT} % packet loss` : ''}`, async t => {
           if (lossy) someC.host.loss(LOSS_PERCENT)
           try {
             const amount = lossy ? lossyCount : count

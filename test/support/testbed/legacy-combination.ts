@@ -47,9 +47,11 @@ const FROZEN_MS = 3000
 
 export function describeLegacyCombination({ version, ours, ring, security, faults = 0 }: LegacyCombination): void {
   const transport = `${ring.transport}${ring.ip === 6 ? ' on IPv6' : ''}`
-  const encryption = security === 'clear' ? 'unencrypted' : `${security} encryption`
+  const [cipher, hash] = security.toUpperCase().split(' ')
+  const encrypted = cipher === 'NONE' ? 'unencrypted' : `${cipher} encryption`
+  const encryption = security === 'clear' ? 'unencrypted' : `${encrypted}${hash ? ` with ${hash} authentication` : ''}`
   const redundancy = ring.rrp ? `${ring.rrp} redundant rings` : 'no redundant ring'
-  const title = `a corosync ${version} ring in which our node has the ${ours} id (${transport}, ${encryption}, ${redundancy})`
+  const title = `a ring of two C corosync ${version} nodes and our node, which has the ${ours} id (${transport}, ${encryption}, ${redundancy})`
   describe(title, { skip: legacySkip(version) }, () => {
     let testbed: Testbed
     let peers: (LegacyPeer | LegacyRingMember)[]
@@ -64,7 +66,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
     })
     after(() => testbed?.down())
 
-    it('forms with all nodes', async () => {
+    it('forms with all nodes as members', async () => {
       for (const each of peers) each.start()
       await converged(peers, ALL, SETTLE_MS)
     })
@@ -87,7 +89,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
     })
 
     if (ring.rrp !== undefined) {
-      it('marks a cut redundant ring 1 as faulty, and recovers it automatically', async () => {
+      it('marks redundant ring 1 as faulty when it is cut, and re-enables it automatically after repair', async () => {
         testbed.host(own).cut(1)
         await Promise.all(peers.map(each => ringsShow(each, /FAULTY/)))
         await converged(peers, ALL, SETTLE_MS)
@@ -96,7 +98,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
         await converged(peers, ALL, SETTLE_MS)
       })
 
-      it('marks a cut redundant ring 0 as faulty, and re-enables it on corosync-cfgtool -r', async () => {
+      it('marks redundant ring 0 as faulty when it is cut, and re-enables it when corosync-cfgtool -r is run', async () => {
         testbed.host(others[0]!).cut(0)
         await Promise.all(peers.map(each => ringsShow(each, /FAULTY/)))
         testbed.host(others[0]!).heal(0)
@@ -107,8 +109,8 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
     }
 
     for (const victim of [own, others[0]!]) {
-      const name = victim === own ? 'ours' : 'a legacy node'
-      it(`continues when ${name} is killed, and readmits it`, async () => {
+      const name = victim === own ? 'our node' : 'a C node'
+      it(`keeps running when ${name} is killed, and readmits that node after its restart`, async () => {
         await peer(victim).kill()
         const rest = ALL.filter(node => node !== victim)
         await converged(allBut(victim), rest, SETTLE_MS)
@@ -116,7 +118,7 @@ export function describeLegacyCombination({ version, ours, ring, security, fault
         await converged(peers, ALL, SETTLE_MS)
       })
 
-      it(`readmits ${name} after it was frozen`, async () => {
+      it(`readmits ${name} after that node was frozen and resumed`, async () => {
         peer(victim).engine.signal('SIGSTOP')
         await pause(FROZEN_MS)
         peer(victim).engine.signal('SIGCONT')
