@@ -78,17 +78,15 @@ async function check(language: string, code: string): Promise<void> {
   await (CHECKS[language] ?? assert.fail(`unknown language '${language}' on the fence`))(code)
 }
 
-describe('the code samples in the manual', () => {
+describe('the static check of the code samples in the manual', () => {
   for (const page of PAGES.filter(name => name.endsWith('.md'))) {
     for (const { line, language, code } of blocksOf(page).filter(block => !UNCHECKED.includes(block.language)))
-      it(
-        `pass the validity check for their language at line ${line} of ${page}`,
-        { skip: language === 'python' && unless('python3') },
-        () => check(language, code),
+      it(`accepts the sample at line ${line} of ${page}`, { skip: language === 'python' && unless('python3') }, () =>
+        check(language, code),
       )
   }
 
-  it('fail the check if they contain a mistake', async () => {
+  it('rejects samples that contain a mistake', async () => {
     for (const [language, code, message] of [
       ['', 'corosync', /unknown language/],
       ['sh', 'for i in 1; do', /syntax error/],

@@ -37,7 +37,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
     assert.ok(isOk && output.includes('27 rules found'), output)
   })
 
-  it('fire only for the partitioned node, even beside a healthy cluster', async () => {
+  it('report lost quorum only for the partitioned node, even if a healthy cluster is monitored too', async () => {
     const whole = view('shop', 1, 1, 2, 3)
     const parted = { a: view('shop', 1, 1, 2), c: view('shop', 0, 3), other: view('mail', 1, 1, 2, 3) }
     await new AlertTimeline()
@@ -59,7 +59,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
     await timeline.hold(3, forming(120)).expect('CorosyncQuorumLost instance="a"').verify()
   })
 
-  it('report a flapping link after four failures, but not after three, restarts or a counter reset', async () => {
+  it('report a link as flapping after four failures, and ignore restarts and counter resets', async () => {
     const timeline = new AlertTimeline().hold(20, link(0, 0))
     for (let n = 1; n <= 8; n++) timeline.hold(1, link(n, n))
     timeline
@@ -73,7 +73,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
       .verify()
   })
 
-  it('report an unhealthy node or path once, however many nodes see it, and report a bypassed link', async () => {
+  it('report an unhealthy node or network path only once, however many nodes observe it', async () => {
     const a = `corosync_node_sick{node_id="1",reason="crash_loop"} 0
 corosync_node_sick{node_id="2",reason="crash_loop"} 1
 corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
@@ -145,7 +145,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .verify()
   })
 
-  it('fire for failover services, unless an administrator has locked the service', async () => {
+  it('report problems of a failover service, unless an administrator has locked that service', async () => {
     const services = (service: object, node = {}, isOk = true): Scrapes => {
       const web = { name: 'web', application: 'web', active: 1, standby: 1, missing: 0, failures: 0, activeOn: [] }
       return scrapesOf({
@@ -376,7 +376,7 @@ async function flap(site: Site, timeline: AlertTimeline, kind: Kind): Promise<vo
 
 describe('Prometheus alerts on the metrics of real nodes', { skip: interopSkip(), concurrency: true }, () => {
   for (const kind of ['daemon', 'native', 'dgram'] as const) {
-    it(`fire for each fault, and are quiet otherwise (${kind})`, async t => {
+    it(`fire only during faults, for ${kind === 'daemon' ? 'daemons' : `embedded nodes with ${kind} sockets`}`, async t => {
       const hosts = await ServiceCluster.create(['ours', 'ours', 'ours'], {}, { links: 2, moreHosts: 1 })
       t.after(() => hosts.down())
       const site = new Site(hosts, kind)

@@ -57,7 +57,7 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
     server?.close()
   })
 
-  it('comes with a status page that is green only if all nodes, links and votes are present', async () => {
+  it('is accompanied by a cluster status page that is green only if all nodes, links and votes are present', async () => {
     const [first, ...links] = HEALTHY.links
     const cases: readonly (readonly [Partial<NodeSnapshot>, RegExp, number])[] = [
       [{ nodes: SNAPSHOT.nodes }, /needed\. Node 3 is absent\.$/m, 0],

@@ -88,9 +88,9 @@ class Watch {
   }
 }
 
-describe('a multicast with delivery confirmation in simulated clusters with faults', () => {
+describe('a multicast with delivery confirmation, in simulated clusters with faults,', () => {
   for (const [wire, seeds] of Object.entries(WIRES))
-    it(`was delivered by every node that its result confirms, on wire ${wire}`, () => {
+    it(`is confirmed only for nodes that have really delivered it, with the corosync ${wire} protocol`, () => {
       let everywhere = 0
       let unknown = 0
       for (let seed = 1; seed <= seeds; seed++) {

@@ -61,7 +61,7 @@ const lose = (senders: number[], receivers: number[]): Fault => ({
   forMs: LONG,
 })
 
-describe('a node that loses packets', () => {
+describe('a node with packet loss', () => {
   it('is reported once by every node, itself included, with its loss rate', () => {
     const { named, reports, logs } = observe({ nodes: 3 }, [lose([1], [0, 2]), lose([0, 2], [1])], 15_000)
     assert.deepEqual(named, Array(3).fill('2 packet_loss'))
@@ -81,7 +81,7 @@ describe('a retransmitted token that overtakes the original on a second link', (
 
 describe('a node that stalls the ring without leaving it', () => {
   for (const setting of [{ nodes: 3 }, { nodes: 3, links: 1, passive: [1] }]) {
-    it(`is reported as unresponsive when it pauses repeatedly (cluster: ${JSON.stringify(setting)})`, () => {
+    it(`is reported as unresponsive when it pauses repeatedly${'passive' in setting ? ', even if it behaves like a C daemon' : ''}`, () => {
       const { named, reports } = observe(setting, repeat(pause(1, 800), 6, 1000), 6000)
       assert.deepEqual(named, ['2 unresponsive', '', '2 unresponsive'])
       const { stallMs } = reports[0]!.sick[0]!
@@ -94,7 +94,7 @@ describe('a node that stalls the ring without leaving it', () => {
     assert.deepEqual(observe({ nodes: 3 }, repeat(down, 6, 1500), 9000).named, Array(3).fill('3 unresponsive'))
   })
 
-  it('is not confused with a C daemon that answers no probes', () => {
+  it('is correctly identified even if the ring includes a C daemon, which answers no health probes', () => {
     const { named } = observe({ nodes: 4, passive: [3] }, repeat(pause(1, 800), 5, 1000), 5000)
     assert.equal(named[0], '2 unresponsive')
   })
@@ -102,7 +102,7 @@ describe('a node that stalls the ring without leaving it', () => {
 
 describe('crash loop detection', () => {
   for (const [how, faults] of [
-    ['with death notices', repeat({ kind: 'crash', host: 1, forMs: 1000 }, 5, 2000)],
+    ['when the other nodes are notified of each crash', repeat({ kind: 'crash', host: 1, forMs: 1000 }, 5, 2000)],
     ['even if it restarts before any timeout expires', repeat(powerOff(1, 1000), 5, 2000)],
   ] as const) {
     it(`reports a node that crashes repeatedly, ${how}`, () => {
@@ -118,10 +118,10 @@ describe('crash loop detection', () => {
   })
 })
 
-describe('a removal by remove_slow_nodes', () => {
+describe('a node that remove_slow_nodes has removed from the ring', () => {
   const SLOW = { nodes: 3, totem: { removesSlowNodes: true } }
 
-  it('makes a configuration reload warn that it missed the node, until the node rejoins', () => {
+  it('is named in a warning that a configuration reload did not reach it, until it rejoins', () => {
     const warningsAt = (ms: number) => observe(SLOW, [pause(1, 1000)], ms).reports.map(missedReloadWarning)
     assert.match(warningsAt(900)[0]!, /did not reach node 2, which is kept out/)
     assert.match(warningsAt(1300)[1]!, /did not reach the other nodes, because this node is kept out/)
@@ -135,12 +135,12 @@ describe('a removal by remove_slow_nodes', () => {
     assert.equal(adviceAt(12_000), undefined)
   })
 
-  it('is not logged as a readmission if the node stalls again while it joins', () => {
+  it('is not logged as readmitted if it stalls again while it joins', () => {
     const { logs } = observe(SLOW, [cut(1, 2), cut(2, 1), ...repeat(pause(2, 200), 12, 400, 600)], 5000)
     assert.match(logs[0]!, /same members: node 3 stalled the ring while joining, and was not admitted/)
   })
 
-  it('is reported by both the removed node and the remaining nodes', () => {
+  it('reports its removal, and so do the remaining nodes', () => {
     const { logs, reports } = observe(
       { nodes: 3, totem: { removesSlowNodes: true } },
       repeat(pause(1, 800), 4, 1000),

@@ -85,7 +85,7 @@ describe('with remove_slow_nodes, a node that stalls the ring', () => {
     }
   })
 
-  it('stays a member despite dropped messages as long as locks are not protected by leases', t => {
+  it('is not removed for dropping large packets if locks are not protected by leases', t => {
     t.mock.method(Majority.prototype, 'lackForRemoval', () => 'leases')
     assert.equal(watch(ROTATING, [smallMtu(0, 2), smallMtu(1, 2)], 700).changes, 0)
   })
@@ -111,7 +111,7 @@ describe('with remove_slow_nodes, a node that stalls the ring', () => {
     }
   })
 
-  it('is removed again at once if a one-way network failure outlasts its one-minute exclusion', () => {
+  it('is removed again at once if its one-way network failure lasts longer than its one-minute exclusion', () => {
     const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2)], 65_000)
     assert.deepEqual(
       eventsOf(seen, 'slowNodeRemoved').filter(({ stallMs }) => stallMs > 500),
@@ -121,7 +121,7 @@ describe('with remove_slow_nodes, a node that stalls the ring', () => {
     assertBetween(seen.lastChangeMs, 55_000, 60_000)
   })
 
-  it('is readmitted soon if it was itself excluding another node', () => {
+  it('is soon readmitted even if it had itself been keeping another node out of the ring', () => {
     const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2, 700), at(1019, cut(1, 0, 700))], 6000)
     assert.deepEqual(seen.rings.get(1), [1, 2, 3])
   })
@@ -140,7 +140,7 @@ describe('with remove_slow_nodes, a node that stalls the ring', () => {
     for (const [i, ms] of [2000, 8000, 24_000, 58_000].entries()) assertBetween(absences[i], ms, ms + 2000)
   })
 
-  it('is readmitted in place of a member that freezes during its exclusion', () => {
+  it('is readmitted if another member freezes while it is excluded', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(700, pause(1))], 3000)
     assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], [3]])
     assertBetween(timesOf(seen, 'left', 2)[0], 850, 2000)
@@ -155,7 +155,7 @@ describe('remove_slow_nodes removes no node', () => {
     assertKept(watch({ nodes: 5, links: 1, loss: 0.1 }, [], 10_000))
   })
 
-  it('without a strict majority of the votes', () => {
+  it('unless the remaining nodes have a strict majority of the votes', () => {
     assertKept(watch({ nodes: 4 }, [pause(2, 2000), pause(3, 2000)], 1900))
     const seen = watch({ nodes: 2, quorum: { quorum: { two_node: 1 } } }, [pause(1, 2000)], 3000)
     assertKept(seen)
@@ -171,11 +171,11 @@ describe('remove_slow_nodes removes no node', () => {
     assert.equal(seen.changes, 1)
   })
 
-  it('on behalf of a node that has no quorum provider and has always been alone', () => {
+  it('at the request of a node that has no quorum provider and has always been alone', () => {
     assert.deepEqual(runSeed(217_140, { sick: true, removesSlowNodes: true }).violations, [])
   })
 
-  it('if a member lacks the setting', () => {
+  it('if the option is not enabled on every member', () => {
     for (const host of [1, 2]) assertKept(watch({ nodes: 5, passive: [2] }, [pause(host, 2000)], 3000))
   })
 

@@ -13,8 +13,8 @@ const MUTANT_HISTORIES = 3000
 const MUTANT_SCENARIOS = 10
 /** Where the search starts for defects that few seeds reveal. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  'a late poll has no consequences': 5,
-  'the master does not win': 196,
+  'a quorum device that polls too late keeps its vote': 5,
+  'the master_wins option of the quorum device is ignored': 196,
   'the window of last_man_standing never ends': 991,
 }
 
@@ -35,7 +35,7 @@ describe('votequorum under random event histories', () => {
 describe('the comparison of simulated votequorum nodes with a reference model', () => {
   const counts = () => ({ compared: 0, requests: 0, quorate: 0 })
 
-  it('finds the same messages and responses under faults', () => {
+  it('finds that both produce the same messages and responses under faults', () => {
     const all = counts()
     const faults: string[] = []
     for (let seed = 1; seed <= SCENARIOS; seed++) faults.push(...runWholeSeed(seed, all).faults)

@@ -115,7 +115,7 @@ for (const little of ORDERS) {
       )
     })
 
-    it('does not crash the ring with a sequence number far ahead (corosync#4, corosync#371)', () => {
+    it('does not crash the ring if its sequence number is far ahead (corosync#4, corosync#371)', () => {
       for (const ahead of [16383, 16384, 16385, 32767, 32768, 0x7fffffff, 0x80000000, 0xffff0000]) {
         const victim = new Victim([1, 2, 3], true)
         const seq = victim.epoch.processOf(victim.ring.hosts[0]!).view!.last

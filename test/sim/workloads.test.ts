@@ -14,7 +14,7 @@ describe('a simulation campaign', () => {
   const share = (has: (workload: Scenario['workload']) => boolean) =>
     nodes.filter(({ workload }) => has(workload)).length / nodes.length
 
-  it('adds replicas and slow clients each to a fifth of its full-node runs, and to no ring-only run', () => {
+  it('adds replicas and slow clients to a fifth of its runs each, except runs that simulate only Totem', () => {
     const replicas = share(workload => workload.replicas !== undefined)
     const slow = share(workload => workload.slow !== undefined)
     for (const found of [replicas, slow]) assert.ok(found > 0.17 && found < 0.23, `${found}`)

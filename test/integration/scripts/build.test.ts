@@ -75,7 +75,7 @@ describe('the build script', () => {
     assert.ok(existsSync(path('dist/src/kept.js')))
   })
 
-  it('compiles a source that was replaced by an older file', () => {
+  it('recompiles a source file that was replaced by one with an older timestamp', () => {
     write('src/kept.ts', 'export const kept = 2\n')
     utimesSync(path('src/kept.ts'), 1e9, 1e9)
     compiles()
@@ -112,7 +112,7 @@ describe('the build script', () => {
     assert.ok(!existsSync(path('dist/package.deb')))
   })
 
-  it('keeps its output unchanged during `npm pack` and the script that `npm ci` runs', () => {
+  it('leaves dist/ unchanged during `npm pack` and during the script that `npm ci` runs', () => {
     write('src/commented.ts', '// A marker.\nexport const text = 1\n')
     compiles()
     const state = () =>

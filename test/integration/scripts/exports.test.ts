@@ -63,8 +63,8 @@ describe('private class members in the JavaScript bundles', async () => {
   })
 })
 
-describe('the bundled entry points', () => {
-  it('export the same names and class hierarchy as the modules', async () => {
+describe('the bundled entry points of the npm package', () => {
+  it('export the same names and class hierarchy as the unbundled modules', async () => {
     assert.deepEqual(await exportsIn('exports'), await exportsIn('src'))
   })
 
@@ -94,7 +94,7 @@ describe('the bundled entry points', () => {
     }
   })
 
-  it("throw the main entry point's error classes from a test cluster", async t => {
+  it('share their error classes, so that a test cluster throws the classes of the main entry point', async t => {
     const { ClosedError } = await import('corosync-ts')
     const cluster = await (await import('corosync-ts/testing')).createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())

@@ -121,7 +121,7 @@ describe('the command-line programs', () => {
     assert.equal(run(join(root, 'bin/told')).stdout, 'behind\n')
   })
 
-  it('print build instructions if unbuilt, and run without bundles or with a damaged code cache', () => {
+  it('print build instructions if they are not built, and still run without bundles or with a damaged code cache', () => {
     const program = join(folder, 'bin/corosync-keygen')
     const unbuilt = run(program, '-h')
     assert.equal(unbuilt.status, 1)

@@ -33,7 +33,7 @@ for (const [script, typo, meant, defaultOption] of [
   })
 }
 
-describe('npm run campaign without a name', () => {
+describe('`npm run campaign` without a program name', () => {
   it('treats a file argument as the saved state to resume from', t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-campaign-'))
     t.after(() => rmSync(folder, { recursive: true }))

@@ -50,7 +50,7 @@ describe("test selectors on the test runner's command line", () => {
     assert.deepEqual(found('dist/test/sim/seeds.test.js'), ['sim/seeds'])
   })
 
-  it('may be parts of paths, where a folder of test/ takes precedence', () => {
+  it('may be parts of paths, and prefer a folder directly in test/ to other matches', () => {
     assert.deepEqual(found('totem'), ['unit/totem/absent', 'unit/totem/rules'])
     assert.deepEqual(found('abs'), ['unit/totem/absent'])
     assert.deepEqual(found('sim'), ['sim/seeds'])
@@ -77,7 +77,7 @@ describe("test selectors on the test runner's command line", () => {
     assert.deepEqual(found('interop/client'), ['interop/client'])
   })
 
-  it("may be source files, which select same-named and importing tests, or else the folder's tests", () => {
+  it('may be source files, and then select the tests that belong to those files', () => {
     assert.deepEqual(found('src/totem/absent.ts'), ['unit/totem/absent', 'unit/totem/rules'])
     assert.deepEqual(found('src/sim/prng.ts'), ['unit/sim/clock'])
   })
@@ -247,7 +247,7 @@ describe('a skipped interoperability test with CI=true', () => {
     assert.deepEqual(run(reason), { status: 0, summary: [`skipped: 2 # ${reason}`], stderr: '' })
   })
 
-  it('fails the run if the legacy corosync is installed, or if another variable is missing', () => {
+  it('fails the run if it needs a legacy corosync that is installed, or lacks any other prerequisite', () => {
     assert.equal(run('COROSYNC_LEGACY_14 is not set', { COROSYNC_LEGACY_14: '/opt/corosync' }).status, 1)
     assert.equal(run('COROSYNC_PACKAGED is not set').status, 1)
   })

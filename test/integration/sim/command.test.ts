@@ -22,7 +22,7 @@ function command(...args: string[]) {
 }
 
 describe('corosync-sim run', () => {
-  it('runs seeds, saves its progress, and resumes', async () => {
+  it('simulates a range of seeds, saves its progress, and can resume from there', async () => {
     const state = join(folder, 'deep', 'state.json')
     const small = ['--nodes', '2', '--faults', 'crash', '--jobs', '2', '--resume', state]
     const first = command('run', '--seeds', '1..2', ...small)
@@ -85,7 +85,7 @@ describe('corosync-sim run', () => {
     for (const line of lines) assert.match(story.stdout, line)
   })
 
-  it('reports an invalid command line, and exits with 2', async () => {
+  it('reports an invalid command line, and exits with status 2', async () => {
     for (const args of [
       ['run', '--seeds', '5'],
       ['run', '--seeds', '9..3'],
@@ -137,7 +137,7 @@ describe('corosync-sim fuzz', () => {
     assert.match(stdout, /packets in 1 sessions and 5 rounds, .* 0 failures\n$/)
   })
 
-  it('runs only the rounds that the command line selects', async () => {
+  it('runs only the fuzzing rounds that the command line selects', async () => {
     const { status, stdout } = await simulate('fuzz', '--packets', '500', '--rounds', 'garbage')
     assert.equal(status, 0, stdout)
     assert.match(stdout, /packets in 1 sessions and 1 rounds/)
@@ -145,7 +145,7 @@ describe('corosync-sim fuzz', () => {
 })
 
 describe('corosync-sim replay', () => {
-  it('prints the events of a seed', async () => {
+  it('prints the events of the simulation with a given seed', async () => {
     const { status, stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'crash')
     assert.equal(status, 0)
     assert.match(stdout, /^seed 3: /)
@@ -201,7 +201,7 @@ describe('a simulation campaign over many seeds', () => {
     worker,
   }
 
-  it('prints one line per failure, saves it, and reports it only once', async () => {
+  it('prints one line for each failure, saves the failure, and does not report it again', async () => {
     const lines: string[] = []
     assert.equal(await runCampaign(options, line => lines.push(line)), 1)
     assert.deepEqual(lines, ['seed 13 D2 at 1.0 s: something'])

@@ -52,7 +52,7 @@ describe(`fuzzing a simulated ring with up to ${PACKETS} forged packets`, () => 
     for (const [layer, count] of Object.entries(summary.services)) assert.ok(count > 0, `${layer} refused nothing`)
   })
 
-  it('leaves the members in agreement when the fast path is on', () => {
+  it('leaves the members in agreement when the Totem fast path is on', () => {
     const { failure, summary } = new FuzzSession({ seed: 2, packets: 10_000, nodes: 3 }).run()
     assert.equal(failure, undefined)
     const { refused, unmoved, acted } = summary.tallies.get('fast path probe')!
@@ -60,7 +60,7 @@ describe(`fuzzing a simulated ring with up to ${PACKETS} forged packets`, () => 
   })
 
   for (const generation of LEGACY_NAMES) {
-    it(`leaves the members of a ${generation} ring in agreement`, () => {
+    it(`leaves the members of a corosync ${generation} ring in agreement`, () => {
       const packets = 5000
       const { failure, summary } = new FuzzSession({ seed: 2, packets, generation }).run()
       assert.equal(failure, undefined)
@@ -147,7 +147,7 @@ function traceOf(
 
 describe('malformed datagrams injected into a simulated ring', () => {
   for (const generation of [undefined, ...LEGACY_NAMES]) {
-    it(`do not change any datagram that a ring of version ${generation ?? 3} sends`, () => {
+    it(`have no effect on the datagrams that the nodes send, with the corosync ${generation ?? 3} protocol`, () => {
       const calm = traceOf(false, generation)
       const attacked = traceOf(true, generation)
       assert.ok(attacked.fired > 7000, `${attacked.fired}`)
@@ -219,7 +219,7 @@ describe('the fuzzer detects a node that', () => {
     assert.match(firstFailure(wire, ['outsider']), /wrote into a datagram/)
   })
 
-  it('never recovers from an attack', () => {
+  it('never recovers after the forged packets have stopped', () => {
     let wounds = 0
     const wire = broken(real => ({
       readJoin(buf, off, len, into) {

@@ -107,7 +107,7 @@ describe("a queue worker's session that has lost its connection", () => {
       }))
   }
 
-  it('does not consume an attempt of a job that is assigned before the disconnect is detected', () =>
+  it('does not use up a delivery attempt of a job that is assigned before the disconnect is detected', () =>
     play(async scene => {
       await scene.work()
       const { process } = scene.server.keeper!
@@ -121,7 +121,7 @@ describe("a queue worker's session that has lost its connection", () => {
       assert.equal(await scene.stateOf(id), 'pending after 0')
     }))
 
-  it('keeps a job that was already delivered until the lease expires, and consumes its attempt', () =>
+  it('keeps an already delivered job until the lease expires, which uses up one delivery attempt', () =>
     play(async scene => {
       const id = await scene.put()
       await scene.work()
@@ -132,7 +132,7 @@ describe("a queue worker's session that has lost its connection", () => {
       assert.equal(await scene.stateOf(id), 'dead after 1')
     }))
 
-  it('gets jobs after it resumes, which a late disconnect report from its old server cannot revoke', () =>
+  it('gets jobs after it resumes, which it keeps even if its old server reports the disconnect late', () =>
     play(async scene => {
       await scene.work()
       scene.site.network.reset(() => true)
@@ -153,7 +153,7 @@ describe("a queue worker's session that has lost its connection", () => {
     }))
 })
 
-it('a queue worker that stops while its server dies postpones its job through another server', () =>
+it('a stopping queue worker hands its job back through another server if its own server dies', () =>
   play(async scene => {
     const id = await scene.put()
     const worker = await scene.work()
@@ -175,7 +175,7 @@ describe('a queue worker whose event loop is blocked', () => {
       assert.match(await scene.finish(job), /OwnershipLostError.*blocks the event loop.*maxBlockedMs/)
     }))
 
-  it('keeps its job if a thread renews the lease, even while each server restarts', () =>
+  it('keeps its job if a background thread renews the lease, even while the servers restart in turn', () =>
     play(async scene => {
       const job = await scene.block()
       for (const host of scene.deployment.hosts) {
@@ -196,7 +196,7 @@ describe('a queue worker whose event loop is blocked', () => {
       assert.match(await scene.finish(job), /OwnershipLostError/)
     }, MAX_BLOCKED_MS))
 
-  it('counts only confirmed lease renewals of its thread, from the time they were sent', () =>
+  it('counts only confirmed lease renewals by its background thread, each from the time it was sent', () =>
     play(async scene => {
       const { network } = scene.site
       const { host } = scene.worker.process

@@ -40,7 +40,7 @@ function play(script: (scene: Scene) => Promise<void>): Promise<void> {
 
 describe('a client that loses its lock in an outage', () => {
   for (const options of [{}, { ttlMs: 12_000 }]) {
-    it(`sends none of its pending writes, with the lock options ${JSON.stringify(options)}`, () =>
+    it(`sends none of its pending writes if the lock has ${'ttlMs' in options ? 'a TTL' : 'no TTL'}`, () =>
       play(async ({ client, cut, sleep }) => {
         const map = client.map<number>('m')
         const [lock] = [await client.lock('a', options), await client.lock('b', { shared: true })]
@@ -98,7 +98,7 @@ describe('a client that is disconnected from all servers', () => {
     }))
 
   for (const keyLength of [1000, 4000]) {
-    it(`gets the results of retried transactions with 100 keys of ${keyLength} bytes`, () =>
+    it(`gets the results of its retried transactions after it reconnects (100 keys of ${keyLength} bytes)`, () =>
       play(async ({ client, cut }) => {
         const writes = Array.from({ length: 100 }, (_, i) => ({ key: `${i}`.padEnd(keyLength), value: 1 }))
         cut(3000, true)

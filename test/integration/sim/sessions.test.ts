@@ -38,7 +38,7 @@ describe("a client's lock with a TTL", () => {
     })
   }
 
-  it('is not granted if it has expired while the reply to its renewal was in flight', () =>
+  it("is not handed to the application if it expires while the server's reply is in flight", () =>
     play(async ({ stage: { deployment, scheduler }, network }, { client, process }) => {
       const node = deployment.hosts[0]!.keeper!
       const fences: number[] = []

@@ -38,7 +38,7 @@ describe('simulated clients of locks, maps and queues', () => {
   it('use all services at once on a ring that partitions and merges', () =>
     new SharingHistory(1, undefined, { ...allServices, kind: 'embedded' }).run())
 
-  it('use all services through servers, with the same history for the same seed', async () => {
+  it('produce the same history for the same seed when they use all services through servers', async () => {
     const storyOf = async (): Promise<readonly string[]> => {
       const lines: string[] = []
       await new SharingHistory(1, line => lines.push(line), { ...allServices, kind: 'server', isDurable: true }).run()

@@ -33,7 +33,7 @@ function forgetful(scenario: Scenario): string | undefined {
   return result.violations[0]?.property
 }
 
-describe('a failing scenario whose nodes forget their ring sequence numbers', () => {
+describe('a simulator scenario that fails because nodes lose their ring sequence numbers', () => {
   it('is shrunk from many nodes and faults to one node that restarts', () => {
     const scenario = generateScenario(BROKEN_SEED, { nodes: [3, 6], engine: 'node' })
     assert.ok(scenario.faults.length >= 6, `${scenario.faults.length} faults`)
@@ -84,7 +84,7 @@ function file(name: string, content: unknown): string {
 }
 
 describe('corosync-sim shrink', () => {
-  it('writes a smaller scenario that replay and shrink accept, and stops at its time limit', async () => {
+  it('writes a smaller scenario that can be replayed or shrunk again, and stops at its time limit', async () => {
     const scenario = unsettled()
     const out = join(folder, 'small.json')
     const shrunk = command('shrink', '--scenario', file('large.json', scenario), '--out', out)
@@ -115,7 +115,7 @@ describe('corosync-sim shrink', () => {
     assert.deepEqual([status, stdout], [0, 'seed 3 passed: nothing to shrink\n'])
   })
 
-  it('reports an invalid command line or file, and exits with 2', async () => {
+  it('reports an invalid command line or file, and exits with status 2', async () => {
     const good = file('good.json', unsettled())
     const bad = file('bad.json', { ...unsettled(), faults: [{ atMs: 3 }] })
     const cases: [args: string[], message: RegExp][] = [

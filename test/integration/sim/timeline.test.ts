@@ -55,7 +55,7 @@ function stands(phase: Pick<Phase, 'kind'> | undefined): boolean {
   return phase?.kind === 'operational' || phase?.kind === 'synchronising'
 }
 
-describe("the phases of a node on the simulator's timeline", () => {
+describe("the protocol phases that the simulator's timeline shows for a node", () => {
   for (const seed of SEEDS) {
     it(`cover the whole run without gaps or overlaps (seed ${seed})`, () => {
       const { data, result } = drawn(seed)
@@ -162,7 +162,7 @@ describe("ring colours on the simulator's timeline", () => {
   })
 })
 
-describe("faults on the simulator's timeline", () => {
+describe("the faults that the simulator's timeline shows", () => {
   const partition = { kind: 'partition', sides: [[1], [0]], forMs: 50 } as const
 
   it('last until they are reverted', () => {

@@ -10,7 +10,7 @@ import { loadRelease, RELEASED_VERSIONS, THIS_BUILD } from '../../support/releas
 import { checkSaContent } from '../../support/releases/sa-content.js'
 
 for (const version of RELEASED_VERSIONS) {
-  describe(`this release, with state files written by ${version},`, { timeout: 300_000 }, () => {
+  describe(`the current release, given state files written by release ${version},`, { timeout: 300_000 }, () => {
     const folder = filesOf(version)
 
     testStoredBackup(folder, () => loadRelease(THIS_BUILD))

@@ -7,7 +7,7 @@ import { filesOf } from '../../support/releases/read-state.js'
 import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 import { unless } from '../../support/requirements.js'
 
-describe('a node started on state files written by 0.3.0', {
+describe('after an upgrade from release 0.3.0 that keeps the state files', {
   skip: unless('binding', 'loopback network'),
   timeout: 300_000,
 }, () => {

@@ -5,6 +5,6 @@ import { testHostFiles } from '../../support/releases/host-files.js'
 import { filesOf } from '../../support/releases/read-state.js'
 
 for (const version of ['0.3.0', '0.2.0'] as const)
-  describe(`a host with state and credential files written by ${version}`, { timeout: 300_000 }, () =>
+  describe(`a host with state and credential files written by release ${version}`, { timeout: 300_000 }, () =>
     testHostFiles(filesOf(version), version),
   )

@@ -12,17 +12,17 @@ import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 import { checkSaContent } from '../../support/releases/sa-content.js'
 
 for (const version of ['0.3.0', '0.2.0'] as const) {
-  describe(`a cluster started on state files written by ${version}`, { timeout: 300_000 }, () => {
+  describe(`a cluster started on state files written by release ${version}`, { timeout: 300_000 }, () => {
     testStoredState(filesOf(version), () => loadRelease(THIS_BUILD))
   })
 }
 
-describe('a cluster started on state files written by 0.1.0', { timeout: 300_000 }, () => {
+describe('a cluster started on state files written by release 0.1.0', { timeout: 300_000 }, () => {
   const folder = filesOf('0.1.0')
 
   testStoredState(folder, () => loadRelease(THIS_BUILD))
 
-  it('continues at feature level 1, and raises the level once the third voter has a replica', async t => {
+  it('keeps the old feature set (feature level 1), and upgrades it once the third voter has a replica', async t => {
     const nodes = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'level-1' })
     const [one] = await Promise.all([nodes.start(1), nodes.start(2), nodes.start(3)])
     await nodes.ready()

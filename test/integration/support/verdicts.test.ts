@@ -19,7 +19,7 @@ const CASES: readonly (readonly [string, Change, string])[] = [
 ]
 
 for (const [name, change, expected] of CASES) {
-  it(`a mutant that ${name} is reported as ${expected}`, async () => {
+  it(`mutation testing gives a mutant that ${name} the verdict "${expected}"`, async () => {
     const { result, detail } = await verdictOf({ ...MUTATION, change })
     assert.equal(result, expected, detail)
   })

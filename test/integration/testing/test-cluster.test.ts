@@ -21,7 +21,7 @@ async function start(t: TestContext, options?: TestClusterOptions): Promise<Test
 const ringsOf = (cluster: TestCluster): string[] => cluster.nodes.map(node => node.members.join(''))
 
 describe('a simulated cluster from createTestCluster', () => {
-  it('partitions into the given groups and the remaining nodes, and heals', async t => {
+  it('can be partitioned into the given groups of nodes plus the rest, and healed again', async t => {
     const cluster = await start(t)
     await cluster.partition([1], [2])
     assert.deepEqual(ringsOf(cluster), ['1', '2', '3'])
@@ -34,7 +34,7 @@ describe('a simulated cluster from createTestCluster', () => {
     assert.equal(await cluster.node(1).map('m').get('key', { local: true }), 'written by the majority')
   })
 
-  it('resolves a fault call only after locks have moved and a restarted node has caught up', async t => {
+  it('completes partition(), kill() or restart() only after the cluster has settled', async t => {
     const lines: string[] = []
     const cluster = await start(t, { log: ({ message }, nodeId) => lines.push(`${nodeId}: ${message}`) })
     const first = await cluster.node(1).lock('a')
@@ -85,7 +85,7 @@ describe('a simulated cluster from createTestCluster', () => {
     assert.deepEqual(cluster.nodes, [cluster.node(3)])
   })
 
-  it('keeps the state, but no lock, when all nodes are killed', async t => {
+  it('keeps its data but releases all locks when all nodes are killed', async t => {
     const cluster = await start(t, { nodes: 2 })
     await cluster.node(1).map('m').set('key', 1)
     const { fence } = await cluster.node(1).lock('a')

@@ -58,7 +58,7 @@ export const BREAKS: Readonly<Record<string, Break>> = {
     )
   },
   'the quorate flag of every node is ignored': service => rewriteFlags(service, flags => flags & ~NodeFlag.QUORATE),
-  'a late poll has no consequences': ({ device }) => {
+  'a quorum device that polls too late keeps its vote': ({ device }) => {
     replace(device, 'pollOverdue', () => () => {
       device.deadline = Number.POSITIVE_INFINITY
       device.awaited = false
@@ -103,7 +103,7 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
   ),
   'a tie-breaker list ignores the previous membership': broken(({ state }) => freeze(state, 'previousMembers', [])),
   'allow_downscale is ignored': broken(({ state }) => freeze(state, 'allowDownscale', false)),
-  'the expected votes barrier is never set': broken(({ state }) => freeze(state, 'barrier', 0)),
+  'the lower limit for expected votes (ev_barrier) is never set': broken(({ state }) => freeze(state, 'barrier', 0)),
   'a quorum device always votes': broken(({ state }) => replace(state, 'totalVotes', old => () => old(true))),
   'synchronisation does not wait for the quorum device': broken(({ device }) => {
     replace(device, 'syncBegins', old => () => {
@@ -111,7 +111,7 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
       device.awaited = false
     })
   }),
-  'the master does not win': broken(({ state }) => freeze(state, 'masterWins', false)),
+  'the master_wins option of the quorum device is ignored': broken(({ state }) => freeze(state, 'masterWins', false)),
   'every node is treated as waiting under wait_for_all': broken(service =>
     rewriteFlags(service, flags => flags | NodeFlag.WFA_STATUS),
   ),
@@ -133,6 +133,7 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
   'clients are not notified of changed expected votes': broken(({ library }) => {
     replace(library, 'expectedVotesChanged', () => () => {})
   }),
-  'expected votes are not remembered': without('tracking'),
-  'quorum is not reported': options => new VotequorumService({ ...options, report() {} }),
+  'expected_votes_tracking is ignored': without('tracking'),
+  'votequorum never reports its result to the quorum service': options =>
+    new VotequorumService({ ...options, report() {} }),
 }

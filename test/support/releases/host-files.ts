@@ -90,7 +90,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     return { programs, host }
   }
 
-  it("accepts an earlier release's credential files over TLS, with their roles, prefixes and revocations", async t => {
+  it('accepts the old credentials over TLS, and enforces their roles, name prefixes and revocations', async t => {
     const { programs, host } = programsOnCopy(t)
     await startDaemon(programs)
     const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
@@ -102,7 +102,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
   })
 
   if (releaseHas(version, 'pipelinedWrites')) {
-    it("restores an earlier release's pipelined writes, and the credentials stored with its locks", async t => {
+    it('restores the stored pipelined writes, and the credentials that are stored with locks', async t => {
       const { programs, host } = programsOnCopy(t)
       await startDaemon(programs, PIPELINING)
       const as = await listen(programs, 'corosync-services serve --state-dir volume', SERVING)
@@ -126,7 +126,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     )
   })
 
-  it("a standalone node with a renewed certificate is accepted by an earlier release's credential files", async t => {
+  it('accepts a standalone node with a renewed certificate, using the old credential files', async t => {
     const { programs } = programsOnCopy(t)
     assert.match(await programs.services('init secrets --renew'), /for n1\.example\.org, localhost/)
     const ring = `--node-id 1 --nodes 127.0.0.1 --ring-port ${await freePort()}`

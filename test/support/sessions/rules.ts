@@ -26,7 +26,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     focus: SET_TRANSFERS,
   },
   {
-    words: 'a repeated write is applied again',
+    words: 'a retried write is applied twice',
     change: [...force('session-write-applies-once', true), ...force('session-keeps-invariants', true)],
     fault: /is applied twice/,
     focus: { services: ['maps'] },
@@ -80,7 +80,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
     focus: { services: ['queues'] },
   },
   {
-    words: 'grants resume at once after a loss of the lock state',
+    words: 'locks are granted again immediately after the lock state was lost',
     firstSeed: 18,
     change: skip('pause-waits-for-sessions'),
     fault: /two holders/,

@@ -84,7 +84,7 @@ describe("the simulator's linearizability check of replica results", () => {
     assert.match(trace.found('ac'), /^R3 node 1 b was acknowledged and is lost, although no node was partitioned/)
   })
 
-  it('allows acknowledged commands to be lost only with the last replica that holds the state', () => {
+  it('tolerates the loss of acknowledged commands only if the last replica with the state is lost', () => {
     for (const last of [true, false]) {
       const trace = new Trace().submit('a', put('x', '1'), 'put', '').submit('b', put('x', '2'), 'put', 'a')
       trace.answers.holds(1, () => 'ab')
@@ -125,7 +125,7 @@ describe("the simulator's linearizability check of replica results", () => {
     assert.match(trace.found('a'), /^R3 node 1 a on x returned 'set'/)
   })
 
-  it('counts a key as undecided if too many of its commands are concurrent', () => {
+  it('leaves a key unchecked, and counts it as undecided, if too many commands on it are concurrent', () => {
     const trace = new Trace()
     const calls = Array.from({ length: MAX_OPEN_OPERATIONS + 1 }, (_, i) => trace.call(`${i}`, put('x', `${i}`), i))
     for (const call of calls) trace.answers.answered(call, 'put', '')
@@ -133,7 +133,7 @@ describe("the simulator's linearizability check of replica results", () => {
     assert.deepEqual([trace.checker.checked, trace.checker.undecided], [0, 1])
   })
 
-  it('ignores all results if no replica has a state at the end', () => {
+  it('checks no results if no replica holds any state at the end of the run', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     trace.answers.mayLose()
     assert.equal(trace.found(undefined), '')

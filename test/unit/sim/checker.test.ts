@@ -80,7 +80,7 @@ function excused(trace: Trace): string[] {
 }
 
 describe('the virtual synchrony checker on a correct trace', () => {
-  it('reports no violation across sends, a partition, gaps, a crash, a restart and a merge', () => {
+  it('reports no violation for a run with a partition, delivery gaps, a crash, a restart and a merge', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p1, A, 1)
@@ -472,7 +472,7 @@ describe('the virtual synchrony checker detects', () => {
     assert.deepEqual(found, ['D5'])
   })
 
-  it('a delivery gap at a packet whose sender is in the transitional configuration (D6)', () => {
+  it('a skipped packet whose sender is a member of the transitional configuration (D6)', () => {
     const found = violated(trace => {
       const [p1, p2] = trace.together(3) as [number, number, number]
       trace.send(p1, A, 1)
@@ -483,7 +483,7 @@ describe('the virtual synchrony checker detects', () => {
     assert.deepEqual(found, ['D6'])
   })
 
-  it('a delivery gap at a packet that another transitional member has (D6)', () => {
+  it('a skipped packet that another member of the transitional configuration has (D6)', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = trace.together(3) as [number, number, number]
       trace.send(p3, A, 1)
@@ -552,7 +552,7 @@ describe('the virtual synchrony checker, after a node has lost its stored ring i
     assert.deepEqual(found, [])
   })
 
-  it('lets the other nodes continue in the old ring with the reused id', () => {
+  it('lets the other nodes continue in their old ring although its id has been reused', () => {
     const found = violated(trace => {
       const [, p2] = reuse(trace)
       trace.send(p2, A, 2, 300)
@@ -561,7 +561,7 @@ describe('the virtual synchrony checker, after a node has lost its stored ring i
     assert.deepEqual(found, [])
   })
 
-  it('lets a member install the old ring after its creator has crashed and reused the id', () => {
+  it("lets a member install the old ring after the ring's creator has crashed and reused its id", () => {
     const found = violated(trace => {
       const [p1, p2, p3] = [trace.start(1), trace.start(2), trace.start(3)]
       trace.install(p1, A, [1, 2])
@@ -574,7 +574,7 @@ describe('the virtual synchrony checker, after a node has lost its stored ring i
     assert.deepEqual(found, [])
   })
 
-  it('treats a ring that its creator never installed as the old ring with that id', () => {
+  it('accepts that other nodes install a ring whose creator crashed first and then reused the id', () => {
     const found = violated(trace => {
       const [p1, p2, p3] = [trace.start(1), trace.start(2), trace.start(3)]
       trace.install(p1, { nodeId: 1, seq: 1 }, [1])
@@ -632,7 +632,7 @@ describe('the virtual synchrony checker, after a node has lost its stored ring i
     }
   })
 
-  it('still requires increasing ring sequence numbers where they were not lost (C3)', () => {
+  it('still requires increasing ring sequence numbers on the nodes that have lost nothing (C3)', () => {
     for (const [nodeId, damaged, remains] of [
       [2, 1, 0],
       [1, 1, A.seq],
@@ -648,7 +648,7 @@ describe('the virtual synchrony checker, after a node has lost its stored ring i
     }
   })
 
-  it("requires increasing ring sequence numbers again from that node's restart on (C3)", () => {
+  it("requires that node's ring sequence numbers to increase again after its restart (C3)", () => {
     const found = violated(trace => {
       const [again] = reuse(trace)
       trace.crash(again)
@@ -671,7 +671,7 @@ describe('the virtual synchrony checker, after a node has lost its stored ring i
     assert.deepEqual(twice, ['D4'])
   })
 
-  it('excuses nodes in two concurrent rings with the same id, and nodes that they merge with later', () => {
+  it('tolerates violations on nodes that were in, or merged with, two concurrent rings with the same id', () => {
     const trace = new Trace()
     const [p3, p4] = [trace.start(3), trace.start(4)]
     trace.install(p3, { nodeId: 3, seq: 4 }, [3])

@@ -45,7 +45,7 @@ function trace() {
   return { stage, committed: stage.committed, one, two, three }
 }
 
-describe("the simulator's checker of committed logs", () => {
+describe("the simulator's checker of replicated logs", () => {
   it('accepts replicas that each hold a prefix of the log, and a state transfer to a late replica', () => {
     const { stage, committed, one, two, three } = trace()
     const call = stage.call(one, 'a')
@@ -82,7 +82,7 @@ describe("the simulator's checker of committed logs", () => {
     assert.equal(stage.found, 'R4 replica 2 has another state after 1 entries than others had')
   })
 
-  it('allows a new log only when no replica has the previous log (R4)', () => {
+  it('lets a replica start a new, empty log only if no replica still has the previous log (R4)', () => {
     for (const isLost of [true, false]) {
       const { stage, committed, one, two, three } = trace()
       stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -94,7 +94,7 @@ describe("the simulator's checker of committed logs", () => {
     }
   })
 
-  it('never allows a new log if the previous log is on disk (R4)', () => {
+  it('never lets a replica start a new, empty log if the previous log is on disk (R4)', () => {
     const { stage, committed, one, two } = trace()
     committed.isDurable = true
     stage.told(one, 'begin')
@@ -103,7 +103,7 @@ describe("the simulator's checker of committed logs", () => {
     assert.equal(stage.found, 'R4 replica 2 starts a new history, although disks have the previous one')
   })
 
-  it('requires the whole log on every replica at the end, unless all replicas are blocked (R4)', () => {
+  it('requires every replica to have the whole log when the run ends, unless all replicas are blocked (R4)', () => {
     for (const isWaiting of [true, false]) {
       const { stage, committed, one, two } = trace()
       stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -135,7 +135,7 @@ describe("the simulator's checker of committed logs", () => {
     assert.equal(stage.found, 'R3 a was acknowledged, and no replica has it')
   })
 
-  it('detects a read after sync that misses an acknowledged command (R3)', () => {
+  it('detects a read that follows sync() but misses an acknowledged command (R3)', () => {
     const { stage, committed, one, two } = trace()
     const call = stage.call(one, 'a')
     stage.told(one, 'begin', 'a').told(two, 'begin')
@@ -155,7 +155,7 @@ describe("the simulator's checker of committed logs", () => {
 })
 
 describe("the simulator's tracking of which replicas hold the state", () => {
-  it('excludes a replica that joined between the creation of the state and its first entry', () => {
+  it('does not count a replica that joined after the state was created but before its first log entry', () => {
     const { stage, committed, one } = trace()
     committed.sawState(['1', '2'])
     stage.told(one, 'begin', 'a')

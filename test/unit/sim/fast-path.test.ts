@@ -14,7 +14,7 @@ import { RING, Rotation } from '../../support/sim/rotation.js'
 
 const HOLD_MS = 100
 
-describe('simulator scenarios with the Totem fast path', () => {
+describe('simulator scenarios with the low-latency fast path of Totem', () => {
   it('satisfy all checked properties, and exercise both the fast path and its fallbacks', () => {
     const counts = new Counts()
     for (let seed = 1; seed <= 8; seed++) {
@@ -41,7 +41,7 @@ describe('simulator scenarios with the Totem fast path', () => {
     assert.throws(() => readScenario(scenario), /wire: a legacy wire generation has no fast path/)
   })
 
-  it('load with the fast path off from an older file that lacks the setting', () => {
+  it('are loaded with the fast path off if their file predates that setting', () => {
     const { totem, ...rest } = generateScenario(1)
     const { usesFastPath: _, ...older } = totem
     assert.equal(readScenario({ ...rest, totem: older }).totem.usesFastPath, false)
@@ -104,20 +104,20 @@ const HISTORIES: Record<string, (ring: Parked) => void> = {
     ring.acknowledge(ring.member, 1)
     ring.safe.reached(ring.lender, 1)
   },
-  'D8 in a safe message that a member has not acknowledged': ring => {
+  'D8 in a message that is declared safe before every member has acknowledged it': ring => {
     ring.deliverOn(ring.lender, ring.member)
     ring.safe.reached(ring.lender, 1)
   },
-  'F1 in an acknowledgement of a missing message': ring => {
+  'F1 in a node that acknowledges a message that it has not received': ring => {
     ring.deliverOn(ring.lender)
     ring.acknowledge(ring.member, 1)
   },
-  'F1 in an acknowledgement during GATHER': ring => {
+  'F1 in a node that acknowledges messages while it is in the gather state': ring => {
     ring.fast.entered(ring.member, 'gather')
     ring.acknowledge(ring.member)
   },
   'F2 in a message sent without the token or a loan': ring => ring.borrow(ring.member),
-  'F2 in a fifth frame sent on one token loan': ring => {
+  'F2 in a sender that exceeds the limit of four frames per token loan': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.borrow(ring.member, 5)
   },
@@ -130,8 +130,8 @@ const HISTORIES: Record<string, (ring: Parked) => void> = {
     ring.fast.tokenLeft(ring.lender, ring.token.tokenSeq)
     ring.fast.lends(ring.lender, 2, 0)
   },
-  'F2 in a held token that is used without a preceding liveness check of all members': ring => ring.borrow(ring.lender),
-  'F2 in a held token that is used while no datagram arrives': ring => {
+  'F2 in a token holder that sends without first checking that all members are alive': ring => ring.borrow(ring.lender),
+  'F2 in a token holder that sends although it is not receiving any datagrams': ring => {
     ring.round()
     ring.borrow(ring.lender, 1, false)
   },
@@ -142,7 +142,7 @@ const HISTORIES: Record<string, (ring: Parked) => void> = {
     ring.checker.at(HOLD_MS + 1)
     ring.fast.checkHold(ring.lender)
   },
-  'F5 in a liveness check that completes on a reply to an earlier one': ring => {
+  'F5 in a liveness check that is completed by a reply to an earlier check': ring => {
     ring.acknowledge(ring.member)
     ring.fast.roundStarted(ring.lender, 1)
     ring.fast.roundCompleted(ring.lender, 1)
@@ -150,9 +150,9 @@ const HISTORIES: Record<string, (ring: Parked) => void> = {
   'F5 in a liveness check that completes without having been started': ring => ring.fast.roundCompleted(ring.lender, 1),
 }
 
-describe("the simulator's checker of the Totem fast path, in which an idle ring lends out its token,", () => {
+describe('the checker of the Totem fast path, where an idle ring lends its token to a sender,', () => {
   for (const [title, write] of Object.entries(HISTORIES)) {
-    it(`finds ${title.replace(/^nothing/, 'no violation').replace(/^[A-Z]\d/, 'a violation of rule $&')}`, () => {
+    it(title.replace(/^nothing in/, 'accepts').replace(/^([A-Z]\d+) in (.*)/, 'detects $2 (rule $1)'), () => {
       const ring = new Parked()
       write(ring)
       const found = ring.checker.violations.map(({ property }) => property)

@@ -17,13 +17,13 @@ const SEEDS = 500
 const hosts = [{ nodeId: 11 }, { nodeId: 22 }, { nodeId: 33 }]
 
 describe("the simulator's fault types", () => {
-  it('can be selected by name or by named set', () => {
+  it('can be selected by their own names, or by the name of a group of faults', () => {
     assert.deepEqual(parseFaultNames('mtu, clog'), ['mtu', 'clog'])
     assert.deepEqual(parseFaultNames('all'), [...FAULT_NAMES])
     assert.equal(parseFaultNames('gravity'), undefined)
   })
 
-  it("each belong to a named set other than 'all', with two known exceptions", () => {
+  it("each belong to a group of faults besides 'all', with two known exceptions", () => {
     const { all: _, ...others } = FAULT_SETS
     const named = new Set(Object.values(others).flat())
     assert.deepEqual(
@@ -61,7 +61,7 @@ describe("the simulator's fault types", () => {
     assert.ok(misconfigured > 5 && misconfigured < 40, `${misconfigured} runs without liveness are few`)
   })
 
-  it('include single-link faults only with the knet transport', () => {
+  it('include failures of a single link only in scenarios with the knet transport', () => {
     assert.equal(parseFaultNames('link'), undefined)
     assert.deepEqual(parseFaultNames('link,loss', LINK_FAULT_NAMES), ['loss', 'link'])
     assert.deepEqual(parseFaultNames('all', LINK_FAULT_NAMES), [...LINK_FAULT_NAMES])
@@ -72,7 +72,7 @@ describe("the simulator's fault types", () => {
     assert.deepEqual([...kinds, 'packets', 'fastpath'].sort(), [...FAULT_KINDS].sort())
   })
 
-  it('occur in every generated scenario when selected alone', () => {
+  it('each occur in every generated scenario if no other type is selected', () => {
     for (const name of FAULT_NAMES) {
       for (let seed = 1; seed <= 20; seed++) {
         const { conditions, clockRates, misconfigured, faults } = generateScenario(seed, { nodes: 4, faults: [name] })

@@ -18,7 +18,7 @@ describe('a simulator scenario in which nodes relay messages along the ring', ()
       assert.ok(faultsWhileForwarding > 0)
     })
 
-    it(`can be stored in a file, with ${transport}`, () => {
+    it(`can be stored in a file if it uses ${transport}`, () => {
       assert.deepEqual(readScenario(JSON.parse(JSON.stringify(scenario))), scenario)
     })
   }

@@ -152,7 +152,7 @@ describe("the simulator's CPG checker", () => {
     assert.deepEqual(stage.found, ['B6'])
   })
 
-  it('finds a message that is missing at another member (D2)', () => {
+  it('finds a message that one member delivers and another member misses (D2)', () => {
     const stage = new Stage().joined()
     stage.accept(stage.two)
     stage.deliver(stage.one, stage.two, stage.accept(stage.two))
@@ -240,7 +240,7 @@ describe("the simulator's CPG checker", () => {
     assert.deepEqual(stage.found, ['S2'])
   })
 
-  it('finds a message that members deliver at different packets of the total order (S3)', () => {
+  it('finds a message that members deliver at different points in the total order (S3)', () => {
     const stage = new Stage().joined()
     const bytes = stage.accept(stage.one)
     stage.packet([stage.one, stage.two])

@@ -147,7 +147,7 @@ describe('a simulated host with a receive buffer overflow fault', () => {
 
 describe('a simulated host whose clock is fast or slow', () => {
   for (const rate of [0.9, 0.9997, 1, 1.1]) {
-    it(`fires its node's timer once, when its own clock reaches the deadline (rate ${rate})`, () => {
+    it(`fires a timer once, when its own clock reaches the deadline, at ${rate} times the normal speed`, () => {
       const bench = new Bench(rate)
       const began = bench.host.clock.local(0)
       for (let due = 0.1; due < 500; due = due * 1.7 + 0.013) {

@@ -131,7 +131,7 @@ describe('a simulated path with a small MTU', () => {
   })
 })
 
-describe('a simulated path that is clogged', () => {
+describe('a simulated network path that is clogged', () => {
   it('holds back all datagrams, including those in flight, until it is unclogged', () => {
     const wire = new Wire()
     wire.send(0, 0, 1, 1)
@@ -147,7 +147,7 @@ describe('a simulated path that is clogged', () => {
     for (const { at } of late) assert.ok(at > 10 && at <= 10 + LONGEST_DELAY_MS)
   })
 
-  it('delivers again when all faults end', () => {
+  it('delivers datagrams again when all faults end', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'clog', from: 0, to: 1, forMs: 1000 })
     wire.send(0, 0, 1, 1)
@@ -157,8 +157,8 @@ describe('a simulated path that is clogged', () => {
   })
 })
 
-describe("the simulator's swizzle fault", () => {
-  it('suspends the traffic of hosts in one order, and resumes it in another', () => {
+describe('the simulator\'s "swizzle" network fault', () => {
+  it('suspends the traffic of several hosts one by one, and resumes it in a different order', () => {
     const wire = new Wire()
     wire.fault(0, { kind: 'swizzle', hosts: [0, 1], back: [1, 0], everyMs: 10, forMs: 20 })
     // From 0: clogged from 0 to 40. From 1: clogged from 10 to 30. What goes between them waits for both.

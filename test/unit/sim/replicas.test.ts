@@ -95,7 +95,7 @@ describe("the simulator's replica checker", () => {
     assert.match(stage.found, /^R1 replica 2:20 has another state than 1:10 had after history a$/)
   })
 
-  it('detects replicas that differ at the end, or do not see each other (R1)', () => {
+  it('detects replicas that differ, or do not see each other, when the run ends (R1)', () => {
     const stage = new Stage()
     const { one, two } = stage
     stage.replicas.finish([
@@ -154,7 +154,7 @@ describe('the state machines of simulated replicas', () => {
   })
 
   for (const name of MACHINE_NAMES) {
-    it(`have equal digests exactly when their states are equal, even after a snapshot: ${name}`, () => {
+    it(`have equal digests exactly when their states are equal, even after a snapshot (${name} state machine)`, () => {
       const prng = new Prng(3, name)
       const [one, two] = [new AuditedMachine(name), new AuditedMachine(name)]
       for (let n = 0; n < 200; n++) {

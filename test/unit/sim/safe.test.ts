@@ -42,7 +42,7 @@ describe("the simulator's safe delivery checker", () => {
 })
 
 describe("the simulator's safe delivery checker detects", () => {
-  it('a message declared safe although a member lacked it when it forwarded the token (D8)', () => {
+  it('a message declared safe although a member forwarded the token without having that message (D8)', () => {
     const found = violated((rotation, first, second, seq) => {
       rotation.visit(second, 0)
       rotation.deliver(second, seq)

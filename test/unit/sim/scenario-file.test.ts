@@ -59,7 +59,7 @@ describe('a simulator scenario file', () => {
     }
   })
 
-  it('round-trips every generated scenario', () => {
+  it('can store and reload every generated scenario unchanged', () => {
     for (let seed = 0; seed < 500; seed++) {
       for (const transport of TRANSPORTS) {
         const scenario = generateScenario(seed, { transport })
@@ -97,9 +97,9 @@ describe('a simulator scenario file', () => {
       },
       /^nodeIds: 2 occurs twice$/,
     ],
-    ['too few start times', s => s.startMs.pop(), /^startMs: expected 4 entries, found 3$/],
+    ['fewer start times than nodes', s => s.startMs.pop(), /^startMs: expected 4 entries, found 3$/],
     [
-      'an unknown engine',
+      'an unknown kind of simulated node',
       s => {
         s.engine = 'steam'
       },
@@ -140,7 +140,7 @@ describe('a simulator scenario file', () => {
       /^faults\[1\]\.fault\.sides: 0 occurs twice$/,
     ],
     [
-      'an unknown state',
+      'a fault that is triggered by an unknown Totem state',
       s => {
         s.faults[1].after.state = 'sleep'
       },
@@ -217,7 +217,7 @@ describe('a simulator scenario file', () => {
       /^workload\.replicas\.diskMs: needs replicas that acknowledge on commit$/,
     ],
     [
-      'a safe delivery workload on the full-node engine',
+      'a safe delivery workload, but simulates full nodes instead of only Totem',
       s => {
         s.engine = 'node'
         s.workload.safe = true
@@ -261,7 +261,7 @@ describe('a simulator scenario file', () => {
       /^rings: need a legacy wire generation$/,
     ],
     [
-      'a parameter that does not exist',
+      'an unknown parameter',
       s => {
         s.totem.speed = 3
       },

@@ -61,7 +61,7 @@ function kinds({ scenario }: ShrinkResult): string[] {
 }
 
 describe('shrinking a failing simulator scenario', () => {
-  it('leaves one idle host if every scenario fails', () => {
+  it('ends with one idle host if every smaller scenario fails too', () => {
     const { scenario, complete } = shrink(largeScenario(), () => true)
     assert.equal(complete, true)
     const { clockRates: _rates, misconfigured: _hosts, ...ordinary } = largeScenario()
@@ -124,7 +124,7 @@ describe('shrinking a failing simulator scenario', () => {
     assert.deepEqual([scenario.nodeIds, scenario.stayDown], [[9], [0]])
   })
 
-  it('reduces a number only as far as the failure persists', () => {
+  it('reduces a numeric parameter only as far as the failure persists', () => {
     const { scenario } = shrink(
       largeScenario(),
       ({ faultEndMs, workload, conditions, totem }) =>
@@ -192,8 +192,8 @@ describe('shrinking a scenario whose failure needs replicas', () => {
   })
 })
 
-describe('removing a host while shrinking a scenario', () => {
-  it('removes the faults of that host, and lowers trigger counts where necessary', () => {
+describe('removing a host while shrinking a failing simulator scenario', () => {
+  it('also removes the faults that affect that host, and adjusts the triggers of the other faults', () => {
     const [first, second, third, ...more] = withoutHosts(largeScenario(), 3, 4)
     assert.equal(more.length, 0)
     assert.deepEqual(first!.nodeIds, [31, 7, 500, 9])
@@ -242,7 +242,7 @@ describe('removing a host while shrinking a scenario', () => {
   })
 })
 
-describe("the shrinker's candidates for a smaller number", () => {
+describe('the values that the scenario shrinker tries for a numeric parameter', () => {
   it('are integers from the minimum to below the current value, smallest first', () => {
     assert.deepEqual(smallerNumbers(523.7, 0), [0, 261, 392, 471, 500, 520, 523])
     assert.deepEqual(smallerNumbers(3, 1), [1, 2])

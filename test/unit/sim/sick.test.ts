@@ -15,7 +15,7 @@ describe('simulator scenarios with unhealthy nodes', () => {
     }
   })
 
-  it('pass, and remove nodes early only with remove_slow_nodes', () => {
+  it('pass all checks, and remove a node before the token timeout only with remove_slow_nodes', () => {
     for (const removesSlowNodes of [false, true]) {
       const kinds = new Set<string>()
       const watch = { event: ({ kind }: { kind: string }) => void kinds.add(kind) }
@@ -37,7 +37,7 @@ describe('simulator scenarios with unhealthy nodes', () => {
   })
 })
 
-describe("the simulator's check of a slow node's early removal (L7)", () => {
+describe("the simulator's check that a slow node was rightly removed before the token timeout (L7)", () => {
   const nodeIds = [1, 2, 3, 4]
   const trace = new Checker()
   trace.resume(trace.start(1), { nodeId: 1, seq: 4 }, nodeIds)

@@ -90,7 +90,7 @@ describe("the simulator's slow CPG client", () => {
     assert.equal(program.over, false)
   })
 
-  it('receives the events that fitted its backlog, and then a disconnect', () => {
+  it('receives the events that fit its backlog limit, and is then disconnected', () => {
     const { failures, program, tell, takeAll } = stage()
     tell(200)
     takeAll()

@@ -79,7 +79,7 @@ describe("token events in the simulator's event log", () => {
   })
 })
 
-describe("a failure declaration in the simulator's event log", () => {
+describe("an entry in the simulator's event log that declares a node failed", () => {
   const cases: [TotemEvent, string][] = [
     [
       { kind: 'silentProcessors', nodeIds: [2, 3] },
@@ -97,7 +97,7 @@ describe("a failure declaration in the simulator's event log", () => {
     [{ kind: 'failedToReceive' }, 'declares itself failed: it misses messages that the others have received'],
   ]
   for (const [event, text] of cases) {
-    it(`includes its reason, as in "${text}"`, () => {
+    it(`states the reason, such as "${text}" (the numbers are node ids)`, () => {
       assert.deepEqual(told([[7, 1, totem(event)]]), [`7 1 ${text}`])
     })
   }

@@ -90,7 +90,7 @@ describe("the simulator's token checker detects", () => {
     assert.deepEqual(found, ['T3'])
   })
 
-  it('messages freed before tokens confirm them, before local delivery, or while a member lacks them (T4)', () => {
+  it('messages that are freed from the retransmit buffer too early (T4)', () => {
     const early = violated((rotation, first, second) => {
       const seq = rotation.multicast(first)
       rotation.visit(second)
@@ -130,7 +130,7 @@ describe("the simulator's token checker detects", () => {
     assert.deepEqual(rotation, ['T5'])
   })
 
-  it('too many retransmit requests, and a request for another ring (T6)', () => {
+  it('a token with too many retransmit requests, or with a request for another ring (T6)', () => {
     const many = violated((rotation, first) => {
       rotation.accept(first)
       rotation.send(first, 0, 0, { retransmitCount: 31 })
@@ -155,7 +155,7 @@ describe("the simulator's token checker detects", () => {
     assert.deepEqual(found, ['T6', 'T7'])
   })
 
-  it('a retransmit request after too few token visits (T7)', () => {
+  it('a retransmit request that is made before the message has been missing for miss_count_const token visits (T7)', () => {
     const found = violated((rotation, first) => {
       for (let visits = 2; visits < SHORT_TIMERS.missCountConst; visits++) {
         rotation.accept(first, { seq: 1 })
@@ -183,7 +183,7 @@ describe("the simulator's traffic limit for an idle ring", () => {
     assert.equal(quiet.datagramsMax, (11 + 9) * 3 + 6 * 2)
   })
 
-  it('allows probes for absent nodes', () => {
+  it('allows the probes that members send to nodes outside the ring', () => {
     const quiet = quietOf({ ...totem, tokenTimeoutMs: 100, consensusMs: 100 }, QUIET_NETWORK, {
       ...cluster,
       members: 2,

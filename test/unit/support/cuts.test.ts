@@ -24,7 +24,7 @@ describe('the test helper that parses membership changes from logs', () => {
     ])
   })
 
-  it('reads lines of our daemon', () => {
+  it('reads lines of the TypeScript daemon', () => {
     const ours = [
       '2026-11-20T17:11:00.058Z notice [QUORUM] Sync members[3]: 1 2 3',
       '2026-11-20T17:11:00.058Z notice [TOTEM] A new membership (1.d) was formed. Members joined: 1 3',
@@ -64,7 +64,7 @@ describe('the availability measure of the partition tests', () => {
   })
 })
 
-describe('a test pattern of broken network paths', () => {
+describe('a pattern of broken network paths in the partition tests', () => {
   it('is named after its nodes and the broken directions', () => {
     assert.equal(patternName({ nodes: 3, cuts: [[2, 1]] }), '3 nodes, 2 -> 1 cut')
     assert.equal(patternName({ nodes: 5, cuts: [[2, 4], [4, 2]] }), '5 nodes, 2 - 4 cut both ways') // biome-ignore format: pairs

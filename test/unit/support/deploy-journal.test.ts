@@ -15,18 +15,17 @@ const JOURNAL: readonly JournalLine[] = [
 describe('the data loss checker of the rolling deployment tests', () => {
   it('accepts a state with all acknowledged writes', () => assert.deepEqual(violationsOf(JOURNAL, STATE, 5), []))
 
-  const faults: readonly [JournalLine, RegExp][] = [
-    [['set', 'b'], /^1 acknowledged map writes are lost, such as b$/],
-    [['put', 3], /^1 acknowledged jobs are lost/],
-    [['done', 2], /^1 finished jobs are back/],
-    [['counted', 1], /^1 acknowledged increments are lost/],
-    [['counted', 2], /^1 acknowledged increments are lost/],
-    [['lock', 9, 201, 300], /^1 fencing tokens/],
-    [['lock', 11, 100, 300], /^1 fencing tokens/],
+  const faults: readonly [JournalLine, RegExp, string][] = [
+    [['set', 'b'], /^1 acknowledged map writes are lost, such as b$/, 'an acknowledged map write that is lost'],
+    [['put', 3], /^1 acknowledged jobs are lost/, 'an acknowledged job that is lost'],
+    [['done', 2], /^1 finished jobs are back/, 'a finished job that is back in the queue'],
+    [['counted', 1], /^1 acknowledged increments are lost/, 'two increments that return the same counter value'],
+    [['counted', 2], /^1 acknowledged increments are lost/, 'an acknowledged increment that the final counter lacks'],
+    [['lock', 9, 201, 300], /^1 fencing tokens/, 'a fencing token that decreases'],
+    [['lock', 11, 100, 300], /^1 fencing tokens/, 'a fencing token that is granted twice'],
   ]
-  for (const [line, violation] of faults) {
-    it(`reports a violation for the journal entry '${line.join(' ')}'`, () =>
-      assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
+  for (const [line, violation, what] of faults) {
+    it(`reports ${what}`, () => assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
   }
 
   it('reports an increment that was applied twice', () =>

@@ -21,7 +21,7 @@ describe('the history checker of the corosync-node operations tests', () => {
     assert.match(check(ledgerWith(10, 20), 10), /lost, such as 20$/)
   })
 
-  it('excuses only lost writes that were made between a backup and the loss of the cluster', () => {
+  it('tolerates lost writes only if they were made between a backup and the loss of the cluster', () => {
     const ledger = ledgerWith(10, 30, 50)
     ledger.fallBackTo(ledger.copy(20), 40)
     assert.match(check(ledger), /lost, such as 10,50$/)
@@ -45,7 +45,7 @@ describe('the history checker of the corosync-node operations tests', () => {
     assert.match(holdings(['a', 2, 10], ['b', 1, 20]), /has not risen/)
   })
 
-  it('excuses a lost lock only during an outage', () => {
+  it('tolerates a lost lock only during an outage', () => {
     const ledger = new Ledger()
     ledger.beginOutage(20)
     ledger.endOutage(40)

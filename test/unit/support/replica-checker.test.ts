@@ -95,7 +95,7 @@ describe('the checker of recorded replica histories', () => {
     assert.deepEqual(found, ['node 1 read the state of place 1 after that of place 3'])
   })
 
-  it('finds a stale read after sync', () => {
+  it('finds a read that returns stale data although it follows sync()', () => {
     const [found] = violations(replaced(FIRST, 6, read(50, 1, '7')))
     assert.match(found!, /^no order of the calls on x explains the answer/)
   })

@@ -97,7 +97,7 @@ describe('the mutation test runner', () => {
   })
 })
 
-describe('a source code mutation', () => {
+describe('a source code mutation for mutation testing', () => {
   const SOURCE = `
     const out = [];
     // rule: list

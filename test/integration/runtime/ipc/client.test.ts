@@ -110,7 +110,7 @@ async function echoServer(options: Partial<Parameters<typeof EchoProcess.start>[
 }
 
 for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTransport[]) {
-  describe(`an IPC client connection over ${transport}`, () => {
+  describe(`an IPC client connection over ${transport === 'shm' ? 'shared memory' : 'sockets'}`, () => {
     const sharedService = uniqueService()
     let shared: EchoProcess
     before(async () => {
@@ -141,7 +141,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       for (let length = 0; length < 200; length++) await echoes(client, length, length)
     })
 
-    it('answers concurrent calls in order', async () => {
+    it('returns the responses to concurrent calls in order', async () => {
       const { client } = await sharedClient()
       const lengths = Array.from({ length: 300 }, (_, i) => (i * 37) % 1000)
       await Promise.all(lengths.map((length, i) => echoes(client, length, i)))
@@ -164,7 +164,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       )
     })
 
-    it('delivers earlier events before a response', async () => {
+    it('delivers a response only after the events that were sent before it', async () => {
       const { client, listener } = await sharedClient()
       for (let n = 1; n <= 50; n++) {
         await client.request(message(Ask.EVENTS, 3, 10))
@@ -247,7 +247,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.deepEqual(listener.lostBy, [])
     })
 
-    it('reports a close by the server once, and to every pending call', async () => {
+    it('reports once that the server has closed it, and rejects every pending call', async () => {
       const { client, listener } = await sharedClient()
       const end = client.request(message(Ask.END))
       const behind = client.request(message(Ask.COUNT))
@@ -258,7 +258,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.equal(listener.lostBy[0]?.errno, Errno.ENOTCONN)
     })
 
-    it('reports that the server has died, and removes its files', async () => {
+    it('detects that the server has died, and removes the files of the connection', async () => {
       const service = uniqueService()
       const directory = mkdtempSync(join(tmpdir(), 'ipc-client-'))
       try {
@@ -293,7 +293,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.deepEqual(listener.lostBy, [])
     })
 
-    it('supports many sequential and concurrent connections of one process', async () => {
+    it('can be opened many times by one process, both in sequence and concurrently', async () => {
       const { client } = await sharedClient()
       const open: IpcClient[] = [client]
       for (let n = 0; n < 30; n++) {
@@ -328,7 +328,7 @@ describe('an IPC client that connects to a server', () => {
     [Errno.EACCES, 'denies access to this user'],
     [Errno.ENOSYS, 'has no such service'],
   ] as const) {
-    it(`fails with the cause if the server ${name}`, async () => {
+    it(`fails with a specific error if the server ${name}`, async () => {
       const service = uniqueService()
       await echoServer({ service, admit: -errno })
       await fails(connected(service, new Listener()), errno)

@@ -44,7 +44,7 @@ describe('the event queue of an IPC connection', () => {
     )
   })
 
-  it('frees memory as it is read, and all memory when it is cleared', () => {
+  it('frees memory as events are read, and frees all memory when it is cleared', () => {
     const queue = new EventQueue()
     const event = bytes(1000, 0)
     for (let i = 0; i < 1000; i++) queue.push(event, 0, 24, event, 24, 976)

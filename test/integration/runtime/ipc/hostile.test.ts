@@ -43,7 +43,7 @@ const STEPS: readonly { readonly when: string; run(client: RawClient, cut: () =>
     },
   },
   {
-    when: 'between a request and its wake-up byte',
+    when: 'between writing a request and waking the server',
     run: (client, cut) => {
       client.put(ECHO, new Uint8Array(5000))
       cut()
@@ -137,13 +137,13 @@ describe('the IPC server', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  describe('survives a client that truncates the shared memory file of', () => {
+  describe('survives a client that truncates', () => {
     let cutOff = 0
     for (const ring of RINGS) {
       for (const file of FILES) {
         for (const size of [0, 4096]) {
           for (const { when, run } of STEPS) {
-            it(`its ${ring} ${file} to ${size} bytes ${when}`, async () => {
+            it(`the ${file} file of its ${ring} ring buffer to ${size} bytes ${when}`, async () => {
               const logged = server.logs.length
               const client = await connect()
               await client.ask(ECHO)
@@ -158,7 +158,7 @@ describe('the IPC server', () => {
       }
     }
 
-    it('its shared memory files, and logs each access to truncated memory', () => {
+    it('its shared memory files, and logs each access to the truncated memory', () => {
       // Each ring's header and data, in the steps in which the server reads or writes there. No event is sent in three
       // of four steps, and the first 4096 bytes of data hold what the others use.
       assert.ok(cutOff >= 20, `${cutOff}`)
@@ -177,7 +177,7 @@ describe('the IPC server', () => {
     }
 
     for (const ring of ['response', 'event'] as const) {
-      it(`a position outside of its ${ring} ring`, async () => {
+      it(`a read position that lies outside its ${ring} ring buffer`, async () => {
         const client = await connect()
         client[ring].setHeaderWord(RingHeader.readPosition, client[ring].wordSize)
         client.put(EVENTS, events(1, 4))
@@ -187,7 +187,7 @@ describe('the IPC server', () => {
       })
     }
 
-    it('a message count that exceeds the messages in the ring', async () => {
+    it('a message count that exceeds the number of messages in its ring buffer', async () => {
       const client = await connect()
       client.put(SILENT)
       client.request.setHeaderWord(RingHeader.semaphore, 1000)
@@ -197,7 +197,7 @@ describe('the IPC server', () => {
     })
   })
 
-  it('ignores changes by a client to the header fields that the server owns', async () => {
+  it("ignores a client's changes to the ring buffer header fields that the server owns", async () => {
     const client = await connect()
     const { request, response } = client
     for (const ring of [request, response]) ring.setHeaderWord(RingHeader.wordSize, 1)
@@ -225,7 +225,7 @@ describe('the IPC server', () => {
 
   describe('refuses', () => {
     for (const wish of [MAX_IPC_MESSAGE_BYTES + 1, 0xffffffff]) {
-      it(`messages of ${wish} bytes`, async () => {
+      it(`a handshake that asks for an excessive message size of ${wish} bytes`, async () => {
         const raw = await stream()
         assert.equal((await raw.handshake(wish)).error, -EINVAL)
         await eventually('end', () => raw.closed)
@@ -244,14 +244,14 @@ describe('the IPC server', () => {
     })
   })
 
-  it("grants a client's request for the maximum message size", async () => {
+  it('accepts a handshake that asks for the largest allowed message size', async () => {
     const client = await RawClient.connect(ADDRESS, MAX_IPC_MESSAGE_BYTES)
     clients.push(client)
     assert.equal(client.handshake.maxMessage, MAX_IPC_MESSAGE_BYTES)
     assert.equal((await client.ask(ECHO, Buffer.from('abc'))).toString('latin1', 24), 'abc')
   })
 
-  it('grants a message size that is at least the size of its handshake response', async () => {
+  it('never negotiates a message size that is smaller than its own handshake response', async () => {
     const client = await RawClient.connect(ADDRESS, 0)
     clients.push(client)
     assert.equal(client.handshake.maxMessage, 12328)
@@ -271,7 +271,7 @@ describe('the IPC server', () => {
     assert.ok(silent.slice(1).every(raw => !raw.closed))
   })
 
-  it('removes nothing from a directory that a client has substituted for its own', async () => {
+  it('deletes no files through a symbolic link that a client has put in place of its directory', async () => {
     const client = await connect()
     const own = dirname(client.handshake.request)
     const others = join(directory, 'others')

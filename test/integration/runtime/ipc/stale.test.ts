@@ -62,7 +62,7 @@ describe('the shared memory directories of IPC connections', () => {
     await next.stop()
   })
 
-  it('are kept if their owner marker is missing, or names another container or process', async () => {
+  it('are not cleaned up if their owner marker is missing, or names another container or process', async () => {
     await kill()
     const path = header()
     const bytes = readFileSync(path)
@@ -77,7 +77,7 @@ describe('the shared memory directories of IPC connections', () => {
     assert.equal(readdirSync(dirname(path)).length, 6)
   })
 
-  it('are kept if their header file was replaced, or if they contain unrelated files', async () => {
+  it('are not cleaned up if their header file was replaced, or if they contain unrelated files', async () => {
     await kill()
     const path = header()
     const foreign = join(dirname(path), 'precious')
@@ -103,7 +103,7 @@ describe('the shared memory directories of IPC connections', () => {
     assert.deepEqual(readdirSync(directory), [])
   })
 
-  it('are kept if they belong to another libqb server', async () => {
+  it('are not cleaned up if they belong to another libqb server', async () => {
     const other = join(directory, 'qb-999999-1-10-abcdef')
     mkdirSync(other)
     writeFileSync(join(other, 'qb-request-cmap-header'), Buffer.alloc(RingHeader.bytes))

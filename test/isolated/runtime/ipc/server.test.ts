@@ -146,7 +146,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
   })
 
   describe('when a client connects', () => {
-    it('checks access, responds in one write, and reports the connection', async () => {
+    it('checks its access rights, responds in a single write, and reports the new connection', async () => {
       const client = await connect()
       const ids = `${process.pid} ${process.getuid?.()} ${process.getgid?.()}`
       assert.deepEqual(owner.told, [`admit ${ids}`, `connected 1 ${SERVICE_ID} ${process.pid}`])
@@ -157,7 +157,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(server.activeCount, 1)
     })
 
-    it('sends a refused client only the reason, in one write', async () => {
+    it('sends nothing but the reason for a refusal, in a single write', async () => {
       owner.answer = -13
       const raw = await stream()
       const { error, type, request } = await drive(raw.handshake(1 << 20))
@@ -191,7 +191,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       ['off2', 0],
     ]
     for (const [rate, quota] of QUOTAS) {
-      it(`processes ${quota} requests of a connection per turn (${rate})`, async () => {
+      it(`handles a client's requests at ${quota} per event loop iteration when the limit is set to '${rate}'`, async () => {
         const client = await connect()
         server.setRate(service, rate)
         for (let i = 0; i < 120; i++) client.put(1)
@@ -235,7 +235,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(owner.connections[1]?.statistics.flowControl, 2)
     })
 
-    it('stops processing requests in mid-turn when a request lowers the rate', async () => {
+    it('stops processing requests immediately when a request handler lowers the rate to zero', async () => {
       const client = await connect()
       server.setRate(service, 'fast')
       owner.onRequest = () => {
@@ -250,7 +250,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
     })
   })
 
-  it('retries a deferred request before later ones, but only after resume()', async () => {
+  it('retries a request that its handler has deferred once resume() is called, ahead of later requests', async () => {
     const client = await connect()
     owner.onRequest = () => false
     for (const id of [7, 8]) client.put(id)
@@ -269,7 +269,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
     assert.deepEqual([requests, receiveRetries], [2, 2])
   })
 
-  describe('with a separate request socket', () => {
+  describe('with a separate socket for client requests', () => {
     let client: IpcClient
     const head = event(16)
 
@@ -317,8 +317,8 @@ describe('the IPC server', { skip: unless('binding') }, () => {
     })
   })
 
-  describe('sending events', () => {
-    it('sends one notification byte per event, batched per event loop turn', async () => {
+  describe('when it sends events', () => {
+    it('wakes the client with one byte per event, written once per event loop iteration', async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       for (let i = 0; i < 30; i++) connection.notify(event(40), 0, 24, event(40), 24, 16)
@@ -329,7 +329,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(client.event.headerWord(RingHeader.semaphore), 30)
     })
 
-    it('queues events that do not fit, in order, and retries with backoff', async () => {
+    it("queues those that do not fit the client's buffer in order, and retries with backoff", async () => {
       const client = await connect()
       const connection = owner.connections[0]!
       const total = 40
@@ -383,7 +383,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
 
       const sent = () => owner.connections.map(({ statistics }) => statistics.sent)
 
-      it('writes a bounded number of events per turn, in order, and skips disconnected clients', async () => {
+      it('writes a limited number per event loop iteration, in order, and skips disconnected clients', async () => {
         assert.deepEqual(sent(), [2, 2, 2, 2])
         assert.equal(server.nextDeadline(), Number.NEGATIVE_INFINITY)
         programs[3]!.close()
@@ -409,7 +409,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       return Math.max(0, discardNotifications(fd))
     }
 
-    it('signals pending events before the next response, even on other connections', async () => {
+    it('wakes all clients that have pending events before it sends the next response', async () => {
       const asking = await connect()
       const tracking = await connect()
       const seen: number[] = []
@@ -471,7 +471,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(taken + client.event.headerWord(RingHeader.semaphore), total)
     })
 
-    it('refuses multicasts, but no other requests, from a client with many unread events until it reads', async () => {
+    it('refuses only the multicast requests of a client that has too many unread events, until it reads them', async () => {
       const limit = 400_000
       server.closeAll()
       server = create({ waitingEventBytes: { each: limit, all: limit } })
@@ -507,7 +507,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.equal(connection.statistics.flowControl, 0)
     })
 
-    it('allows a client more unread events while other clients have fewer', async () => {
+    it('lets one client accumulate more unread events while the other clients have few', async () => {
       server.closeAll()
       server = create({ waitingEventBytes: { each: 400_000, all: 2_000_000 } })
       server.open(service, SERVICE_ID)
@@ -532,7 +532,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       near(flood(await connect(), owner.connections[2]!), 750_000)
     })
 
-    it('closes a connection if an event exceeds its negotiated size, and logs the reason', async () => {
+    it('closes a connection if an event exceeds the negotiated message size, and logs the reason', async () => {
       await connect()
       const long = event(MAX_MESSAGE + 1)
       owner.connections[0]!.notify(long, 0, 24, long, 24, MAX_MESSAGE + 1 - 24)
@@ -541,7 +541,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       assert.match(log.join('\n'), new RegExp(`ended: it cannot receive a message of ${MAX_MESSAGE + 1} bytes$`))
     })
 
-    it('defers notification bytes until the client reads again', async () => {
+    it('holds back the wake-up bytes for a client whose socket is full until that client reads again', async () => {
       const client = await connect()
       const { socket } = client.stream
       socket.pause()
@@ -577,7 +577,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       await connect()
     })
 
-    it('pauses when it cannot poll for new clients, and resumes later', async () => {
+    it('stops accepting clients if it cannot poll its listening socket, and resumes later', async () => {
       const { addFd } = loop
       loop.addFd = () => {
         throw refusal('epoll_ctl')
@@ -691,12 +691,12 @@ describe('the IPC server', { skip: unless('binding') }, () => {
     })
   })
 
-  it('reports that another daemon uses the socket name', () => {
+  it('reports an error if another daemon already uses its socket name', () => {
     const other = create()
     assert.throws(() => other.open(service, SERVICE_ID), { code: 'EADDRINUSE' })
   })
 
-  it('counts from zero after its counters are cleared', async () => {
+  it('restarts its statistics from zero after they are cleared', async () => {
     const client = await connect()
     client.put(1)
     client.ring()

@@ -49,7 +49,7 @@ describe("a client's shared memory file for zero-copy CPG messages", { skip: unl
     file.release()
   })
 
-  it('is not opened if it is a link, is missing, or has an unexpected path', () => {
+  it('is not opened by the daemon if it is a link, is missing, or has an unexpected path', () => {
     const good = make('c', 100)
     const link = name('d')
     symlinkSync(good, link)

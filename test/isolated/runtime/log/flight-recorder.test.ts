@@ -116,7 +116,7 @@ describe('the flight recorder', () => {
   }
 
   for (const room of [0, 1, 50, 110])
-    it(`loses nothing that was in its file when the disk is full after ${room} bytes`, async t => {
+    it(`keeps the existing records in its file when the disk fills up (free bytes: ${room})`, async t => {
       t.mock.timers.enable({ apis: ['setTimeout'] })
       const errors: Error[] = []
       recorder.open({ path, written() {}, failed: error => errors.push(error) })
@@ -167,7 +167,7 @@ describe('the flight recorder', () => {
     assert.deepEqual(readFileSync(path), before)
   })
 
-  it('returns recorded objects, unless their start has been overwritten', () => {
+  it('returns the structured objects that it has recorded, except partly overwritten ones', () => {
     const object = (n: number) => ({ n, text: `grüß ${'y'.repeat(1000)}` })
     for (let n = 0; n < 9; n++) {
       recorder.recordObject(0, 'TOTEM', 'test/1', object(n))
@@ -181,7 +181,7 @@ describe('the flight recorder', () => {
 
 describe('flight recorder records printed as text', () => {
   for (const name of ['corosync-3.1.7', 'formats'] as const) {
-    it(`match the output of qb-blackbox (${name})`, () => {
+    it(`match the output of qb-blackbox for ${name === 'formats' ? 'a sample of printf formats' : 'a dump of corosync 3.1.7'}`, () => {
       const { file, printed } = flightSample(name)
       const lines = readFlightData(file).records.map(flightLine)
       assert.deepEqual(lines, printed.trimEnd().split('\n').slice(-lines.length))

@@ -101,7 +101,7 @@ describe('the logger', () => {
     assert.match(file('log'), /^.*of main\n$/)
   })
 
-  it('reports a log file that it cannot open as the C daemon does, and keeps its previous settings', () => {
+  it('keeps its previous settings if it cannot open a log file, and reports the error as the C daemon does', () => {
     logger.configure({ ...base, global: { ...global, toFile: true, logFile: join(folder, 'log') } })
     const path = join(folder, 'missing', 'log')
     assert.throws(
@@ -133,7 +133,7 @@ describe('the logger', () => {
     assert.match(datagrams[0] ?? '', /^<27>.* corosync\[42\]: parser error: a\.conf:2: Line too long$/)
   })
 
-  it('passes all lines to the flight recorder with `blackbox: on`, and only logged lines otherwise', () => {
+  it('passes even filtered-out lines to the flight recorder, but only with `blackbox: on`', () => {
     const texts = () => logger.recorder.read().records.map(({ message }) => message)
     logger.configure(base)
     logger.log('trace', 'MAIN', 'nobody takes this')
@@ -227,13 +227,13 @@ describe('the log queue of the protocol thread', () => {
     }
   }
 
-  it('sends no record that all destinations filter out', () => {
+  it('does not forward a record that every log destination would filter out', () => {
     const { posted, log } = remote('info')
     log.log('debug', 'TOTEM', 'x')
     assert.deepEqual(posted, [])
   })
 
-  it('sends debug records for the flight recorder without displacing regular log records', () => {
+  it('forwards debug records for the flight recorder without displacing regular log records', () => {
     const { posted, waiting, log } = remote('info', true)
     for (let i = 0; i < RECORDS_WAITING_MAX + 5; i++) log.log('debug', 'TOTEM', 'x')
     assert.equal(posted.length, RECORDS_WAITING_MAX)
@@ -246,7 +246,7 @@ describe('the log queue of the protocol thread', () => {
     )
   })
 
-  it('sends each record with its timestamp', () => {
+  it('forwards each record with its timestamp', () => {
     const { posted, waiting, log } = remote('debug')
     log.log('debug', 'TOTEM', 'x')
     assert.deepEqual(posted, [{ timeMs: 7, level: 'debug', subsystem: 'TOTEM', message: 'x' }])

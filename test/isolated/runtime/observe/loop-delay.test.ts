@@ -22,7 +22,7 @@ class Longest {
   }
 }
 
-it('the event loop delay metric covers the last one to two minutes, and excludes the timer interval', t => {
+it('the event loop delay metric covers the last one to two minutes, and excludes its own sampling interval', t => {
   t.mock.timers.enable({ apis: ['setInterval'] })
   const histograms: Longest[] = []
   const delay = new LoopDelay(() => {

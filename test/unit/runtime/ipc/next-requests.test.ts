@@ -91,7 +91,7 @@ describe("busy polling for an IPC client's next request after a response", () =>
   })
 })
 
-describe("polling for an IPC client's next request after an event", () => {
+describe("polling for an IPC client's next request after an event was sent to that client", () => {
   it('finds a request before the event loop reports it', () => {
     const { next, look, taken, collect } = createStage()
     const [quiet, prompt] = [new Program(look), new Program(look, 0)]
@@ -111,7 +111,7 @@ describe("polling for an IPC client's next request after an event", () => {
     assert.equal(look(), 0)
   })
 
-  it('covers a limited number of clients', () => {
+  it('is limited to a maximum number of clients', () => {
     const { next, look } = createStage()
     const programs = Array.from({ length: EXPECTED_MAX + 1 }, () => new Program(look))
     for (const program of programs) next.expect(program)

@@ -33,7 +33,7 @@ describe('a log line for the terminal', () => {
       'Nov 20 11:37:15 warning [TOTEM ] text',
     )
   })
-  it('begins with the level with `timestamp: off`', () => {
+  it('begins with the log level if `timestamp: off` is set', () => {
     assert.equal(
       terminalLine(record({ level: 'error', subsystem: 'QUORUM', message: 'text' }), { ...style, timestamp: 'off' }),
       'error   [QUORUM] text',
@@ -63,7 +63,7 @@ describe('a log line for the terminal', () => {
 })
 
 describe('a line in a log file', () => {
-  it('names process, host and program', () => {
+  it('includes the process id, the host name and the program name', () => {
     const line = fileLine(record({ timeMs: new Date(2025, 10, 20, 11, 56, 17, 677).getTime() }), style, speaker)
     assert.equal(
       line,
@@ -77,7 +77,7 @@ describe('a line in a log file', () => {
 })
 
 describe('a log datagram for syslog', () => {
-  it('keeps the spaces around the omitted time and level', () => {
+  it('omits the time and level from its text, but keeps the spaces that surround them', () => {
     const failure = record({ level: 'error', message: 'Cannot chdir' })
     assert.equal(
       syslogLine(failure, style, 'daemon', 8808),
@@ -93,15 +93,15 @@ describe('a log datagram for syslog', () => {
     assert.match(syslogLine(record({ level: 'emerg' }), style, 'kern', 1), /^<0>/)
     assert.match(syslogLine(record({ level: 'info' }), style, 'ftp', 1), /^<94>/)
   })
-  it('maps the level debug to info, and trace to debug', () => {
+  it('maps the log level debug to the syslog priority info, and trace to debug', () => {
     assert.match(syslogLine(record({ level: 'debug' }), style, 'daemon', 1), /^<30>/)
     assert.match(syslogLine(record({ level: 'trace' }), style, 'daemon', 1), /^<31>/)
   })
-  it('pads the day with a space', () => {
+  it('pads a single-digit day of the month with a space', () => {
     const early = new Date(2025, 0, 2, 3, 4, 5).getTime()
     assert.equal(syslogEnvelope(early, 'error', 'daemon', 7, 'bare'), '<27>Jan  2 03:04:05 corosync[7]: bare')
   })
-  it('is truncated to a length that excludes the syslog header', () => {
+  it('is truncated to the maximum line length, not counting the syslog header', () => {
     const datagram = syslogLine(record({ level: 'error', message: 'x'.repeat(600) }), style, 'daemon', 8809)
     assert.equal(datagram.length, LOG_LINE_BYTES_MAX + '<27>Nov 20 11:37:15 corosync[8809]: '.length)
   })

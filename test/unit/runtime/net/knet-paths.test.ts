@@ -24,7 +24,7 @@ function sockaddr(address: string, port: number): Uint8Array {
   return bytes
 }
 
-describe('knet paths to peers', () => {
+describe('the entries in the table of knet network paths to peers', () => {
   it('exist for each link on which both nodes have an address of the same family', () => {
     const peers = paths().arrange(
       [member(2, '10.0.0.2', 'FD00:0::2'), member(3, '', 'fd00::3'), member(4, 'fd00::4'), member(5)],

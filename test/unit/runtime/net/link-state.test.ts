@@ -43,7 +43,7 @@ describe('network interface selection', () => {
     assert.equal(select('fd77::', false, [eth0, on('eth1', 3, 'fd77::3/64')])?.slice(0, 4), 'eth1')
   })
 
-  it('keeps its address when another one appears in the same network', () => {
+  it('keeps the selected address when another address appears in the same network', () => {
     const second = on('eth0', 2, '10.77.0.2/24')
     assert.equal(select('10.77.0.0', false, [second, eth0], eth0), 'eth0 10.77.0.3')
     assert.equal(select('10.77.0.0', false, [second], eth0), 'eth0 10.77.0.2')
@@ -84,7 +84,7 @@ function linkOf(mayStartDown: boolean, bind = '10.77.0.3', bindExact = true) {
 }
 
 describe('the state machine of a network link', () => {
-  it('opens its sockets and starts the node only once', () => {
+  it('opens the sockets and starts the node once, however often the interface is checked', () => {
     const { link, world, happened } = linkOf(false)
     link.update(0, world.list)
     link.update(10, world.list)
@@ -93,7 +93,7 @@ describe('the state machine of a network link', () => {
     assert.equal(link.nextCheck(), Number.POSITIVE_INFINITY)
   })
 
-  it('goes down with its interface, polls at the downcheck interval, and recovers without a new ring', () => {
+  it('goes down with its interface, and recovers without forming a new ring when the interface returns', () => {
     const { link, world, run, happened } = linkOf(false)
     link.update(0, world.list)
     happened()
@@ -142,7 +142,7 @@ describe('the state machine of a network link', () => {
     assert.ok(happened().includes('open 10.77.0.3'))
   })
 
-  it('tries to bind a port in use ten times with backoff, then fails', () => {
+  it('gives up on a port that is in use after ten bind attempts with backoff', () => {
     const { link, world, run, happened } = linkOf(false)
     world.problem = 'port taken'
     run(0, 10_000)
@@ -168,7 +168,7 @@ describe('the state machine of a network link', () => {
     assert.deepEqual(happened(), ['fatal no active network interface has the address 10.77.0.3'])
   })
 
-  it('starts the node alone with udp multicast if the interface is missing', () => {
+  it('starts the node in a ring of its own if the interface for UDP multicast is missing', () => {
     const { world, run, happened } = linkOf(true)
     world.list = [lo]
     run(0, 2000)

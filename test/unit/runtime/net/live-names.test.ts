@@ -87,7 +87,7 @@ describe("a node's host name that does not resolve", () => {
     assert.match(s.lines.join(), /keeps the address 10.0.0.2/)
   })
 
-  it('is also reported if DNS returns only addresses of the other IP family', () => {
+  it('is also reported as unresolved if DNS returns only addresses of the wrong IP family', () => {
     const dns = { two: [] as string[], three: [B] }
     const s = site(dns, [1, 3])
     dns.two = ['fd00::2']
@@ -119,7 +119,7 @@ describe('a ring member that is configured by host name', () => {
     assert.deepEqual(s.addresses(), [C, B])
   })
 
-  it('keeps its address if only DNS, or only a packet, shows a new one', () => {
+  it('keeps its address if a new address appears only in DNS, or only as the source of a packet', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1, 2, 3])
     s.packet(2, C)
@@ -147,8 +147,8 @@ describe('a ring member that is configured by host name', () => {
   })
 })
 
-describe('an absent node that is configured by host name', () => {
-  it('loses its address to a node that reuses it, even if a stale DNS answer still has it', () => {
+describe('a node that is outside the ring and is configured by host name', () => {
+  it('loses its IP address to another node that now uses it, even if DNS still returns that address', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1])
     dns.three = [A]
@@ -157,7 +157,7 @@ describe('an absent node that is configured by host name', () => {
     assert.equal(s.lines.length, 2)
   })
 
-  it('gets an address that two names resolve to if its packets come from that address', () => {
+  it('is assigned an address that it shares with another name in DNS if its packets come from there', () => {
     const s = site({ two: [A], three: [A] }, [1])
     assert.deepEqual(s.addresses(), ['', A])
     s.packet(2, A)
@@ -165,7 +165,7 @@ describe('an absent node that is configured by host name', () => {
     assert.deepEqual(s.addresses(), [A, ''])
   })
 
-  it("never gets the local node's address, or the numeric address of another node", () => {
+  it("is never assigned the local node's address, or an address that is configured for another node", () => {
     const dns = { two: [OWN] }
     const s = site(dns, [1])
     s.setList(OWN, 'two', B)
@@ -175,7 +175,7 @@ describe('an absent node that is configured by host name', () => {
     assert.deepEqual(s.addresses(), ['', B])
   })
 
-  it('uses the address that it sends from, whatever the order of its DNS records', () => {
+  it('is contacted at the address that it sends from, whatever the order of its DNS records', () => {
     const dns = { two: [A, C], three: [B] }
     const s = site(dns, [1])
     s.packet(2, C)
@@ -186,7 +186,7 @@ describe('an absent node that is configured by host name', () => {
     assert.deepEqual(s.addresses(), [C, B])
   })
 
-  it('is looked up at once after a packet without a node id, but about once a second in a flood', () => {
+  it('is looked up in DNS at once when an unidentified packet arrives, but at most about once a second', () => {
     const s = site({ two: [A], three: [B] }, [1])
     s.pass(20_100)
     const before = s.asked.length
@@ -207,7 +207,7 @@ describe('an absent node that is configured by host name', () => {
   })
 })
 
-describe('an address hint that overrides DNS for a node', () => {
+describe('a node address that overrides the DNS answer (an address hint)', () => {
   it('stays in effect until the DNS answer changes', () => {
     const dns = { two: [A], three: [B] }
     const s = site(dns, [1])
@@ -236,7 +236,7 @@ describe('an address hint that overrides DNS for a node', () => {
     assert.deepEqual(s.addresses(), [A, B])
   })
 
-  it('takes the address away from another member that has it', () => {
+  it('is taken away from any other member that had the same address', () => {
     const s = site({ two: [A], three: [B] }, [1, 2, 3])
     s.hint(2, B)
     s.pass(60_000)
@@ -244,8 +244,8 @@ describe('an address hint that overrides DNS for a node', () => {
   })
 })
 
-describe('the rate limit for datagrams outside the ring protocol', () => {
-  it('applies to each source address and to the total', () => {
+describe('the rate limit for incoming datagrams that are not part of the ring protocol', () => {
+  it('applies both to each source address and to all sources together', () => {
     const limit = new SideLimit()
     const admitted = (now: number, from: (i: number) => string) =>
       Array.from({ length: 1000 }, (_, i) => limit.admits(now, from(i))).filter(Boolean).length

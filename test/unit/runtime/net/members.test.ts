@@ -69,7 +69,7 @@ describe('the address book of ring members', () => {
     assert.equal(at(book, book.get(8)!.place).slice(-8), '00000000')
   })
 
-  it('learns a node and its new address', () => {
+  it('adds a newly discovered node, and updates its address when that changes', () => {
     const book = new AddressBook(5405)
     book.learn(9, sockaddr('10.77.0.9', 5404), 0)
     assert.equal(book.get(9)?.address.text, '10.77.0.9')
@@ -79,7 +79,7 @@ describe('the address book of ring members', () => {
     assert.equal(at(book, book.get(9)!.place), '0200151d0a4d005a0000000000000000')
   })
 
-  it('evicts the oldest node when it learns one beyond its limit', () => {
+  it('evicts the oldest node when a newly discovered node exceeds its capacity', () => {
     const book = new AddressBook(5405)
     for (let i = 1; i <= PROCESSOR_COUNT_MAX; i++) {
       assert.equal(book.set(i, parseIp(`10.1.${i >> 8}.${i & 255}`)!), true)

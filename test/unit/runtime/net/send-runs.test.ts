@@ -22,11 +22,11 @@ describe('batches of frames for UDP segmentation offload', () => {
     assert.deepEqual(shape([1400, 1400, 1400]), ['3x1400=4200'])
   })
 
-  it('are closed by a frame that is shorter than the preceding ones', () => {
+  it('end with the first frame that is shorter than the preceding ones', () => {
     assert.deepEqual(shape([1400, 1400, 100, 100, 50]), ['3x1400=2900', '2x100=150'])
   })
 
-  it('are split before a longer frame', () => {
+  it('are split before a frame that is longer than the preceding ones', () => {
     assert.deepEqual(shape([100, 1400, 1400]), ['1x100=100', '2x1400=2800'])
   })
 
@@ -80,20 +80,20 @@ describe('batches of frames for UDP segmentation offload', () => {
   })
 })
 
-describe('a frame that is written directly into the send buffer', () => {
+describe('a frame that is written directly into the UDP send buffer', () => {
   const runsOfPlaced = (...frames: readonly (readonly [size: number, apart: boolean])[]) => {
     const runs = new SendRuns(new Uint8Array(1 << 20), 4096)
     for (const [size, apart] of frames) runs.append(size, apart)
     return runs
   }
 
-  it('starts a new batch if it has another destination', () => {
+  it('starts a new batch if its destination differs from that of the previous frame', () => {
     const runs = runsOfPlaced([100, true], [100, false], [100, true], [50, false])
     assert.deepEqual([runs.count, ...runs.lengths.subarray(0, 2)], [2, 200, 150])
     assert.equal(runs.end, 350)
   })
 
-  it("can join the previous batch only as a single, final frame within that batch's segment size", () => {
+  it("joins the previous batch only as its last frame, and only if it fits that batch's segment size", () => {
     assert.equal(runsOfPlaced([100, true], [100, false], [70, true]).takesNext(0), true)
     assert.equal(runsOfPlaced([100, true], [70, true]).takesNext(1), false)
     assert.equal(runsOfPlaced([100, true], [101, true]).takesNext(0), false)
@@ -106,7 +106,7 @@ describe('a frame that is written directly into the send buffer', () => {
   })
 })
 
-describe('the cache of segment sizes that the kernel has refused', () => {
+describe('the cache of UDP segmentation offload sizes that the kernel has refused', () => {
   it('is keyed by destination and size', () => {
     const memory = new SegmentationMemory()
     memory.refuse(3, 9000)

@@ -6,7 +6,7 @@ function rings(...faulty: boolean[]) {
   return faulty.map((isFaulty, number) => ({ number, address: `10.78.${number}.1`, faulty: isFaulty, status: '' }))
 }
 
-describe('the explanation of redundant rings', () => {
+describe('the diagnostic report on redundant rings', () => {
   it('is omitted while all rings work', () => {
     assert.equal(explainRings(rings(false)), undefined)
     assert.equal(explainRings(rings(false, false)), undefined)

@@ -32,7 +32,7 @@ function quorum(total: number, more: Partial<VoteFacts> = {}): QuorumFacts {
   }
 }
 
-describe('the explanation of quorum', () => {
+describe('the diagnostic report on quorum', () => {
   it('states the vote counts, and how many votes may be lost', () => {
     const { summary, details } = explainQuorum(quorum(4))
     assert.equal(summary, 'This partition is quorate: 4 of 5 expected votes are here, 3 are needed.')
@@ -63,7 +63,7 @@ describe('the explanation of quorum', () => {
     assert.match(advice(false), /^only if the absent nodes are off.* corosync-quorumtool -e 2/)
   })
 
-  it('reports when wait_for_all blocks quorum', () => {
+  it('states when wait_for_all blocks quorum', () => {
     const facts = quorum(4, { features: { ...NO_FEATURES, waitForAll: true }, waiting: true })
     const { summary, details } = explainQuorum({ ...facts, quorate: false })
     assert.match(summary, /4 of 5 expected votes are here, and wait_for_all needs all of them\.$/)
@@ -82,7 +82,7 @@ describe('the explanation of quorum', () => {
     }
   })
 
-  it('reports a disconnected quorum device, and that corosync-qdevice can supply its votes', () => {
+  it('states that the quorum device is disconnected, and that corosync-qdevice can supply its votes', () => {
     const lines = (votes: number) => explainQuorum(quorum(2, { device: { ...DEVICE, votes } })).details.join('\n')
     assert.match(
       lines(1),
@@ -103,12 +103,12 @@ describe('the explanation of quorum', () => {
     assert.deepEqual(nodes[4], { nodeId: 5, name: 'n5', present: false, votes: 1 })
   })
 
-  it('reports when no quorum provider is configured', () => {
+  it('states when no quorum provider is configured', () => {
     assert.match(explainQuorum({ provider: '', quorate: true, nodes: [] }).summary, /no quorum provider/)
   })
 })
 
-describe('the explanation of quorum with auto_tie_breaker', () => {
+describe('the diagnostic report on quorum with auto_tie_breaker', () => {
   const part = (
     here: readonly number[],
     { quorate, expected = 4, ...more }: Partial<VoteFacts> & { readonly quorate: boolean },
@@ -132,7 +132,7 @@ describe('the explanation of quorum with auto_tie_breaker', () => {
     assert.match(pair, /^no vote may be lost, unless this partition keeps the tie-breaker$/m)
   })
 
-  it('credits the tie-breaker node when exactly half of the votes are present', () => {
+  it('attributes quorum to the tie-breaker node when exactly half of the votes are present', () => {
     const half = part([1, 2], { quorate: true })
     assert.match(
       half,
@@ -142,19 +142,19 @@ describe('the explanation of quorum with auto_tie_breaker', () => {
     assert.doesNotMatch(half, /are needed/)
   })
 
-  it('names the missing tie-breaker node in the half that lacks it', () => {
+  it('names the tie-breaker node as missing in the half of a split cluster that lacks it', () => {
     const half = part([3, 4], { quorate: false })
     assert.match(half, /half of the expected votes \(2\) is here, but enough only with node 1 \(n1\)$/m)
     const listed = part([3, 4], { quorate: false, deciding: [2, 3] })
     assert.match(listed, /is here, but enough only with node 2 \(n2\)$/m)
   })
 
-  it('tells a minority that half of the votes would suffice with the tie-breaker node', () => {
+  it('states in a minority partition that half of the votes would suffice with the tie-breaker node', () => {
     assert.match(part([4], { quorate: false }), /half of the expected votes \(2\) is enough with node 1 \(n1\)$/m)
     assert.match(part([4], { quorate: false, deciding: [] }), /has no effect until this node has been in a majority/)
   })
 
-  it('reports that quorum was lost because too many nodes left at once', () => {
+  it('states that quorum was lost because too many nodes left at once', () => {
     const alone = part([1], { quorate: false, expected: 3 })
     assert.match(alone, /\(1\) is here with node 1 \(n1\), but too many nodes left at once/)
   })
@@ -168,7 +168,7 @@ describe('the explanation of quorum with auto_tie_breaker', () => {
   })
 })
 
-describe('the explanation of Totem timers', () => {
+describe('the diagnostic report on Totem timers', () => {
   const facts: TimerFacts = {
     effective: { token: 3650, consensus: 4380, join: 50 },
     given: { join: 50 },
@@ -192,7 +192,7 @@ describe('the explanation of Totem timers', () => {
     assert.doesNotMatch(lines(false, false), /totem\.remove_/)
   })
 
-  it('states the source of each value, and when a dead node is detected', () => {
+  it('states where each timer value comes from, and how soon a dead node is detected', () => {
     const { summary, details } = explainTimers(facts)
     assert.equal(summary, 'A dead node is detected after 3650 ms, and the others continue after 8030 ms.')
     assert.match(details.join('\n'), /join +50 ms +set in the file/)
@@ -219,7 +219,7 @@ describe('the explanation of Totem timers', () => {
     assert.match(origin(5, { token: 1000 }, 1650) ?? '', /^5 set at run time, but not in use: see the log; lost/)
   })
 
-  it('uses the defaults of the wire protocol version', () => {
+  it('uses the default timers of the configured wire protocol version', () => {
     const token = (wire: string | undefined) => explainTimers({ ...facts, given: {}, file: {}, wire }).details[0]
     assert.match(token(undefined) ?? '', /totem\.token \(3000\) \+ totem\.token_coefficient/)
     assert.match(token('2.4') ?? '', /totem\.token \(1000\) \+ totem\.token_coefficient/)
@@ -239,18 +239,18 @@ describe('the explanation of Totem timers', () => {
     ])
   })
 
-  it('advises a longer token timeout if measured rotations or pauses require it', () => {
+  it('advises a longer token timeout if measured token rotations or process pauses require it', () => {
     assert.match(explainTimers({ ...facts, rotationMs: 400 }).details.join('\n'), /token: 8000/)
     assert.match(explainTimers({ ...facts, standstillMs: 3000 }).details.join('\n'), /paused for 3000 ms.* token: 6000/)
   })
 
-  it("does not advise a token timeout as long as a host's suspension", () => {
+  it('does not advise raising the token timeout to cover a host that was suspended for an hour', () => {
     const advice = explainTimers({ ...facts, standstillMs: 3_600_000 }).details.at(-1)
     assert.equal(advice, 'advice: this host was paused for 3600000 ms; find out why')
   })
 })
 
-describe('the explanation of why a node does not join', () => {
+describe('the diagnosis of a node that fails to join the ring', () => {
   const link = { link: 0, connected: false, mtu: 1446, pingsSent: 4, pongs: 0, pingsHeard: 0 }
   const facts: JoiningFacts = {
     nodeId: 3,
@@ -266,16 +266,16 @@ describe('the explanation of why a node does not join', () => {
     refusals: [{ cause, from: '10.0.0.3', listedAs: 3, count: 9, last: 0 }],
   })
   const cases: readonly [string, JoiningFacts, RegExp][] = [
-    ['reports a different key', refused('key'), /another key/],
-    ['reports that it has the id of the local node', refused('own id'), /nodeid as this node/],
-    ['reports a different wire protocol', refused('version'), /another protocol.*totem\.wire/],
+    ['reports an encryption key mismatch', refused('key'), /another key/],
+    ['reports that the node has the same id as the local node', refused('own id'), /nodeid as this node/],
+    ['reports a wire protocol mismatch', refused('version'), /another protocol.*totem\.wire/],
     [
       'reports a source address that is not in the nodelist',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.9', nodeId: 3, count: 9, last: 0 }] },
       /an address that is not in the nodelist/,
     ],
     [
-      'reports that it uses the id of another node',
+      'reports that the node uses the id of another node',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.3', listedAs: 3, nodeId: 2, count: 9, last: 0 }] },
       /claims to be node 2/,
     ],
@@ -294,63 +294,63 @@ describe('the explanation of why a node does not join', () => {
       /does not encrypt its packets/,
     ],
     [
-      'reports that it is missing from the local nodelist',
+      'reports that the node is missing from the local nodelist',
       refused('unknown node'),
       /is missing from the nodelist of this node/,
     ],
     [
-      'reports a different key for a node that is listed by host name',
+      'reports an encryption key mismatch for a node that is listed by host name',
       { ...refused('key'), addresses: ['n3'] },
       /another key/,
     ],
     [
-      'does not blame it when another node uses its id',
+      'does not blame that node when another node uses its id',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.2', listedAs: 2, nodeId: 3, count: 9, last: 0 }] },
       /its daemon is not running/,
     ],
     [
-      'reports that it has just started',
+      'reports that the node has just started',
       { ...facts, links: [{ ...link, pingsHeard: 3, pongs: 1 }] },
       /has just started or stopped/,
     ],
     [
-      'reports that it has just stopped without leaving the ring',
+      'reports that the node has just stopped without leaving the ring',
       { ...facts, departure: 'ended', links: [{ ...link, connected: true, pingsSent: 2 }] },
       /stopped without leaving/,
     ],
     [
-      'reports that it receives no packets from the local node',
+      'reports that the node receives no packets from the local node',
       { ...facts, links: [{ ...link, pingsHeard: 3 }] },
       /receives none from this node/,
     ],
     [
-      'reports that it answers pings but takes no part in forming the ring',
+      'reports that the node answers pings but takes no part in forming the ring',
       { ...facts, links: [{ ...link, connected: true }] },
       /does not take part in forming the ring/,
     ],
     [
-      'reports that another node has declared it failed',
+      'reports that another node has declared that node failed',
       { ...facts, links: [{ ...link, connected: true }], departure: 'refused', refusedBy: 2 },
       /declared failed by node 2/,
     ],
     [
-      'reports that it has left cleanly',
+      'reports that the node has left cleanly',
       { ...facts, departure: 'left' },
       /left cleanly, and has sent nothing since\.$/,
     ],
     [
-      'reports that its host answers but its daemon is not running',
+      "reports that the node's host answers but its daemon is not running",
       facts,
       /its host answers: its daemon is not running/,
     ],
-    ['reports that its host does not answer', { ...facts, hostAnswers: false }, /its host does not answer/],
+    ["reports that the node's host does not answer", { ...facts, hostAnswers: false }, /its host does not answer/],
   ]
   for (const [name, given, expected] of cases) {
     it(name, () => assert.match(explainAbsence(given).summary, expected))
   }
 })
 
-describe('the explanation of links to members', () => {
+describe('the diagnostic report on links to ring members', () => {
   const nodes = (...states: readonly (readonly [connected: boolean, loss: number])[][]): MemberLinks[] =>
     states.map((links, i) => ({
       nodeId: i + 2,
@@ -380,8 +380,8 @@ describe('the explanation of links to members', () => {
   })
 })
 
-describe('the ping count in the explanation of an absent node', () => {
-  it('includes a ping that was sent before the measurement if its pong arrives during it', () => {
+describe('the count of sent pings in the diagnosis of an absent node', () => {
+  it('includes a ping from before the measurement if its reply arrives during the measurement', () => {
     const links = [{ link: 0, connected: true, mtu: 0, pingsSent: 1, pongs: 2, pingsHeard: 1 }]
     const facts = { nodeId: 3, name: '', addresses: ['n3'], links, refusals: [], transport: 'knet', hostAnswers: true }
     assert.match(explainAbsence(facts).details[0]!, / 2 of 2 pings/)

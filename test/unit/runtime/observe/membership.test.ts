@@ -69,7 +69,7 @@ class Fixture {
   }
 }
 
-describe('the evidence for a membership change', () => {
+describe('the diagnostic record of a membership change', () => {
   it('formats the ring id as the log does', () => {
     const { after, ...record } = new Fixture().formed([], [3])
     const evidence = membershipEvidence({ ...record, after: { ...after, nodeId: 172359681, seq: 26 } })
@@ -77,16 +77,16 @@ describe('the evidence for a membership change', () => {
   })
 })
 
-describe('the explanation of a lost node', () => {
+describe('the diagnosis of a node that has dropped out of the ring', () => {
   const cases: readonly [string, Partial<LinkReading>, string][] = [
-    ['reports it as exited if its host refuses pings', { connected: false, down: 'unreachable' }, 'ended'],
-    ['reports it as silent if no packet arrives from it', { connected: false, down: 'no-answer' }, 'silent'],
+    ['reports the node as exited if its host refuses pings', { connected: false, down: 'unreachable' }, 'ended'],
+    ['reports the node as silent if no packet arrives from it', { connected: false, down: 'no-answer' }, 'silent'],
     [
-      'reports that it cannot receive if it still sends pings but answers none',
+      'reports that the node cannot receive if it still sends pings but answers none',
       { connected: false, down: 'no-answer', pings: 14 },
       'deaf',
     ],
-    ['reports it as stuck if it answers pings but no join messages', { pings: 14, pongs: 14 }, 'stuck'],
+    ['reports the node as stuck if it answers pings but no join messages', { pings: 14, pongs: 14 }, 'stuck'],
   ]
   for (const [name, change, departure] of cases) {
     it(name, () => {
@@ -96,7 +96,7 @@ describe('the explanation of a lost node', () => {
     })
   }
 
-  it('reports it as frozen if its host answers, or just as gone without link measurements', () => {
+  it('reports the node as frozen if its host still answers, provided that link measurements exist', () => {
     const fixture = new Fixture()
     const { number } = fixture.lose({ connected: false, down: 'no-answer' })
     assert.equal(departureOf(fixture.journal.hostsAnswered(number, [3])!, 3), 'frozen')
@@ -105,7 +105,7 @@ describe('the explanation of a lost node', () => {
     assert.equal(departureOf(fixture.lose({}), 3), 'silent')
   })
 
-  it('attributes one departure to an administrator who killed or removed the node', () => {
+  it('attributes the departure to an administrator who has just killed or removed that node', () => {
     const fixture = new Fixture()
     fixture.journal.ordered(fixture.now, { kind: 'killed', nodeId: 3, by: 2 })
     const ended = { connected: false, down: 'unreachable' } as const
@@ -130,7 +130,7 @@ describe('the explanation of a lost node', () => {
     assert.match(membershipSentence(record), /^node 3 was lost: node 2 \(10\.0\.0\.2\) uses the same nodeid/)
   })
 
-  it('is omitted when the same members form a new ring, whose real cause is reported', () => {
+  it('is not given if the same members form a new ring, in which case the real cause is reported', () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'heldForFailed', nodeIds: [9], by: 3, because: 'names' })
     fixture.after(0, { kind: 'gatherEntered', reason: 'foreignMessageInOperational' })
@@ -147,7 +147,7 @@ describe('the explanation of a lost node', () => {
     assert.equal(departureOf(fixture.lose(silent), 3), 'silent')
   })
 
-  it('reports a key mismatch, unless the node just stopped during a key change', () => {
+  it('reports an encryption key mismatch, unless the node merely stopped during a key change', () => {
     const refused = (agoMs: number) => {
       const fixture = new Fixture()
       const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200 - agoMs
@@ -158,7 +158,7 @@ describe('the explanation of a lost node', () => {
     assert.equal(departureOf(refused(2100), 3), 'silent')
   })
 
-  it('gives each node whose packets are rejected its own reason', () => {
+  it('gives a separate reason for each node whose packets are rejected', () => {
     const fixture = new Fixture()
     const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
     fixture.refusals = [
@@ -231,7 +231,7 @@ describe('the explanation of a lost node', () => {
   })
 })
 
-describe('the explanation of a membership change without a lost node', () => {
+describe('the diagnosis of a membership change in which no node was lost', () => {
   it('names the nodes that have joined', () => {
     const fixture = new Fixture()
     fixture.after(0, { kind: 'gatherEntered', reason: 'mergeInOperational' })
@@ -262,7 +262,7 @@ describe('a ring that fails to form', () => {
   })
 })
 
-describe('the evidence for a membership change', () => {
+describe('the diagnostic record of a membership change', () => {
   it('lists the protocol steps, the faulty links, and the senders that were rejected meanwhile', () => {
     const fixture = new Fixture()
     fixture.refusals = [
@@ -302,7 +302,7 @@ describe('the evidence for a membership change', () => {
   })
 })
 
-describe('a node that is removed from the ring before any timeout', () => {
+describe('a failed node that is removed from the ring before any timeout expires', () => {
   const lose = (evidence: 'refused' | 'silent') => {
     const fixture = new Fixture()
     fixture.links = []
@@ -322,7 +322,7 @@ describe('a node that is removed from the ring before any timeout', () => {
     )
   })
 
-  it('has the deciding evidence in the record of the membership change', () => {
+  it('has the evidence for its removal listed in the record of the membership change', () => {
     assert.match(membershipSentence(lose('refused')), /^node 3 stopped without leaving the ring/)
     assert.ok(
       membershipEvidence(lose('refused')).includes(
@@ -334,7 +334,7 @@ describe('a node that is removed from the ring before any timeout', () => {
   })
 })
 
-describe('the explanation of a node lost in a partial network partition', () => {
+describe('the diagnosis of a node that was lost in a partial network partition', () => {
   const sentence = (...ways: (readonly [number, number])[]) => {
     const fixture = new Fixture()
     fixture.links = []
@@ -343,7 +343,7 @@ describe('the explanation of a node lost in a partial network partition', () => 
     return membershipSentence(fixture.formed([], [3]))
   }
 
-  it('names the disconnected pair of nodes, or the broken direction', () => {
+  it('names the pair of nodes that cannot communicate, or the direction that is broken', () => {
     const lost = 'node 3 was lost in a network partition; '
     assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other`)
     assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3`)

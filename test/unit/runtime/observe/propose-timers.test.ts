@@ -48,7 +48,7 @@ function propose(site: Site) {
   return { ...proposal, totem: settings?.totem, text: proposalLines(proposal).join('\n') }
 }
 
-describe('proposed Totem timeouts', () => {
+describe('the Totem timeouts that the tuning advice proposes', () => {
   it('let 32 nodes with default settings recover within a watchdog timeout of 60 s', () => {
     assert.deepEqual(propose({ nodes: 32, rotationMs: 6, watchdogSeconds: 60 }).text.split('\n'), [
       "warning: after a host fails, the others have no ring for 49500 ms (token + consensus); only 10500 ms of the watchdog's 60 s remain, so healthy hosts may be rebooted",
@@ -67,7 +67,7 @@ describe('proposed Totem timeouts', () => {
     ])
   })
 
-  it('keep a minimum even if the measured latency is very low', () => {
+  it('do not fall below a minimum, even if the measured latency is very low', () => {
     const { totem, isChangeNeeded, text } = propose({ nodes: 3, rotationMs: 0.01, latencyMs: 0.01 })
     assert.deepEqual(totem, { token: 3000, token_coefficient: 125 })
     assert.equal(isChangeNeeded, false)
@@ -78,7 +78,7 @@ describe('proposed Totem timeouts', () => {
     assert.match(propose({ nodes: 40 }).text, /--watchdog SECONDS/)
   })
 
-  it('grow with slow links and with a slow rotation', () => {
+  it('grow with slow links and with a slow token rotation', () => {
     assert.deepEqual(propose({ nodes: 5, latencyMs: 100 }).totem, { token: 4000, token_coefficient: 2000 })
     assert.deepEqual(propose({ nodes: 4, rotationMs: 400 }).totem, { token: 4000, token_coefficient: 2000 })
     assert.equal(propose({ nodes: 4, rotationMs: 400 }).isChangeNeeded, true)
@@ -96,7 +96,7 @@ describe('proposed Totem timeouts', () => {
     assert.deepEqual(propose({ nodes: 384, watchdogSeconds: 60 }).totem, { token: 1300, token_coefficient: 50 })
   })
 
-  it('include consensus only if the configuration sets it', () => {
+  it('include the consensus timeout only if the configuration file sets it', () => {
     assert.equal(propose({ nodes: 2, totem: { consensus: 50_000 } }).totem?.consensus, 3600)
     assert.equal(propose({ nodes: 2 }).totem?.consensus, undefined)
   })
@@ -106,13 +106,13 @@ describe('proposed Totem timeouts', () => {
     assert.equal(propose({ nodes: 2, totem: { token: 20_000, token_retransmit: 4000 } }).totem?.token, 8000)
   })
 
-  it('do not use token_coefficient where it has no effect, as on 1.4 rings or without a nodelist', () => {
+  it('omit token_coefficient where it has no effect, as on corosync 1.4 rings or without a nodelist', () => {
     assert.deepEqual(propose({ nodes: 10, wire: '1.4' }).totem, { token: 4000 })
     const { settings } = proposeTimers({ ...factsOf({ nodes: 1 }), nodes: 0, ringNodes: 10 })
     assert.deepEqual(settings?.totem, { token: 4000, token_coefficient: 0 })
   })
 
-  it('state their assumptions if the daemon reports no measurements', () => {
+  it('come with their assumptions if the daemon reports no measurements', () => {
     const facts = { ...factsOf({ nodes: 3, rotationMs: 0, latencyMs: 0 }), file: undefined }
     const { bounds, settings, notes } = proposeTimers(facts)
     assert.equal(bounds.length, 1)
@@ -120,7 +120,7 @@ describe('proposed Totem timeouts', () => {
     assert.match(notes.join('\n'), /assumes a local network/)
   })
 
-  it('are valid and within all bounds, or else name a sufficient watchdog timeout', () => {
+  it('are either valid and within all limits, or come with the watchdog timeout that would be needed', () => {
     const time = (max: number) =>
       fc.oneof(
         fc.constant(0),
@@ -162,13 +162,13 @@ describe('the check of Totem timeouts against a watchdog', () => {
   const warnings = (consensus: number) =>
     propose({ nodes: 2, totem: { token: 20_000, consensus }, watchdogSeconds: 60 }).warnings
 
-  it('warns when token plus consensus exceeds three quarters of the watchdog timeout', () => {
+  it('warns if the token and consensus timeouts add up to more than three quarters of the watchdog timeout', () => {
     assert.deepEqual(warnings(25_000), [])
     assert.match(warnings(25_001)[0] ?? '', /only 14999 ms of the watchdog's 60 s remain/)
     assert.match(warnings(40_000)[0] ?? '', /uses up the watchdog's 60 s/)
   })
 
-  it('proposes nothing if the measurements need more time than the watchdog allows', () => {
+  it('proposes no timeouts if the measured delays need more time than the watchdog allows', () => {
     const { settings, text } = propose({ nodes: 3, standstillMs: 12_000, watchdogSeconds: 60 })
     assert.equal(settings, undefined)
     assert.match(
@@ -177,7 +177,7 @@ describe('the check of Totem timeouts against a watchdog', () => {
     )
   })
 
-  it('proposes nothing if the watchdog is too short for the minimum token timeout', () => {
+  it('proposes no timeouts if the watchdog timeout is too short for the minimum token timeout', () => {
     assert.match(propose({ nodes: 2, watchdogSeconds: 2 }).conflict ?? '', /give the watchdog 3 s or more$/)
   })
 })

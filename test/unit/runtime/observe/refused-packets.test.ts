@@ -5,8 +5,8 @@ import { explainUnknownSenders } from '../../../../src/runtime/observe/refused-p
 
 const refusal = (cause: RefusalCause, from: string): Refusal => ({ cause, from, count: 3, last: 0 })
 
-describe('the explanation of rejected packets from unknown senders', () => {
-  it('states that the senders are not in the nodelist, if there is one', () => {
+describe('the diagnosis of rejected packets from unknown senders', () => {
+  it('states that the senders are not in the nodelist, if the cluster has a nodelist', () => {
     const { summary, details } = explainUnknownSenders([refusal('key', '10.0.0.2')], true)
     assert.match(summary, /not in the nodelist/)
     assert.deepEqual(details, ['rejected 3 packets with another key, or damaged in transit, from 10.0.0.2'])

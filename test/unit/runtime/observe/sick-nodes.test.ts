@@ -35,12 +35,12 @@ function afterLosses(hops: string, seconds = LOSSES_NEEDED, rotationsPerSecond =
 }
 
 describe('the diagnosis of token loss', () => {
-  it('blames the node between exactly two lossy hops', () => {
+  it('blames a node if tokens are lost on both the hop to it and the hop from it', () => {
     assert.equal(afterLosses('12 23').named, '2')
     assert.equal(afterLosses('12 23 45 56').named, '2 5')
   })
 
-  it('blames only network paths if blaming a node could hit a healthy one', () => {
+  it('blames network paths instead of a node if that node might be healthy', () => {
     for (const hops of ['12', '12 21', '12 23 31', '12 23 34 45']) assert.equal(afterLosses(hops).named, hops)
   })
 
@@ -49,7 +49,7 @@ describe('the diagnosis of token loss', () => {
     assert.equal(afterLosses('12 23', 100, 1000).named, '')
   })
 
-  it('logs once a minute, and later forgets the losses but keeps their total stall time', () => {
+  it('logs at most once a minute, and keeps the total stall time after the losses have expired', () => {
     const { sick, lines, now } = afterLosses('12 23', (5 * LOG_INTERVAL_MS) / 1000)
     assert.equal(lines.length, 5)
     assert.match(lines[4]!, /^Node 2 loses 10 % /)
@@ -63,7 +63,7 @@ describe('the report of unhealthy nodes', () => {
   for (const restarts of [1, 2, 3])
     sick.take(now, { kind: 'readmissionDelayed', nodeId: 3, cause: 'timeout', failures: 1, restarts, waitMs: 2000 })
 
-  it('explains why a node is absent, even between two starts of a crash loop', () => {
+  it('explains that a node is absent because of a crash loop, even between two of its restarts', () => {
     assert.match(sickAbsence(sick.report(now), 3)!, /^is kept out .* 2.0 s, because it is in a crash loop/)
     assert.match(sickAbsence(sick.report(now + 300_000), 3)!, /^is in a crash loop/)
     assert.equal(sickAbsence(sick.report(now), 2), undefined)

@@ -203,7 +203,7 @@ describe('`corosync-sim check` on Totem recordings detects', () => {
     })
   }
 
-  it('D4: skipped sequence numbers, when every member is recorded to the end', () => {
+  it('skipped sequence numbers, if every member is recorded to the end (property D4)', () => {
     const { status, output } = checked(
       trace(1, `${A1}, N 1.8 1, N 1.8 4, D 1.8 1 1, E settled`),
       trace(2, `${A2}, D 1.8 1 1, E settled`),
@@ -212,12 +212,12 @@ describe('`corosync-sim check` on Totem recordings detects', () => {
     assert.match(output, /violation of D4 at all.*ring 1\.8 has no packet 2, but later ones/)
   })
 
-  it('D4: a sequence number that is too far ahead to belong to the ring', () => {
+  it('a sequence number that is too far ahead to belong to the ring (property D4)', () => {
     const { output } = checked(trace(1, `${A1}, N 1.8 1, N 1.8 2000000000`), trace(2, A2))
     assert.match(output, /violation of D4 at all.*packet 2000000000, far behind 1/)
   })
 
-  it('C3: a ring sequence number that decreases across a restart', () => {
+  it('a ring sequence number that decreases across a restart (property C3)', () => {
     const { output } = checked(trace(1, 'T 1.c - 1, R 1.c 1', 1), trace(1, 'T 1.8 - 1, R 1.8 1', 2))
     assert.match(output, /violation of C3 /)
   })

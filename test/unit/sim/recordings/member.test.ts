@@ -100,7 +100,7 @@ describe('the checker of CPG client recordings', () => {
     const two = [both, ...deliveries(1, 1, 2)]
     assert.deepEqual(verdict({ node: 1, lines: [...sends(3), ...one] }, { node: 2, lines: two }), [])
   })
-  it('accepts that a joining node misses a message that spans the ring change, and those queued after it', () => {
+  it('accepts that a joining node misses a message that was partly sent before it joined, and those queued behind it', () => {
     const one = ['R 1.8 1', ...sends(6), again, 'S 6', ...deliveries(1, 0, 1, 2, 3, 4, 5, 6)]
     const two = ['R 2.8 2', again, ...deliveries(1, 5, 6)]
     assert.deepEqual(verdict({ node: 1, lines: one }, { node: 2, lines: two }), [])
@@ -110,7 +110,7 @@ describe('the checker of CPG client recordings', () => {
     const two = [both, ...deliveries(1, 0)]
     assert.deepEqual(verdict({ node: 1, lines: [...sends(3), ...one] }, { node: 2, lines: two, end: 'cut' }), [])
   })
-  it('accepts histories that end at different points for members that leave in turn', () => {
+  it('accepts histories that end at different points because the members leave one after another', () => {
     const ring = 'R 1.8 1 2 3'
     const one = [ring, ...deliveries(2, 0)]
     const two = [ring, ...sends(3), ...deliveries(2, 0, 1, 2)]
@@ -143,13 +143,13 @@ describe('the checker of CPG client recordings reports that it cannot verify', (
     assert.match(text, /D1 .* not judged +2 own messages/)
     assert.match(text, /\nno violations/)
   })
-  it('messages that were not sent by a recording client', () => {
+  it('messages from a client that does not record what it sends', () => {
     const text = lines({ node: 1, lines: [both, 'D 2 20 - 5 ok', 'D 2 20 - 5 ok'] })
     assert.match(text, /2 deliveries of messages without a recorder's counter, not judged/)
   })
 })
 
-it('the CPG checker accepts a gap across an unsynchronised ring only if the partition was reported', () => {
+it("the checker of CPG client recordings accepts a delivery gap only if the receiver's absence was reported", () => {
   const split = (...events: string[]) =>
     verdict(
       { node: 1, lines: [...sends(3), both, ...deliveries(1, 0, 1), ...events, again, ...deliveries(1, 2)] },
@@ -225,7 +225,7 @@ describe('the checker of CPG client recordings detects', () => {
       { node: 2, lines: [both, ...deliveries(1, 0)] },
     ],
     [
-      'damage',
+      'a message whose content is corrupted',
       'B5',
       /differs from what was sent/,
       { node: 1, lines: ['S 0', both, ...deliveries(1, 0)] },

@@ -95,7 +95,7 @@ const anyMessage = fc
 const anyChunks = fc.array(fc.oneof(anyMessage, damaged(anyMessage), fc.uint8Array()))
 
 for (const engine of ENGINES) {
-  describe(`the IPC stream socket server of the ${engine} engine`, () => {
+  describe(`the daemon's IPC server for stream sockets (${engine} implementation)`, () => {
     inOwnFolder()
 
     async function start(options = {}, gid?: number) {
@@ -125,7 +125,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(rig.posts, [1, 2])
     })
 
-    it('delivers earlier events before a response', async () => {
+    it('delivers a response only after the events that were sent before it', async () => {
       const rig = await start()
       const { client, events } = await open()
       rig.notify(5000, 28)
@@ -133,7 +133,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(events, upTo(5000))
     })
 
-    it('keeps the order of events that overflow the socket', async () => {
+    it('keeps events in order when they overflow the socket buffer', async () => {
       const rig = await start()
       const { events } = await open()
       rig.notify(6000, 1001)
@@ -142,7 +142,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(events, upTo(6000))
     })
 
-    it('applies backpressure while the ring is busy, and loses nothing', async () => {
+    it('applies backpressure to clients while the Totem ring is busy, and loses no request', async () => {
       const rig = await start()
       const { client } = await open()
       rig.isBusy = true
@@ -157,7 +157,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(rig.posts, upTo(8))
     })
 
-    it('serves the last requests of a client that exited just before the shutdown notice', async () => {
+    it('serves the last requests of a client that exited just before the daemon began to shut down', async () => {
       const rig = await start()
       const { requests, close } = await rawHandle(path)
       requests.socket.write(Buffer.concat(upTo(50).map(i => message(POST, 28, i))))
@@ -183,7 +183,7 @@ for (const engine of ENGINES) {
       assert.deepEqual(rig.posts, upTo(1500))
     })
 
-    it('still responds to a client that reads no events, throttles it, and disconnects it at the limit', async () => {
+    it('throttles a client that reads no events, and disconnects it when its backlog reaches the limit', async () => {
       const rig = await start({ waitingEventBytes: { each: 8 * MIB, all: 8 * MIB } })
       const { requests } = keep(await rawHandle(path))
       rig.notify(112, MIB / 16)
@@ -196,7 +196,7 @@ for (const engine of ENGINES) {
       assert.match(rig.log.at(-1)!, /has \d+ unread events/)
     })
 
-    it('accepts multicasts again once the client has read its events', async () => {
+    it('accepts multicasts from a throttled client again once that client has read its events', async () => {
       const rig = await start({ waitingEventBytes: { each: 8 * MIB, all: 8 * MIB } })
       const { client, events } = await open()
       rig.notify(112, MIB / 16)
@@ -224,7 +224,7 @@ for (const engine of ENGINES) {
       }
     })
 
-    it('delivers the last events when it closes, and removes its directory', async () => {
+    it('delivers pending events when it shuts down, and removes its socket directory', async () => {
       const rig = await start()
       const { events, losses } = await open()
       rig.notify(1000, 28)
@@ -234,7 +234,7 @@ for (const engine of ENGINES) {
       await assert.rejects(open(), { errno: Errno.ECONNREFUSED })
     })
 
-    it('tells a refused client the cause', async () => {
+    it('sends a refused client the reason for the refusal', async () => {
       const rig = await start()
       for (const [hello, error] of [
         [{ version: 2 }, CsError.VERSION],
@@ -253,7 +253,7 @@ for (const engine of ENGINES) {
       }
     })
 
-    it('accepts a handshake token only once, and does not trust a user id from the client', async () => {
+    it('accepts each handshake token only once, and does not trust the user id that a client claims', async () => {
       const rig = await start()
       const { token } = await new RawStream(path).greet()
       for (const error of [CsError.OK, CsError.BAD_HANDLE])
@@ -293,7 +293,7 @@ for (const engine of ENGINES) {
       await open()
     })
 
-    it('logs that its socket was removed', async ({ mock }) => {
+    it('logs a message when its socket file has been removed', async ({ mock }) => {
       mock.timers.enable({ apis: ['setInterval'] })
       const rig = await start()
       rmSync(path)
@@ -319,7 +319,7 @@ for (const engine of ENGINES) {
       }
     })
 
-    it('refuses a socket directory that another user could control, as clients do', async () => {
+    it('refuses a socket directory that another user could control, and so do its clients', async () => {
       const refused = async (message: RegExp) => {
         await assert.rejects(start(), { message })
         await assert.rejects(open(), { message, errno: Errno.EACCES })
@@ -338,7 +338,7 @@ for (const engine of ENGINES) {
       await assert.rejects(start(), /is not a socket/)
     })
 
-    it('survives arbitrary bytes, and keeps no state for their senders', async () => {
+    it('survives clients that send arbitrary bytes, and keeps no state for them', async () => {
       const rig = await start()
       const { client } = await open()
       const descriptors = rig.loop.size
@@ -383,7 +383,7 @@ describe('a client of the IPC stream socket', () => {
     await assert.rejects(open({ handshakeTimeoutMs: 10 }), { errno: Errno.ETIMEDOUT })
   })
 
-  it('reads data that arrives with the handshake replies, and delays multicasts at flow control level 2', async () => {
+  it('processes events and throttling notices that arrive together with the handshake replies', async () => {
     const sockets: Socket[] = []
     await fakeDaemon((socket, role) => {
       sockets.push(socket)
@@ -430,7 +430,7 @@ describe('a client of the IPC stream socket', () => {
   })
 })
 
-it('the portable daemon limits its number of IPC clients even if ulimit fails', () => {
+it('the daemon without the native addon limits its number of IPC clients even if ulimit fails', () => {
   let warnings = 0
   const limits = ['200\n', 'unlimited\n', '', 'no', null].map(output => clientSocketLimit(output, () => warnings++))
   assert.deepEqual([limits, warnings], [[100, 5120, 128, 128, 128], 3])

@@ -43,7 +43,7 @@ function open(t: TestContext) {
   return { socket, send, sendStalled, pass }
 }
 
-describe('a stalled UDP send queue in the portable engine', () => {
+describe('a stalled UDP send queue on a node without the native addon', () => {
   it('is discarded by replacing the socket with one that has the same port and options', async t => {
     const { socket, send, sendStalled, pass } = open(t)
     socket.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
@@ -69,7 +69,7 @@ describe('a stalled UDP send queue in the portable engine', () => {
     assert.equal(sendStalled(), socket.bound)
   })
 
-  it('is kept while the event loop is idle, as it is behind a slow link', async t => {
+  it('is not discarded while the event loop is idle, since the link may just be slow', async t => {
     const { socket, sendStalled, pass } = open(t)
     const first = sendStalled()
     await pass(STALL_MS, 1)

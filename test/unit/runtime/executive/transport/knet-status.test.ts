@@ -46,7 +46,7 @@ describe('the knet link status in a cluster of three nodes', () => {
     assert.equal(node?.links[1]?.mtu, 1446)
   })
 
-  it('shows a single link to the local node, which never fails', () => {
+  it('shows exactly one link for the local node itself, and never shows it as failed', () => {
     const node = status.nodeStatus(1)
     assert.equal(node?.reachable, true)
     assert.deepEqual(node?.links, [
@@ -68,7 +68,7 @@ describe('the knet link status in a cluster of three nodes', () => {
   })
 })
 
-describe('the status of knet links with gaps in their numbers', () => {
+describe('the status report of knet links that are not numbered consecutively', () => {
   const link = (number: number): KnetLinkView => ({ ...loopback, link: number, connected: false, mtu: 1206 })
   const [loopback] = new KnetNet({ nodes: 1, links: 1 }).endpoint(1).hosts()[0]!.links as [KnetLinkView]
   const hosts: KnetHostView[] = [
@@ -83,7 +83,7 @@ describe('the status of knet links with gaps in their numbers', () => {
     addressesOf: nodeId => addresses[nodeId] ?? [],
   })
 
-  it('keeps the link numbers in the ring names, and shifts the states of a node that lacks a link', () => {
+  it('names each link by its configured number, even if a node lacks one of the links', () => {
     assert.deepEqual(status.ringStatus(), [
       { name: '0 10.1.0.1', status: 'n11' },
       { name: '3 fd77::1', status: 'n1d' },

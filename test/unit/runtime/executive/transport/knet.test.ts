@@ -123,11 +123,11 @@ function packet(sequence: number, length: number): Uint8Array {
 const CRYPTO = { model: 'nss', cipher: 'aes256', hash: 'sha256', key: new Uint8Array(128).fill(7) }
 
 for (const [name, crypto] of [
-  ['in the clear', undefined],
+  ['unencrypted', undefined],
   ['encrypted', CRYPTO],
 ] as const) {
-  describe(`knet packets ${name}`, { skip: unless('binding') }, () => {
-    it('reach every peer intact and in order, and a token arrives after what was sent before it', async () => {
+  describe(`knet packets that are sent ${name}`, { skip: unless('binding') }, () => {
+    it('reach every peer intact and in order, ahead of a token that is sent after them', async () => {
       const all = await fixture(3, 1, crypto === undefined ? {} : { crypto })
       const { nodes, loops } = all
       all.turnUntil('links', () => [0, 1, 2].every(i => all.connected(i) === '+ + +'))
@@ -160,7 +160,7 @@ for (const [name, crypto] of [
 }
 
 describe('knet datagrams of equal size', { skip: unless('binding') }, () => {
-  it('are sent with the token that follows them in one system call per peer', async () => {
+  it('share one system call per peer with the token that follows them', async () => {
     const all = await fixture(3, 1)
     all.turnUntil('links', () => all.connected(0) === '+ + +')
     const { stats } = all.transport(0)
@@ -221,7 +221,7 @@ describe('a knet node', { skip: unless('binding') }, () => {
     assert.deepEqual(about.slice(0, 2), ['info [TOTEM] Configuring link 0', configured])
   })
 
-  it('runs without a port that is in use, logs that once, and binds the port when it is free', async () => {
+  it('keeps running if its port is in use, logs the error once, and binds the port when it is free', async () => {
     const port = await freePort()
     const other = new UdpSocket(4)
     other.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_REUSEADDR, 0)
@@ -249,7 +249,7 @@ describe('a knet node', { skip: unless('binding') }, () => {
     assert.equal(errors()[1], 0)
   })
 
-  it('flushes its pings before it waits for input', async t => {
+  it('sends its queued pings before it waits for input', async t => {
     const { transport } = (await fixture(2, 1)).loops[0]!
     const steps: string[] = []
     for (const step of ['expire', 'flush', 'nextDeadline'] as const) {
@@ -264,7 +264,7 @@ describe('a knet node', { skip: unless('binding') }, () => {
     assert.deepEqual(steps.slice(0, 4), ['nextDeadline', 'expire', 'flush', 'nextDeadline'])
   })
 
-  it('discards pending input after a pause, and its links stay up', async () => {
+  it('discards the packets that arrived while its process was paused, and keeps its links up', async () => {
     const all = await fixture(2, 1)
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
@@ -282,7 +282,7 @@ describe('a knet node', { skip: unless('binding') }, () => {
     assert.equal(all.connected(1), '+ +')
   })
 
-  it('is accepted at once after a restart so quick that no peer noticed', async () => {
+  it('has its packets accepted at once after a restart that was too quick for its peer to notice', async () => {
     const links = [{ ...LINK, pingTimeoutMs: 60_000 }]
     const all = await fixture(2, 1, {
       settings: { links, pmtudIntervalMs: 30_000, manualMtu: 1500, blockUnlistedIps: true },
@@ -299,7 +299,7 @@ describe('a knet node', { skip: unless('binding') }, () => {
     assert.ok(!all.logs[0]!.lines.some(line => line.includes('is down')))
   })
 
-  it('is notified by the kernel that a peer is gone', async () => {
+  it('marks a link as down without a ping timeout when the kernel reports the peer as unreachable', async () => {
     const all = await fixture(2, 1, {
       settings: {
         links: [{ ...LINK, pingTimeoutMs: 60_000 }],
@@ -315,8 +315,10 @@ describe('a knet node', { skip: unless('binding') }, () => {
   })
 })
 
-describe('knet input that is held back during a key change', { skip: unless('binding') }, () => {
-  it('is delivered when it is released, using the keys that were loaded meanwhile', async () => {
+describe('incoming knet packets that are held back during an encryption key change', {
+  skip: unless('binding'),
+}, () => {
+  it('are decrypted with the newly loaded keys and delivered when they are released', async () => {
     const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     const [first, second] = [all.transport(0), all.transport(1)]
@@ -336,7 +338,7 @@ describe('knet input that is held back during a key change', { skip: unless('bin
     assert.ok(!all.logs[1]!.lines.some(line => line.includes('Digest')))
   })
 
-  it('is held only for a short time', async () => {
+  it('are held only for a short time', async () => {
     const all = await fixture(2, 1)
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
@@ -352,7 +354,7 @@ describe('a change of the knet encryption keys', { skip: unless('binding') }, ()
     ['to other keys', { ...CRYPTO, key: new Uint8Array(128).fill(9) }],
     ['to no encryption', undefined],
   ] as const) {
-    it(`works on a node that loads the change after its peer has discarded the old keys (change ${name})`, async () => {
+    it(`succeeds on a node that switches ${name} only after its peer has discarded the old keys`, async () => {
       const all = await fixture(2, 1, { crypto: CRYPTO })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       const [first, second] = [all.transport(0), all.transport(1)]
@@ -372,13 +374,17 @@ describe('a change of the knet encryption keys', { skip: unless('binding') }, ()
   }
 
   for (const [name, from, to] of [
-    ['key, cipher and hash', CRYPTO, { ...CRYPTO, cipher: 'aes128', hash: 'sha1', key: new Uint8Array(200) }],
-    ['cipher alone', CRYPTO, { ...CRYPTO, cipher: 'aes128' }],
-    ['cipher alone, to none', CRYPTO, { ...CRYPTO, cipher: 'none' }],
-    ['cipher alone, from none', { ...CRYPTO, cipher: 'none' }, CRYPTO],
-    ['from a hash alone to none', { ...CRYPTO, cipher: 'none' }, undefined],
+    [
+      'key, cipher and hash all change',
+      CRYPTO,
+      { ...CRYPTO, cipher: 'aes128', hash: 'sha1', key: new Uint8Array(200) },
+    ],
+    ['only the cipher changes', CRYPTO, { ...CRYPTO, cipher: 'aes128' }],
+    ['the cipher is switched off', CRYPTO, { ...CRYPTO, cipher: 'none' }],
+    ['the cipher is switched on', { ...CRYPTO, cipher: 'none' }, CRYPTO],
+    ['authentication without a cipher is switched off', { ...CRYPTO, cipher: 'none' }, undefined],
   ] as const) {
-    it(`loses no packet in any of its phases (change of ${name})`, async () => {
+    it(`loses no packet in any phase when ${name}`, async () => {
       const all = await fixture(2, 1, { crypto: from })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       let received = 0

@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { refreshNeighbours } from '../../../../../src/runtime/executive/transport/neighbour-refresh.js'
 import type { DatagramTaker } from '../../../../../src/runtime/executive/transport/plain-receive.js'
 
-it('the neighbour cache refresh sends to each active peer with backoff for a minute, and drops no datagram', () => {
+it('the refresh of the neighbour (ARP) cache contacts each active peer at growing intervals for one minute', () => {
   let attached: DatagramTaker | undefined
   let [now, received] = [0, 0]
   const taker = { receive: () => void received++ }

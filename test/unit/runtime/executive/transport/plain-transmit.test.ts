@@ -97,7 +97,7 @@ describe('a failed UDP send', { skip: unless('binding') }, () => {
 })
 
 describe('a token that is sent right after multicasts', { skip: unless('binding') }, () => {
-  it('shares one system call with the last multicasts, and goes only to its receiver', () => {
+  it('shares one system call with the last multicasts, but is addressed only to the next node', () => {
     const { transmitter, stats, place } = transmitterTo('127.0.0.2')
     for (let i = 0; i < 17; i++) transmitter.multicast(new Uint8Array(1400).fill(i), 0, 1400)
     transmitter.unicast(place, new Uint8Array(70).fill(99), 0, 70)
@@ -111,7 +111,7 @@ describe('a token that is sent right after multicasts', { skip: unless('binding'
     assert.deepEqual(received(), ['98:70'])
   })
 
-  it('needs its own system call if it is longer than the multicasts, or follows a shorter last frame', () => {
+  it('needs its own system call if its size does not fit the segment size of those multicasts', () => {
     const { transmitter, stats, place } = transmitterTo('127.0.0.2')
     transmitter.multicast(new Uint8Array(50), 0, 50)
     transmitter.unicast(place, new Uint8Array(70).fill(99), 0, 70)

@@ -90,9 +90,9 @@ class Host {
   }
 }
 
-describe("the data of a token visit that overflows the kernel's transmit queue", () => {
+describe("outgoing data that overflows the kernel's transmit queue during a token visit", () => {
   for (const errno of ['ENOBUFS', 'EAGAIN'] as const) {
-    it(`is sent completely and in order, the token last (${errno})`, () => {
+    it(`is sent completely, in order and ahead of the token after the send fails with ${errno}`, () => {
       const host = new Host()
       host.fullErrno = Errno[errno]
       host.room = 4
@@ -116,7 +116,7 @@ describe("the data of a token visit that overflows the kernel's transmit queue",
     assert.deepEqual(host.failed, [])
   })
 
-  it('is not dropped because the process was paused', () => {
+  it('is not dropped merely because the sending process was paused', () => {
     const host = new Host()
     host.room = 0
     host.send([1], [1, 2, 3])
@@ -137,7 +137,7 @@ describe("the data of a token visit that overflows the kernel's transmit queue",
     assert.deepEqual(host.sent, ['1:7', '2:7', '1:1', '1:2'])
   })
 
-  it('is buffered up to a byte limit for each path', () => {
+  it('is buffered up to a byte limit for each network path', () => {
     const host = new Host()
     const marks = new Array<number>(32).fill(1)
     host.room = 0
@@ -163,7 +163,7 @@ describe("the data of a token visit that overflows the kernel's transmit queue",
   })
 })
 
-describe('stalled network paths in the send queue', () => {
+describe('the UDP send queue, when the network paths to some peers are stalled,', () => {
   function stalled(refuses: Host['refuses']): Host {
     const host = new Host()
     host.refuses = refuses
@@ -174,7 +174,7 @@ describe('stalled network paths in the send queue', () => {
     return host
   }
 
-  it('delay the healthy paths only once in total', () => {
+  it('delays the healthy paths only once, however many paths are stalled', () => {
     const host = stalled(path => path < 3)
     assert.deepEqual(host.failed, ['1: 1 data', '2: 1 data'])
     host.send([1, 2, 3], [2])
@@ -182,14 +182,14 @@ describe('stalled network paths in the send queue', () => {
     assert.equal(host.sender.retryAt, NEVER)
   })
 
-  it('do not delay the healthy paths again when only small datagrams get through', () => {
+  it('does not delay the healthy paths again if a stalled path passes only small datagrams', () => {
     const host = stalled((path, size) => path === 1 && size > SMALL)
     host.send([1], [9], SMALL)
     host.send([1, 2], [2])
     assert.deepEqual(host.sent, ['2:1', '3:1', '1:9', '2:2'])
   })
 
-  it('have their data queued again after they have recovered', () => {
+  it('buffers data for a stalled path again once that path has recovered', () => {
     const host = stalled(path => path === 1)
     host.refuses = () => false
     host.send([1], [2])
@@ -199,7 +199,7 @@ describe('stalled network paths in the send queue', () => {
     assert.deepEqual(host.sent.slice(-2), ['1:2', '1:3'])
   })
 
-  it('have their pings dropped without delaying data on other paths', () => {
+  it('drops the pings for stalled paths without delaying data on other paths', () => {
     const host = new Host()
     host.refuses = path => path === 1
     host.send([1], [7], SMALL, 'ping')
@@ -219,7 +219,7 @@ describe('UDP segmentation offload', () => {
     assert.equal(host.callsForRun(), 1)
   }
 
-  it('pauses after the transmit queue was full', () => {
+  it("is suspended after the kernel's transmit queue was full", () => {
     const host = new Host()
     host.room = 0
     host.send([1], [1])
@@ -227,7 +227,7 @@ describe('UDP segmentation offload', () => {
     assertPaused(host, SINGLY_AFTER_FULL_MS)
   })
 
-  it('pauses while the transmit queue is long, before a traffic shaper can drop part of a batch', () => {
+  it('is suspended while the transmit queue is long, so that a traffic shaper cannot drop part of a batch', () => {
     const host = new Host()
     const callsAtNextCheck = () =>
       Array.from({ length: QUEUE_CHECK_BYTES / (4 * SIZE) }, () => host.callsForRun()).at(-1)
@@ -239,7 +239,7 @@ describe('UDP segmentation offload', () => {
     assert.equal(host.callsForRun(), 1)
   })
 
-  it('pauses after a retransmit request', () => {
+  it('is suspended after a node has requested a retransmission', () => {
     const host = new Host()
     host.sender.lossReported()
     assertPaused(host, SINGLY_AFTER_LOSS_MS)
@@ -279,7 +279,7 @@ describe('data that a node relays along the ring', () => {
     assert.deepEqual([host.sent, host.failed.length], [['1:3', '1:4'], 2])
   })
 
-  it('may fill a longer transmit queue only on a link that drains it quickly', () => {
+  it('may build up a longer transmit queue only on a link that empties its queue quickly', () => {
     for (const [ms, sent] of [
       [RELAY_DRAIN_MS, ['1:1', '1:2']],
       [RELAY_DRAIN_MS + 1, ['1:1']],

@@ -47,10 +47,13 @@ const faulty = (node: MadeUpNode) => node.loop.transport.rings()!.map(ring => ri
 
 describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
   for (const [name, options] of [
-    ['one ring, 1.4, unencrypted', { rings: 1, mode: 'none', wire: '1.4' }],
+    ['one corosync 1.4 ring, unencrypted', { rings: 1, mode: 'none', wire: '1.4' }],
     ['two passive rings, encrypted', { rings: 2, mode: 'passive', security: sealed(7) }],
     ['two active rings, unencrypted', { rings: 2, mode: 'active', wire: '1.4' }],
-    ['two active rings, encrypted, without offload', { rings: 2, mode: 'active', security: sealed(7), offload: false }],
+    [
+      'two active rings, encrypted, without UDP offload',
+      { rings: 2, mode: 'active', security: sealed(7), offload: false },
+    ],
   ] as const) {
     it(`delivers messages ahead of the token that was sent after them (${name})`, async () => {
       const { a, b } = await pair(options)
@@ -77,7 +80,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
         ...(security === undefined ? { wire: '1.4' } : { security }),
       }
 
-      it(`continues when one of two redundant rings is cut, and reuses it after repair (${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
+      it(`continues when one of two redundant rings is cut, and reuses it after repair (rrp_mode ${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
         const { a, b } = await pair(options)
         const map = new LiveMap()
         a.loop.transport.publish(map)
@@ -96,7 +99,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
         turnUntil('tokens on both', tokensMore(a, 50))
       })
 
-      it(`passes no token while both redundant rings are cut, and resumes afterwards (${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
+      it(`passes no token while both redundant rings are cut, and resumes afterwards (rrp_mode ${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
         const { a, b } = await pair(options)
         turnUntil('tokens', tokensMore(a, 10))
         for (const node of [a, b]) for (const ring of [0, 1]) node.cut(ring)
@@ -128,7 +131,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
   })
 })
 
-describe('the filter for incoming datagrams of a 1.4 ring', { skip }, () => {
+describe('the filter for incoming datagrams on a corosync 1.4 ring', { skip }, () => {
   async function unknownSenders(options: Omit<MadeUpOptions, 'port'>, datagrams: readonly Uint8Array[]) {
     const { a, port } = await pair(options)
     const socket = createSocket('udp4')
@@ -158,7 +161,7 @@ describe('the filter for incoming datagrams of a 1.4 ring', { skip }, () => {
     )
   })
 
-  it('rejects and logs datagrams that use another key', async () => {
+  it('rejects and logs datagrams that are encrypted with a different key', async () => {
     const { b } = await pair({ rings: 1, mode: 'none', wire: '1.4', security: sealed(7) }, { security: sealed(8) })
     turnUntil('a refusal', () => b.loop.transport.refusals().length > 0)
     assert.ok(b.lines.includes('warning [TOTEM] Received message has invalid digest... ignoring. from=127.0.0.1'))

@@ -21,11 +21,11 @@ function optionOf(fd: number, level: number, name: number): number {
   return memory.view.getInt32(0, true)
 }
 
-describe('the sockets that carry tokens', { skip: unless('binding') }, () => {
+describe('the sockets that carry Totem tokens', { skip: unless('binding') }, () => {
   const { SOL_SOCKET, SO_PRIORITY, SOL_IP, IP_TOS } = SocketOption
 
   for (const typeOfService of [0, EXPEDITED]) {
-    it(`keep their priority with type of service ${typeOfService} (knet)`, () => {
+    it(`keep their socket priority when the IP type of service is set to ${typeOfService}, with knet`, () => {
       const fds: number[] = []
       const sockets = new KnetSockets({
         sockets: socketLayer(),
@@ -42,7 +42,7 @@ describe('the sockets that carry tokens', { skip: unless('binding') }, () => {
       sockets.close()
     })
 
-    it(`keep their priority with type of service ${typeOfService} (udpu)`, () => {
+    it(`keep their socket priority when the IP type of service is set to ${typeOfService}, with udpu`, () => {
       const address = parseIp('127.0.0.1')!.bytes
       const at = { name: 'lo', index: 1, up: true, family: 4, address, prefixLength: 8 } as const
       const sockets = openRingSockets(

@@ -24,7 +24,7 @@ function exchange(pair: EncryptedPair, lengths: readonly number[], token: boolea
 
 describe("the transport's encryption threads (totem.threads)", { skip: unless('binding') }, () => {
   for (const wire of ['2.4', '1.4'] as const) {
-    it(`send messages in order, before a token or at the end of an event loop turn, on wire ${wire}`, async t => {
+    it(`send messages in order, and before the token that follows them, with the corosync ${wire} protocol`, async t => {
       const pair = await EncryptedPair.open({ wire, threads: 1, offload: true })
       t.after(() => pair.close())
       assert.match(pair.lines.join(), /totem\.threads/)

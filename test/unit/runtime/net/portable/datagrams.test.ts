@@ -24,7 +24,7 @@ function open(t: TestContext) {
   return { socket, fd: socket.fd, port, table, arrived, sender: new PortableSender(new NativeMemory(1 << 16), table) }
 }
 
-describe('the UDP sockets of the portable engine', () => {
+describe('the UDP sockets that work without the native addon', () => {
   it('split a batch into datagrams, which arrive in order with their source address', async t => {
     const { fd, port, sender, arrived } = open(t)
     sender.slab.bytes.set([0, 1, 2, 3, 4, 5])
@@ -38,7 +38,7 @@ describe('the UDP sockets of the portable engine', () => {
     assert.equal(batch.receive(fd), -Errno.EAGAIN)
   })
 
-  it('send to an updated destination, and fail for an unset one', async t => {
+  it('use the current entry of the destination table, and fail to send if that entry is empty', async t => {
     const [{ fd, sender, table }, other] = [open(t), open(t)]
     sender.send(fd, 0, 0, 1, 0)
     table.bytes.set(other.table.bytes)
@@ -47,7 +47,7 @@ describe('the UDP sockets of the portable engine', () => {
     assert.equal(sender.send(fd, 1, 0, 1, 0), -Errno.EINVAL)
   })
 
-  it('report a send failure at the next send, whose datagram is still sent', async t => {
+  it('report a failed send at the next send call, which still sends its own datagram', async t => {
     const { fd, sender, arrived } = open(t)
     sender.send(fd, 0, 0, 1 << 16, 0)
     await setImmediate()
