@@ -115,7 +115,7 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
     })
   }
 
-  it("the coordination server starts no empty state if the host's marker file names another directory", async t => {
+  it('refuses to serve from empty state if a marker file says that its state is in another directory', async t => {
     const { programs, host } = programsOnCopy(t)
     await startDaemon(programs)
     const server = await programs.start('corosync-services serve', SERVING)
