@@ -11,16 +11,110 @@ import { SEARCH_RULES } from '../support/availability/search/rules.js'
 /** The campaign searches all of them. */
 const MUTANT_STRIDE = 8
 
-/** Spells out a scenario of plan.ts, which is written as `SERVICE/FENCING/FAULT,FAULT...`. */
-function titleOf(text: string): string {
-  const [services, cluster = '', faults = '', isSafetyOnly] = text.replaceAll('|', ' or ').split('/')
-  const [fencing, level] = cluster.split('@')
-  const events = faults.replaceAll('@n', ' on node ').replaceAll(',', '; ')
-  const setup = `service type: ${services}; fencing: ${fencing}${level ? `; feature level ${level}` : ''}`
-  return `finds no ${isSafetyOnly ? 'safety' : 'safety or availability'} violation for the events "${events}" (${setup})`
+/** The services of services.ts, for titles. */
+const SERVICE_TITLES: Readonly<Record<string, string>> = {
+  any: 'every type of service',
+  'redis-grep': 'Redis',
+  'redis-e': 'Redis under redis-cli -e',
+  postgres: 'PostgreSQL',
+  'postgres-codes': 'PostgreSQL (with status exit codes)',
+  mount: 'a mounted file system',
+  docker: 'a Docker container',
+  container: 'a container',
+  'container-codes': 'a container with status exit codes',
+  helper: 'a container with a helper process',
+  remote: 'a service whose monitor also reaches other nodes',
+  'no-probe': 'a service that is not probed on standbys',
+  'no-monitor': 'a service without a monitor',
+  daemon: 'a daemon',
+  'daemon-no-monitor': 'a daemon without a monitor',
+  address: 'a service with a floating IP address',
+  run: 'a foreground process',
+  'run-monitor': 'a monitored foreground process',
+  'run-no-probe': 'a foreground process that is not probed on standbys',
+  'run-cleanup': 'a foreground process with a cleanup command',
+  client: 'a container under "docker run"',
+  ocf: 'an OCF resource',
+  systemd: 'a systemd unit',
 }
 
-describe('the state-space search of service failover', () => {
+/** The faults of faults.ts, for titles. A name that is missing here reads well after "the". */
+const FAULT_TITLES: Readonly<Record<string, string>> = {
+  any: 'any single fault occurs',
+  crash: 'the service crashes',
+  busy: 'the service is overloaded',
+  hung: 'the service hangs',
+  misconfigured: 'the service is misconfigured',
+  'not installed': 'the service is not installed',
+  'restart by hand': 'the service is restarted by hand',
+  'copy by hand': 'a second instance is started by hand',
+  'stop by hand': 'the service is stopped by hand',
+  swap: 'a switchover is requested',
+  maintenance: 'maintenance mode begins',
+  lock: 'an administrator disables the service',
+  repair: 'an administrator marks the service as repaired',
+  leave: 'the failover agent leaves the cluster',
+  partition: 'the network is lost',
+  'agent dies': 'the failover agent dies',
+  'agent and guard die': 'the failover agent and the process supervisor die',
+  'agent dies adding the address': 'the failover agent dies while adding the address',
+  'start fails': 'the start command fails',
+  'start fails after the launch': 'the start command fails after launching the service',
+  'spawn fails': 'the start command cannot be spawned',
+  'stop fails': 'the stop command fails',
+  'stop hangs': 'the stop command hangs',
+  'stop returns early': 'the stop command returns too early',
+  'monitor is missing': 'the monitor command is missing',
+  'monitor lags': 'the monitor still succeeds after the stop',
+  'monitor ends with SIGKILL': 'the monitor is killed',
+  'monitor ends with spawn ENOENT': 'the monitor cannot be spawned',
+  'fence fails': 'fencing fails',
+  'slow probe': 'a status probe is slow',
+  'late report': 'a probe result is committed late',
+  'late event': 'an outdated request or result arrives',
+  'result is lost': 'the result of a cleanup is lost',
+  'no time to check': 'a deadline skips the status check before a stop',
+  'program escapes': 'the process forks away from its supervisor',
+  'run record deleted': 'the file that records the run is deleted',
+  'record of 0.2.0': 'a state file of release 0.2.0 is found',
+}
+
+/** The kinds of fencing, for titles. */
+const FENCING_TITLES: Readonly<Record<string, string>> = {
+  any: 'with or without fencing',
+  fence: 'with fencing',
+  watchdog: 'with a watchdog',
+}
+
+/** Spells out a scenario of plan.ts, which is written as `SERVICE/FENCING/FAULT,FAULT...`. */
+function titleOf(text: string): string {
+  const [services = '', cluster = '', faults = '', isSafetyOnly] = text.split('/')
+  const [fencing = '', level] = cluster.split('@')
+  const spell = (names: string, titles: typeof SERVICE_TITLES) =>
+    names
+      .split('|')
+      .map(name => titles[name] ?? name)
+      .join(' or ')
+  const steps = faults.split(',').map(fault => fault.split('@n'))
+  const events = steps.map(([name = '', node], i) => {
+    const event = FAULT_TITLES[name] ?? `the ${name.replace('ends with', 'exits with status')}`
+    const again = steps[i - 1]?.join() === steps[i]?.join() ? ' again' : ''
+    return node ? `${event}${again} on node ${node}` : event
+  })
+  const setup = [
+    fencing !== 'none' && spell(fencing, FENCING_TITLES),
+    level && `in an older cluster (feature level ${level})`,
+  ]
+  const where = setup
+    .filter(Boolean)
+    .map(part => `, ${part},`)
+    .join('')
+    .replace(',,', ',')
+  const verdict = isSafetyOnly ? 'safe' : 'safe and available'
+  return `stays ${verdict} for ${spell(services, SERVICE_TITLES)}${where} if ${events.join(', then ')}`
+}
+
+describe('in a state-space search, service failover', () => {
   for (const text of [...PARTS.singles, ...PARTS.sequences]) it(titleOf(text), () => expectClean(text))
 })
 

@@ -24,8 +24,36 @@ const SEEDS = 100
 const MUTANT_CPU_SECONDS = 300
 const code = await loadCode()
 
+/** The replicas of each mode, for titles. */
+const MODE_TITLES: Readonly<Record<string, string>> = {
+  memory: 'in-memory replicas',
+  durable: 'replicas with disks',
+  maps: 'replicas of the key-value store',
+  locks: 'replicas of the lock service',
+  'c-daemon': 'replicas that run on C daemons',
+  quorum: 'replicas that follow the quorum of corosync',
+  witness: 'replicas with a witness on node 3',
+  voters: 'replicas with disks and a changing set of voters',
+  siblings: 'replicas of which two share a node',
+  'new-disk': 'replicas of which one may start with an empty disk',
+  'two-nodes': 'replicas of which one has no vote',
+  'two-node-locks': 'lock service replicas that follow the quorum of corosync',
+  'mixed-daemons': 'replicas on a mix of C and TypeScript daemons',
+  'c-siblings': 'replicas of which two share a C daemon',
+  concurrent: 'replicas that write concurrently',
+  'memory-voters': 'in-memory replicas with a changing set of voters',
+  'first-witness': 'replicas with a witness on node 1',
+  'direct-maps': 'replicas of the key-value store',
+  'direct-locks': 'replicas of the lock service',
+  'direct-quorum': 'replicas that follow the quorum of corosync',
+  'direct-two-nodes': 'replicas of which one has no vote',
+  'direct-voters': 'replicas with a changing set of voters',
+  'direct-new-disk': 'replicas of which one may start with an empty disk',
+}
+
 for (const [name, mode] of Object.entries(MODES)) {
-  describe(`leader election among replicas (test configuration '${name}') is safe and completes`, () => {
+  const direct = mode.usesDirectReports ? ', with disk acknowledgements sent outside the ring,' : ''
+  describe(`leader election among ${MODE_TITLES[name] ?? name}${direct} is safe and completes`, () => {
     const starting = mode.hasDisks ? 'restarted' : 'new'
     const searches = [
       ['after any single fault', 'running', { faults: 1 }],
@@ -40,7 +68,7 @@ for (const [name, mode] of Object.entries(MODES)) {
       })
     }
 
-    it(`in ${SEEDS} random schedules of three and five nodes`, () => {
+    it(`in ${SEEDS} random event schedules, in small and larger clusters`, () => {
       assert.equal(searchSeeds(mode, [code], 1, SEEDS), undefined)
     })
   })
@@ -65,8 +93,8 @@ describe('when replicas start with disks from two unrelated random histories,', 
   })
 })
 
-describe('for a mutant in which any replica may open an election term,', () => {
-  it('the state search finds a term that is opened twice, and can replay the schedule', async () => {
+describe('with an injected bug that lets any replica open an election term,', () => {
+  it('the state-space search finds a term that is opened twice, and can replay the schedule', async () => {
     const mode = MODES.durable!
     const mutant = await loadCode(undefined, mutate(ANY_REPLICA_OPENS))
     const { violation } = search(new Setup(mode, [mutant], true), 'restarted', { stalls: 2, timeouts: 2 })
@@ -77,14 +105,14 @@ describe('for a mutant in which any replica may open an election term,', () => {
 })
 
 describe('the state-space search of leader elections', () => {
-  for (const rule of [
-    'commit-only-safe',
-    'commit-waits-for-disks',
-    'promise-on-disk',
-    'silent-leader-is-replaced',
-    'stop-log-at-gap',
-  ])
-    it(`finds a violation when the protocol rule '${rule}' is disabled`, async () =>
+  for (const [rule, bug] of [
+    ['commit-only-safe', 'a command is committed before the other nodes have received it'],
+    ['commit-waits-for-disks', 'a durable write is committed before it is on disk'],
+    ['promise-on-disk', 'a replica takes part in a term before it has persisted its promise'],
+    ['silent-leader-is-replaced', 'a frozen leader is never replaced'],
+    ['stop-log-at-gap', 'entries are appended to the log after a gap in the delivered messages'],
+  ] as const)
+    it(`detects an injected bug in which ${bug}`, async () =>
       assert.ok(await searchMutants([rule], MUTANT_CPU_SECONDS, () => {})))
 })
 

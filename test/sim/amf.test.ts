@@ -10,8 +10,8 @@ import { MaintenanceHistory } from '../support/availability/maintenance-history.
 const SEEDS = [1, 2, 3, 6, 9, 15, 16, 20, 21, 24, 25, 27, 28, 29]
 const HAPPENS = ['crashes', 'cuts', 'freezes', 'agents killed', 'majorities lost', 'lies', 'lock', 'swap', 'restart']
 
-describe('applications of the availability manager under random faults', () => {
-  it('are left untouched in maintenance mode, and are adopted when it ends', () => {
+describe('under random faults, applications run by the availability manager', () => {
+  it('are left untouched in maintenance mode, and are managed again when it ends', () => {
     const histories = Array.from({ length: 4 }, (_, i) => new MaintenanceHistory(i + 1))
     for (const history of histories) history.run()
     const happened = histories.flatMap(({ counts }) => Object.keys(counts))

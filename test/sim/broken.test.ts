@@ -119,7 +119,7 @@ describe("the simulator's property checker", () => {
   })
 
   for (const faults of [[], ['disk']] as const) {
-    it(`detects a node that ignores join messages (L1)${faults.length > 0 ? ', damaged disks or not' : ''}`, () => {
+    it(`detects a node that ignores join messages (L1)${faults.length > 0 ? ', even in a run with disk faults' : ''}`, () => {
       class Deaf extends Wrapped {
         override receive(now: number, buf: Uint8Array, off: number, len: number, from: string) {
           if (buf[off + TYPE_AT] !== JOIN) super.receive(now, buf, off, len, from)

@@ -22,10 +22,10 @@ describe('replicas that acknowledge writes on commit', () => {
   })
 
   for (const [title, seed] of [
-    ['keep the whole log under a new id when one of two voters has a new directory', 695],
-    ['keep the whole log under a new id although the commit index on disk lags', 21532],
-    ['continue without a replica that has the log of another, interrupted first start', 4944],
-    ['do not stop for the log of an interrupted first start while voters are absent', 8217],
+    ['lose no log entry when one of two voters restarts with an empty state directory', 695],
+    ['lose no entry when the log gets a new identity while the commit index on disk lags', 21532],
+    ['continue without a replica whose log comes from an earlier, interrupted cluster bootstrap', 4944],
+    ['do not halt on finding a log from an interrupted cluster bootstrap while voters are absent', 8217],
     ['lose no entry that witnesses have committed while a replica was catching up', 5435],
   ] as const) {
     const { replicas } = HISTORY_KINDS

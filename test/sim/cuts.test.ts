@@ -104,8 +104,9 @@ const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, 
 for (const [nodes, load, gapMs, stride, first] of CLUSTERS)
   describe(`a cluster of ${nodes} nodes with ${load}`, () => {
     for (const cuts of patterns(nodes).filter((_, i) => SEEDS > 1 || i % stride === first)) {
-      const name = cuts.length === 1 ? `from host ${cuts[0]!.join(' to ')}` : `between hosts ${cuts[0]!.join(' and ')}`
-      it(`reaches a stable membership under a lasting partial partition ${name}`, () => {
+      const name =
+        cuts.length === 1 ? `from host ${cuts[0]!.join(' to host ')}` : `between hosts ${cuts[0]!.join(' and ')}`
+      it(`reaches a stable membership while all packets ${name} are dropped`, () => {
         for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
           const { result, nodes: seen } = run(scenarioOf(seed, nodes, cuts, gapMs))
           const story = `seed ${seed}: ${JSON.stringify(seen)}`

@@ -39,12 +39,12 @@ for (const [name, network] of NETWORKS) {
       assertRing(watch({ nodes: 2, quorum: { quorum: { two_node: 1 } }, ...network }, [crash(0)], 1000), [2], 300)
     })
 
-    it('is removed just as quickly if others are killed too, or if the ring has C daemons', () => {
+    it('is removed within 0.3 s even if others are killed too, or if the ring has C daemons', () => {
       assertRing(watch({ nodes: 7, ...network }, [crash(2), crash(3), crash(4)], 1000), [1, 2, 6, 7], 300)
       assertRing(watch({ nodes: 5, passive: [0, 3, 4], ...network }, [crash(2)], 1000), [1, 2, 4, 5], 300)
     })
 
-    it('is removed just as quickly after each of several restarts', () => {
+    it('is removed within 0.3 s after each of several restarts', () => {
       const seen = watch({ nodes: 3, ...network }, [{ atMs: -9000, fault: crash(1, 500) }, crash(1)], 1000)
       assertRing(seen, [1, 3], 300)
     })
@@ -77,7 +77,7 @@ for (const [name, network] of NETWORKS) {
       assertRing(watch(ties, [crash(1)], 1000), [1], 300)
     })
 
-    it('causes no loss of quorum if another node fails at the same time, and one of them returns', () => {
+    it('causes no loss of quorum if a second node fails at the same time and one of the two returns', () => {
       const off: Fault = { kind: 'poweroff', host: 2, forMs: LONG }
       for (const restartMs of [200, 1000, 2500]) {
         for (const other of [off, crash(2), { atMs: 30, fault: crash(2) }]) {
@@ -88,7 +88,7 @@ for (const [name, network] of NETWORKS) {
       }
     })
 
-    it('causes no loss of quorum if one member misses the death notice while another is paused', () => {
+    it('causes no loss of quorum if one member misses the crash notification while another is paused', () => {
       const actions: Setting['actions'] = [[-1, ({ hosts }) => hosts[1]!.deathNotice!.setRecipients([1, 4])]]
       const pause: Fault = { kind: 'pause', host: 3, forMs: 7000, inputFirst: true }
       assert.deepEqual(
@@ -107,7 +107,7 @@ for (const [name, network] of NETWORKS) {
         assert.ok(!watch({ nodes, ...network }, faults, 25_000).lostQuorum.includes(1), `${nodes} nodes`)
     })
 
-    it('does not shorten the token plus consensus time that a paused node has to return, even with C daemons', () => {
+    it('does not cause a paused node to be removed before the token and consensus timeouts expire', () => {
       const pause: Fault = { kind: 'pause', host: 2, forMs: 8000, inputFirst: true }
       for (const passive of [[], [0], [0, 2, 4]]) {
         const seen = watch({ nodes: 5, passive, ...network }, [crash(1), pause], 15_000)
@@ -121,7 +121,7 @@ for (const [name, network] of NETWORKS) {
     })
   })
 
-  describe(`a death notice about a daemon that still runs, on the transport ${name}`, () => {
+  describe(`a false crash notification about a running daemon, on the transport ${name}`, () => {
     const send = (incarnation: number): NonNullable<Setting['actions']> => {
       const notice = new SimDeathNotice(2, incarnation)
       notice.setRecipients([1, 3])
@@ -172,7 +172,7 @@ describe('an idle ring with early removal of failed nodes', () => {
 })
 
 describe('a ring member that runs an older release', () => {
-  it('receives the probes and replies that stop it from removing a node behind a rejecting firewall', () => {
+  it('does not remove a live node whose firewall briefly rejects packets', () => {
     for (const passive of [[], [2, 3]]) {
       const reject: Fault = { kind: 'reject', host: 1, senders: [0, 2, 3], link: 0, forMs: 1000 }
       const seen = watch({ nodes: 4, older: [0], passive }, [reject], 10_000)
@@ -180,7 +180,7 @@ describe('a ring member that runs an older release', () => {
     }
   })
 
-  it('removes a killed node together with the members that receive its death notice', () => {
+  it('removes a killed node as quickly as the newer members, which are notified of the crash', () => {
     assertRing(watch({ nodes: 5, older: [0] }, [crash(2)], 1000), [1, 2, 4, 5], 300)
   })
 })
@@ -217,7 +217,7 @@ describe('a partial network partition among nodes with unequal votes', () => {
     })
   }
 
-  it('settles on the best set of nodes when one of them rejoins during the partition', () => {
+  it('still leaves the best-ranked set of nodes in the ring if a node rejoins during the partition', () => {
     const cases: [Setting, Fault[], returning: number, wanted: number[]][] = [
       [{ nodes: 3, quorum: { votes: { 1: 3, 3: 2 } } }, cuts([2, 3]), 3, [1, 3]],
       [{ nodes: 3, quorum: { votes: { 2: 0 } } }, cuts([2, 3]), 3, [1, 3]],
@@ -239,7 +239,7 @@ describe('a partial network partition among nodes with unequal votes', () => {
   })
 })
 
-describe('a death notice whose hash was announced in the Totem COMMIT state', () => {
+describe('a crash notification from a node that announced its authentication hash in the Totem COMMIT state', () => {
   it('removes the dead node from the membership', () => {
     assert.deepEqual(runSeed(206_903, { sick: true }).violations, [])
   })

@@ -13,7 +13,7 @@ describe('a simulator seed', () => {
     for (const seed of SEEDS) firstRuns.set(seed, runSeed(seed))
   })
 
-  it('reproduces every event of a run, even after a JSON round trip, and no node modifies received packets', () => {
+  it('reproduces every event of a run, even after its scenario is saved as JSON and reloaded', () => {
     for (const seed of SEEDS) {
       const copy = JSON.parse(JSON.stringify(generateScenario(seed))) as Scenario
       const result = runScenario(copy, { guardInput: true })
@@ -45,7 +45,7 @@ describe('a simulator seed', () => {
 })
 
 describe('the wraparound of sequence numbers', () => {
-  it('causes no violation on simulated rings that start shortly before it', () => {
+  it('breaks no protocol guarantee on simulated rings that start just below the maximum', () => {
     let wrapped = 0
     for (let seed = 800_001; seed <= 800_006; seed++) {
       let [before, after] = [false, false]

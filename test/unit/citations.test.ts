@@ -121,7 +121,8 @@ describe('citations of the specification in source comments', () => {
     ['(spec: folklore 3)', 'not understood: spec: folklore 3)'],
     ['(see totem 4.6)', 'not understood: totem 4.6)'],
   ] as const) {
-    it(`are reported if invalid: ${citation}`, () => assert.deepEqual(citationsIn(`// ${citation}`).faults, [fault]))
+    it(`are reported if they ${fault.startsWith('no such') ? 'name a missing section' : 'cannot be parsed'}, as in "${citation}"`, () =>
+      assert.deepEqual(citationsIn(`// ${citation}`).faults, [fault]))
   }
 })
 

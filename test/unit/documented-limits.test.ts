@@ -107,16 +107,20 @@ describe('the limits and defaults in the documentation', () => {
   }
 })
 
-describe('the check of documented limits reports', () => {
+describe('the check of documented limits against source constants reports', () => {
   for (const [title, text, problem] of [
     ['a wrong number', '65 536<!-- WAITING_COMMANDS_MAX -->', /says 65 536, but WAITING_COMMANDS_MAX is \d+/],
     ['a wrong unit', '8 ms<!-- HAND_OVER_MS -->', /says 8 ms/],
     ['a figure that is rounded wrongly', '3.5 s<!-- about 3630 -->', /says 3.5 s/],
     ['an unknown constant', '1<!-- NO_SUCH_LIMIT -->', /no constant is named/],
-    ['an ambiguous name', '1 s<!-- RETRY_MS -->', /name the file of RETRY_MS/],
-    ['a tag that follows no figure', '8 s or more<!-- HAND_OVER_MS -->', /no figure before/],
-    ['a default without a tag', '| key | default |\n|---|---|\n| a | 5 s |', /line 3: .* names no constant/],
-    ['a second limit without a tag', '| limit |\n|---|\n| 3 to 5<!-- 5 --> |', /names no constant/],
+    ['an ambiguous constant name', '1 s<!-- RETRY_MS -->', /name the file of RETRY_MS/],
+    ['a reference to a constant with no number before it', '8 s or more<!-- HAND_OVER_MS -->', /no figure before/],
+    [
+      'a default value that names no constant',
+      '| key | default |\n|---|---|\n| a | 5 s |',
+      /line 3: .* names no constant/,
+    ],
+    ['a second limit that names no constant', '| limit |\n|---|\n| 3 to 5<!-- 5 --> |', /names no constant/],
   ] as const) {
     it(title, () => assert.match(problemsOf(text).join(), problem))
   }

@@ -149,7 +149,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(stderr, /the result of lock is unknown: the cluster has not replied within 31 s/)
   })
 
-  it('rejects a mistyped IP address in a long-form amf.conf', async t => {
+  it('rejects a mistyped IP address in an amf.conf that uses the full SA Forum syntax', async t => {
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })
     await availability.settled('a')
     const folder = mkdtempSync(join(tmpdir(), 'corosync-load-'))
@@ -233,7 +233,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.equal((await run('swap', 'w')).code, 0)
   })
 
-  it('reports the result of a command on a name that only the explain command finds ambiguous', async () => {
+  it('locks a cluster by name even if the explain subcommand would find that name ambiguous', async () => {
     const { code, stdout } = await run('lock', 'c')
     assert.equal((await run('unlock', 'c')).code, 0)
     assert.equal(code, 0)

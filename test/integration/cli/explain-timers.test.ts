@@ -9,7 +9,7 @@ import { runTool } from '../../support/tools/run-tool.js'
 
 describe('the --watchdog option of corosync-explain', () => {
   for (const value of ['', '0', '-5', '1.5', '60s', '3601']) {
-    it(`refuses the invalid value '${value}'`, async () => {
+    it(`rejects the invalid timeout '${value}'`, async () => {
       assert.deepEqual(await runTool(explain, ['timers', '--watchdog', value]), {
         exit: '1',
         stdout: '',

@@ -344,7 +344,7 @@ describe('corosync-objctl on a node that uses the 1.x protocol', {
     assert.doesNotMatch(stdout, /^stats\./m)
   })
 
-  it('finds objects by their 1.x names, and omits the name of a nested object, as 1.4 does', async () => {
+  it('finds and prints nested objects by their 1.x names, as the 1.4 tool does', async () => {
     const members = await runTool(objctl, ['runtime.totem.pg.mrp.srp.members'])
     assert.match(members.stdout, /^runtime\.totem\.pg\.mrp\.srp\.7\.ip=r\(0\) ip\(127\.0\.0\.1\) $/m)
     assert.ok(members.stdout.split('\n').every(line => line === '' || line.startsWith('runtime.totem.pg.mrp.srp.7.')))

@@ -16,7 +16,7 @@ import { unless } from '../../support/requirements.js'
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-backup-${process.pid}-`
 
-describe('corosync-services backup and restore', () => {
+describe('the backup and restore commands of corosync-services', () => {
   const cases: readonly [command: 'backup' | 'restore', args: readonly string[], error: RegExp][] = [
     ['backup', [], /backup needs the name of a file/],
     ['backup', ['-'], /needs a regular file/],
@@ -29,7 +29,7 @@ describe('corosync-services backup and restore', () => {
     ['restore', ['a', '--node-id=0', '--cluster-name=c', '--state-dir=d'], /--node-id must be a number from 1/],
   ]
   for (const [command, args, error] of cases) {
-    it(`reject the arguments in '${command} ${args.join(' ')}'`, () =>
+    it(`reject the invalid command line '${[command, ...args].join(' ')}'`, () =>
       assert.rejects(backupCommand(command, args, '', { out: assert.fail, err: assert.fail }), error))
   }
 })
@@ -50,7 +50,7 @@ describe('corosync-services without a coordination server', { skip: unless('bind
     assert.equal(existsSync(path), false)
   })
 
-  it('backs up the state that clients hold, and restores it for a daemon or an embedded node', async t => {
+  it('backs up the state that connected clients replicate, and restores it for a daemon or an embedded node', async t => {
     const path = join(daemon.folder, 'backup')
     const client = await connect({ prefix: PREFIX })
     t.after(() => client.close())

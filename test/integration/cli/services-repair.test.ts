@@ -158,7 +158,7 @@ describe('the repair commands of corosync-services', { timeout: 600_000 }, () =>
     assert.match(`${authors}`, /^,,(admin,){5}user \d+ on node 1$/)
   })
 
-  it('each have their own help, while a single word is still parsed as a resource name', async t => {
+  it('each print their own usage for --help', async t => {
     const { node, local } = await start(t)
     const commands = (await local('--help')).out.match(/(?<=services )(job|session|key|node|credential) [a-z-]+/g)!
     for (const command of commands)
@@ -175,7 +175,7 @@ describe('the repair commands of corosync-services', { timeout: 600_000 }, () =>
     }
   })
 
-  it('run as the status page suggests them, whatever characters a name contains', async t => {
+  it('work when copied from the status page, whatever characters a resource name contains', async t => {
     const { site, node, admin, poison, hold } = await start(t)
     const suggested = (usage: ReturnType<typeof usageOf>, name?: string, ageMs = LONG_HELD_MS): string[] => {
       const { locks, queues } = withRepairCommands(usage, usage.locks!.rows[0]!.holders[0]!.since + ageMs)

@@ -228,7 +228,9 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
     return { daemon, cluster, serve }
   }
 
-  it('is not ready while the daemon is frozen, even if the tool has connected', { timeout: WAIT_MS }, async t => {
+  it('is not reported as ready while the daemon is frozen, even if a connection succeeds', {
+    timeout: WAIT_MS,
+  }, async t => {
     const daemon = await SingleDaemon.start(`corosync-services-frozen-${process.pid}-`)
     t.after(() => daemon.end())
     await daemon.child.until(READY)
@@ -269,7 +271,7 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
     assert.equal(await value, 1)
   })
 
-  it('shows that the feature level is held back, and raises it on --finalize-upgrade', async t => {
+  it('reports that newer protocol features are held back, and enables them on --finalize-upgrade', async t => {
     const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
     assert.match((await daemon.call(servicesTool, '--versions')).stderr, /no coordination server/)
     await serve()
@@ -300,7 +302,7 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
     )
   })
 
-  it('takes over the state directories from the availability agent', async t => {
+  it('takes over the stored state that the availability agent was serving until then', async t => {
     const { daemon, cluster, serve } = await host(t, 'agent', 'amf {\nmode: enabled\n}')
     // --ready covers only the services that the agent has started so far.
     await until('the agent', WAIT_MS, async () =>

@@ -38,7 +38,7 @@ describe('corosync-node', () => {
       assert.throws(() => parseStandaloneOptions(line.split(' ')), message, line)
   })
 
-  it('has option-name substitutions only for phrases that still occur in library errors', () => {
+  it('has no stale entries in its table for rewording library errors', () => {
     const root = new URL('../../../../src/', import.meta.url)
     const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
     const text = files
@@ -164,7 +164,7 @@ describe('corosync-node', () => {
     assert.match(node.stderr, /^corosync-node: cannot close the lock file$/m)
   })
 
-  it('keeps its data private and durable on both engines, and locks its state directory', async t => {
+  it('keeps its state directory private, durable and locked, with or without native modules', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
     const count = async (): Promise<number> => {
@@ -196,7 +196,7 @@ describe('corosync-node', () => {
 })
 
 describe('the server that a command-line tool connects to', () => {
-  it('is taken from the options that precede the wrapped command', () => {
+  it('is taken from the options of the tool, not from those of the command that it runs', () => {
     assert.deepEqual(splitTargetOptions('--server a,b lock --s --server=c x -- cmd --server d'.split(' ')), {
       args: 'lock --s x -- cmd --server d'.split(' '),
       given: { servers: ['a', 'b', 'c'] },

@@ -74,7 +74,7 @@ async function expectValue(client: Cluster, value: string | undefined): Promise<
 const expectEmpty = (client: Cluster) => expectValue(client, undefined)
 
 describe('a host with coordination state on disk', { skip: unless('binding') }, () => {
-  it('refuses to serve empty state from a client, from memory or from another directory, unless forced', async t => {
+  it('refuses to start again with empty state, unless recovery is forced', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     await run(['--state-dir', data], store)
     for (const options of [['--memory-only'], ['--state-dir', join(daemon.folder, 'typo')]]) {
@@ -95,7 +95,7 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
     assert.equal(existsSync(marker), false)
   })
 
-  it('is recognised after a live restore, and even if its marker file is missing or damaged', async t => {
+  it('detects that state after a restore, and even if the file that records its location is damaged', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     const backup = join(daemon.folder, 'backup')
     await run(undefined, client => store(client).then(() => client.backup(backup)))
@@ -136,7 +136,7 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
     await run([], expectBlocked)
   })
 
-  it('refuses an unusable explicit directory, but runs in memory if the default one is unusable', async t => {
+  it('refuses an unusable configured state directory, but runs in memory if the default is unusable', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     mkdirSync(data)
     for (const name of ['data', 'state']) writeFileSync(join(daemon.folder, name, 'services-shop-7'), '')

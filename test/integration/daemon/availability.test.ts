@@ -155,7 +155,7 @@ describe('a daemon that manages applications', { skip, timeout: 300_000 }, () =>
     assert.notEqual(watching.stderr, '')
   })
 
-  it('may start after "corosync-amf maintenance off", which waits for it until a timeout', async t => {
+  it('is awaited, up to a timeout, by a "corosync-amf maintenance off" issued before it starts', async t => {
     const env = { COROSYNC_IPC_PREFIX: PREFIX, COROSYNC_SERVICES_SOCKET: '' }
     const off = (seconds: string) =>
       new Child(process.execPath, [AMF, 'maintenance', 'off', '--timeout', seconds], { env })

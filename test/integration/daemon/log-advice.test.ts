@@ -38,12 +38,12 @@ describe('a daemon with the logging options fileline and function_name', { skip 
 
 describe('packets of another protocol version', { skip }, () => {
   for (const [title, totem, capture, wire] of [
-    ['udpu', 'block_unlisted_ips: no', 'legacy24-crypto-aes128-sha512-2n', '2.4'],
-    ['udpu, from an unlisted address', '', 'legacy14-secauth-nss-2n', '1.4'],
-    ['knet', 'transport: knet', 'legacy24-udpu-member-2n', '2.4'],
-    ['wire 1.4', 'wire: 1.4\nsecauth: off', 'legacy24-udpu-member-2n', '2.4'],
+    ['a udpu node', 'block_unlisted_ips: no', 'legacy24-crypto-aes128-sha512-2n', '2.4'],
+    ['a udpu node that does not list the sender', '', 'legacy14-secauth-nss-2n', '1.4'],
+    ['a knet node', 'transport: knet', 'legacy24-udpu-member-2n', '2.4'],
+    ['a node on the 1.4 protocol', 'wire: 1.4\nsecauth: off', 'legacy24-udpu-member-2n', '2.4'],
   ] as const) {
-    it(`make a node that uses ${title} log the advice to set wire: ${wire}`, async t => {
+    it(`cause ${title} to suggest the setting "wire: ${wire}" in its log`, async t => {
       const { folder, child } = await started(t, {
         totem,
         node: 'name: seven\n}\nnode {\nnodeid: 8\nname: eight\nring0_addr: 127.0.0.8',

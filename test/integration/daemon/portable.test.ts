@@ -163,7 +163,7 @@ describe('the daemon on the portable (pure JavaScript) engine', { concurrency: 2
     await until('the lock to be removed', WAIT_MS, () => !existsSync(`${site.pidFile}.lock`) || undefined)
   })
 
-  it('reloads, keeps flight data, and runs the status and coordination servers', async t => {
+  it('supports reloads, the flight recorder, and the status and coordination servers', async t => {
     const site = await createSite(t)
     const status = `127.0.0.1:${await freePort()}`
     const system = `status_listen: ${status}`

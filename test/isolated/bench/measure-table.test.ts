@@ -47,7 +47,7 @@ describe('a benchmark run', () => {
     assert.match(two, KEPT)
   })
 
-  it('keeps the remaining old figures if it measures only some', async () => {
+  it('keeps the old figures on the performance page that it has not measured again', async () => {
     const { reason, one, two } = await measured('write("one"); console.error("no ring of 2.4"); process.exitCode = 1')
     assert.equal(reason, 'no ring of 2.4')
     assert.equal(one, 'new')

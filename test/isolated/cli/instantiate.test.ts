@@ -20,16 +20,16 @@ describe('openais-instantiate', () => {
     assert.equal(String(await answer), 'alive -h a\n')
   })
 
-  for (const [args, status, message] of [
-    [['/bin/sh', '-c', 'exit 0'], '0', /^$/],
-    [['/bin/sh', '-c', 'exit 7'], '7', /sh exited with status 7/],
-    [['/bin/sh', '-c', 'kill -9 $$'], '137', /killed by SIGKILL/],
-    [['sh'], '2', /cannot start sh: No such file/],
-    [['/'], '13', /Permission denied/],
-    [['/dev/null/x'], '20', /Not a directory/],
-    [[], '1', /^usage/],
+  for (const [args, status, message, when] of [
+    [['/bin/sh', '-c', 'exit 0'], '0', /^$/, 'the launched program succeeds'],
+    [['/bin/sh', '-c', 'exit 7'], '7', /sh exited with status 7/, 'the launched program exits with 7'],
+    [['/bin/sh', '-c', 'kill -9 $$'], '137', /killed by SIGKILL/, 'the launched program is killed by SIGKILL'],
+    [['sh'], '2', /cannot start sh: No such file/, 'the program is given without a path'],
+    [['/'], '13', /Permission denied/, 'the program to launch is a directory'],
+    [['/dev/null/x'], '20', /Not a directory/, 'the path of the program leads through a file'],
+    [[], '1', /^usage/, 'no program is given'],
   ] as const) {
-    it(`exits with status ${status} for the arguments '${args.join(' ')}'`, async () => {
+    it(`exits with status ${status} if ${when}`, async () => {
       const { exit, stderr } = await runTool(
         (given, terminal) => openaisInstantiate(given, terminal, 600_000),
         [...args],

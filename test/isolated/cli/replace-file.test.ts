@@ -71,7 +71,7 @@ const WRITERS: readonly (readonly [name: string, write: (path: string) => unknow
 describe('on a full disk', () => {
   for (const [name, write] of WRITERS)
     for (const room of [0, 3])
-      it(`${name} keeps the old file if only ${room} bytes can be written`, async t => {
+      it(`${name} keeps the old file if ${room === 0 ? 'no' : `only ${room}`} bytes of the new one can be written`, async t => {
         writeFileSync(file, 'the old contents')
         fillDisk(t, room)
         try {

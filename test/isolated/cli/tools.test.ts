@@ -48,7 +48,7 @@ after(() => {
 })
 
 for (const file of ['01-usage', '02-no-daemon']) {
-  describe(`the comparison of our command-line tools with the C tools (recording ${file})`, () => {
+  describe(`the comparison of the TypeScript tools with the C tools ${file === '01-usage' ? 'on usage and argument errors' : 'without a running daemon'}`, () => {
     const blocks = blocksOf(file)
     it('covers at least 20 commands', () => assert.ok(blocks.length >= 20))
     for (const { command, exit, stdout, stderr } of blocks) {

@@ -214,7 +214,7 @@ ver: 1
     ['throw', 'thrown by the test'],
     ['reject', 'rejected by the test'],
   ] as const) {
-    it(`exits with 15 and dumps flight data when its main thread fails (${act})`, async () => {
+    it(`exits with 15 and dumps flight data when its main thread has an ${act === 'throw' ? 'uncaught exception' : 'unhandled rejection'}`, async () => {
       const daemon = run(rash, ['-f', '-c', configuration()], { ACT: act })
       await daemon.until(/acting/)
       assert.equal((await daemon.ended).code, 15)

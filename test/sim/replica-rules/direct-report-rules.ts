@@ -10,28 +10,32 @@ const TRANSFER: History = 'acknowledgements fall back to the ring during a state
 
 export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, history: History, change: Change])[] = [
   [
-    'ring-ordered disk acknowledgements are deferred although a C daemon gets no direct ones',
+    'disk acknowledgements through the ring are delayed although a C daemon can receive no others',
     'acknowledgements fall back to the ring if a member runs the C daemon',
     skip('direct-reports-need-this-release'),
   ],
-  ['direct disk acknowledgements stay enabled during a state transfer', TRANSFER, skip('steady-needs-all-holders')],
   [
-    'direct disk acknowledgements stay enabled during a change of voters',
+    'point-to-point disk acknowledgements stay enabled during a state transfer',
+    TRANSFER,
+    skip('steady-needs-all-holders'),
+  ],
+  [
+    'point-to-point disk acknowledgements stay enabled during a change of voters',
     'acknowledgements fall back to the ring during a change of voters',
     force('steady-needs-secured-changes', true),
   ],
   [
-    'direct disk acknowledgements are sent even while the term is not stable',
+    'point-to-point disk acknowledgements are sent even while the term is not stable',
     TRANSFER,
     force('unsteady-term-orders-reports', true),
   ],
   [
-    'direct disk acknowledgements are counted even while the term is not stable',
+    'point-to-point disk acknowledgements are counted even while the term is not stable',
     'a direct acknowledgement that arrives during a change of voters is ignored',
     skip('direct-report-needs-steady-term'),
   ],
   [
-    'a term or voter change is acknowledged directly instead of through the ring',
+    'a change of term or voters is acknowledged point-to-point instead of through the ring',
     'a replica with a slow disk acknowledges the start of a term through the ring',
     skip('changes-are-reported-in-order'),
   ],
@@ -41,11 +45,15 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     rewrite('record-is-not-safe-yet', '{ $it; this.#commitDirect() }'),
   ],
   [
-    'the log checksum in a direct disk acknowledgement is ignored',
+    'the log checksum in a point-to-point disk acknowledgement is ignored',
     'an acknowledgement with a different log checksum is ignored',
     force('direct-report-must-match-log', true),
   ],
-  ['a direct disk acknowledgement stays valid after a disk error', DISK_ERROR, skip('withdrawal-voids-direct-reports')],
+  [
+    'a point-to-point disk acknowledgement stays valid after a disk error',
+    DISK_ERROR,
+    skip('withdrawal-voids-direct-reports'),
+  ],
   ['the announcement of a disk error is deferred', DISK_ERROR, skip('withdrawal-is-ordered')],
   [
     'a delayed disk acknowledgement overrides one that covers more of the log',
@@ -53,12 +61,12 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     set('longest-direct-report-counts', 'true'),
   ],
   [
-    'direct and ring-ordered disk acknowledgements do not add up to a majority',
+    'point-to-point and ring-ordered disk acknowledgements are not added up for a majority',
     'one acknowledgement through the ring and one direct one add up to a majority',
     skip('ordered-and-direct-reports-add-up'),
   ],
   [
-    "a direct disk acknowledgement is counted as one of the view's ordered messages",
+    "a point-to-point disk acknowledgement is counted as one of the view's ordered messages",
     "a late direct acknowledgement is not confirmed as one of the view's ordered messages",
     skip('direct-report-has-no-place'),
   ],
@@ -78,7 +86,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     set('new-entry-awaits-reports', '0'),
   ],
   [
-    'direct disk acknowledgements count only after every member has sent a checksum',
+    'point-to-point disk acknowledgements count only after every member has sent a checksum',
     'a replica counts them even if a frozen peer has sent no log checksum',
     rewrite('steady-needs-all-holders', '{ $it; if (!context.comparison.areAllComparing) return false }'),
   ],
@@ -88,12 +96,12 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     rewrite('unsteady-replica-requests-reports', '{ $it; if (!this.#direct.isSteady) return false }'),
   ],
   [
-    'a late disk acknowledgement causes a takeover although no write waits for it',
+    'a late disk acknowledgement causes a leader change although no write waits for it',
     'a stalled disk causes a takeover only when a write waits for it',
     skip('committed-write-needs-no-takeover'),
   ],
   [
-    'a failed disk is treated as merely slow, and causes no takeover',
+    'a failed disk is treated as merely slow, and causes no leader change',
     'a failed disk causes a takeover even if no write is pending',
     set('withdrawn-report-allows-takeover', 'true'),
   ],
@@ -108,7 +116,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     force('ordered-direct-report-is-not-repeated', true),
   ],
   [
-    'a log that commits in memory sends needless direct disk acknowledgements',
+    'a log that commits in memory sends needless point-to-point disk acknowledgements',
     'an in-memory commit sends only its command, plus one acknowledgement a second',
     set('memory-commits-need-no-direct-report', '$1'),
   ],
@@ -118,7 +126,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     skip('flush-requests-reports'),
   ],
   [
-    'a probe of the voters waits for the periodic disk acknowledgements',
+    'a liveness check of the voters needlessly waits for the periodic disk acknowledgements',
     'a probe of the voters requests their acknowledgements only once',
     skip('probe-requests-reports'),
   ],

@@ -18,12 +18,12 @@ export const BROKEN_DIVERGENCE_RULES: readonly (readonly [words: string, history
   ['a log checksum mismatch during a running term is ignored', IN_MEMORY, skip('difference-restarts-election')],
   ['a snapshot silently overwrites a diverged log', IN_MEMORY, force('conflict-stops-transfer', false)],
   [
-    'uncommitted entries are never compared',
+    'uncommitted log entries are never compared between replicas',
     'two equal logs outvote a third whose differing entries are not known to be committed',
     set('better-log-has-committed-entries', '$1'),
   ],
   [
-    'a diverged minority keeps its term when a majority joins later',
+    'a minority with a diverged log keeps its term when the majority joins later',
     'two equal logs outvote a third that belongs to the running term',
     skip('late-conflict-restarts-election'),
   ],
@@ -33,7 +33,7 @@ export const BROKEN_DIVERGENCE_RULES: readonly (readonly [words: string, history
     skip('divergence-outlasts-restart'),
   ],
   [
-    'a diverged log is outvoted only if a majority can compare it directly',
+    'a diverged log is overruled only if a majority of replicas can compare it with their own',
     'a majority continues although only one of its replicas can compare the third',
     set('later-term-outvotes-diverged-log', '() => false'),
   ],

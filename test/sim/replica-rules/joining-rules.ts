@@ -26,27 +26,27 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
     change: force('rejoin-needs-new-view', false),
   },
   {
-    words: 'a replica joins a view through a HELLO message from before its queue overflowed',
+    words: 'a replica joins a view on the basis of a join request from before its message queue overflowed',
     history: 'a replica that rejoins after a queue overflow enters no view from before the overflow',
     change: skip('view-needs-hello-since-join'),
   },
   {
-    words: 'a snapshot after a takeover rolls the state machine back',
+    words: 'a snapshot after a leader change rolls the state machine back',
     history: 'a replica keeps a committed write even if the node that took over does not know of the commit',
     change: force('takeover-keeps-applied-entries', false),
   },
   {
-    words: 'a never-used state on disk replaces a newer in-memory state',
+    words: 'an initial state on disk that was never used replaces a newer in-memory state',
     history: 'an interrupted first start does not replace the state that the others have created since',
     change: force('empty-directories-start-era', false),
   },
   {
-    words: 'a state directory that was reused for a newer state votes for the old, unused state',
+    words: 'a replica votes for an old, unused state although its directory has since held a newer one',
     history: 'an interrupted first start does not replace the state that the others have created since',
     change: force('reused-directory-abstains', false),
   },
   {
-    words: 'a snapshot receiver counts only the replicas that the snapshot sender knew of',
+    words: 'a replica that installs a snapshot overlooks replicas that the sender did not know of',
     history: 'a new replica counts an up-to-date peer that the sender of its snapshot did not know of',
     change: force('matching-follower-is-holder', false),
   },
@@ -66,12 +66,12 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
     change: force('arriving-member-is-not-absent', false),
   },
   {
-    words: "an excluded replica cedes its node's vote to a replica without a log",
+    words: "a replica that is excluded from a term leaves its node's vote to a replica without a log",
     history: 'a replica keeps its state while a second replica on its node has not yet joined a term',
     change: force('idle-sibling-takes-no-vote', true),
   },
   {
-    words: 'an excluded replica abstains because of an outdated start-of-term message',
+    words: 'a replica that was excluded from a term does not vote because of an outdated message',
     history: 'an excluded replica keeps its state when a start-of-term message of an earlier view arrives',
     change: skip('outdated-opening-takes-no-vote'),
   },

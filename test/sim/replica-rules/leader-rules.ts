@@ -19,12 +19,12 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
     force('waiting-replicas-send-heartbeats', false),
   ],
   [
-    'a silent member is timed out only if it is known to have the log',
+    'an unresponsive replica is timed out only if it is known to have the log',
     'a term ends when all replicas with its log have exited, even if a new member is frozen',
     set('silent-member-may-lead', 'undefined'),
   ],
   [
-    'the node of an excluded replica counts as partitioned',
+    'a node counts as partitioned because its replica is excluded from the term',
     'the locks stay in service while the other nodes restart in turn',
     rewrite('exclusion-keeps-certainty', 'this.#continuousPeers.cameAlong(along)'),
   ],

@@ -102,69 +102,90 @@ function decodeMulticast(read: typeof cpg.readCpgMcast) {
   }
 }
 
+/** The kinds of `LEGACY_SAMPLES`, for test titles. */
+const LEGACY_NAMES: Readonly<Record<string, string>> = {
+  mcast: 'multicast message',
+  merge: 'merge detect message',
+  join: 'join message',
+  leave: 'leave message',
+  commit: 'commit token',
+  'full commit': 'filled-in commit token',
+  cancel: 'token hold cancel message',
+  'token with request': 'token with a retransmit request',
+}
+
 export const DECODERS: readonly Decoder[] = [
   ...LEGACY_SAMPLES.map(({ generation, kind, bytes }): Decoder => {
     const wire = legacy[generation]
     const decode = (buf: Uint8Array, off: number, len: number) => decodeWith(wire, buf, off, len)
     const payload = kind === 'mcast' ? { payloadAt: wire.mcastHeaderLength } : {}
-    return { name: `${kind} of ${generation}`, sample: bytes, decode, ...payload }
+    return { name: `corosync ${generation} ${LEGACY_NAMES[kind] ?? kind}`, sample: bytes, decode, ...payload }
   }),
-  { name: 'orf_token', sample: samples.TOKEN, decode: decodeTotem },
-  { name: 'mcast', sample: samples.MCAST, payloadAt: samples.MCAST_HEADER_LENGTH, decode: decodeTotem },
-  { name: 'memb_merge_detect', sample: samples.MERGE_DETECT, decode: decodeTotem },
-  { name: 'memb_join', sample: samples.JOIN, decode: decodeTotem },
-  { name: 'memb_join, other byte order', sample: samples.JOIN_BIG_ENDIAN, decode: decodeTotem },
-  { name: 'leave', sample: samples.LEAVE, decode: decodeTotem },
-  { name: 'memb_commit_token', sample: samples.COMMIT_TOKEN, decode: decodeTotem },
-  { name: 'token_hold_cancel', sample: samples.HOLD_CANCEL, decode: decodeTotem },
-  { name: 'packet', sample: samples.MCAST.subarray(samples.MCAST_HEADER_LENGTH), decode: decodePacket },
+  { name: 'corosync 3 token', sample: samples.TOKEN, decode: decodeTotem },
   {
-    name: 'group header',
+    name: 'corosync 3 multicast message',
+    sample: samples.MCAST,
+    payloadAt: samples.MCAST_HEADER_LENGTH,
+    decode: decodeTotem,
+  },
+  { name: 'corosync 3 merge detect message', sample: samples.MERGE_DETECT, decode: decodeTotem },
+  { name: 'corosync 3 join message', sample: samples.JOIN, decode: decodeTotem },
+  { name: 'big-endian corosync 3 join message', sample: samples.JOIN_BIG_ENDIAN, decode: decodeTotem },
+  { name: 'corosync 3 leave message', sample: samples.LEAVE, decode: decodeTotem },
+  { name: 'corosync 3 commit token', sample: samples.COMMIT_TOKEN, decode: decodeTotem },
+  { name: 'corosync 3 token hold cancel message', sample: samples.HOLD_CANCEL, decode: decodeTotem },
+  {
+    name: 'packet of the Totem process group layer',
+    sample: samples.MCAST.subarray(samples.MCAST_HEADER_LENGTH),
+    decode: decodePacket,
+  },
+  {
+    name: 'Totem group header',
     sample: samples.MCAST.subarray(samples.MCAST_HEADER_LENGTH + 10, samples.BARRIER_OFFSET),
     decode: (buf, off, len) =>
       pg.checkGroupHeader(buf, off, len, LITTLE) >= 0 && pg.addressesGroup(buf, off, pg.GROUP_SYNC, LITTLE),
   },
   {
-    name: 'barrier',
+    name: 'service synchronisation barrier',
     sample: samples.MCAST.subarray(samples.BARRIER_OFFSET),
     decode: (buf, off, len) => sync.readBarrier(buf, off, len, LITTLE, barrier),
   },
   {
-    name: 'service build',
+    name: 'service list of the synchronisation protocol',
     sample: samples.SERVICE_BUILD,
     decode: (buf, off, len) => sync.readServiceBuild(buf, off, len, LITTLE, build),
   },
   {
-    name: 'service header',
+    name: 'service message header',
     sample: samples.CPG_MCAST,
     decode: (buf, off, len) => checkServiceMessage(buf, off, len, LITTLE) >= 0,
   },
   {
-    name: 'cpg procjoin',
+    name: 'CPG join message',
     sample: samples.CPG_PROC_JOIN,
     decode: (buf, off, len) => cpg.readCpgProc(buf, off, len, LITTLE) !== undefined,
   },
   {
-    name: 'cpg joinlist',
+    name: 'CPG list of joined processes',
     sample: samples.CPG_JOIN_LIST,
     // Its length is checked with its header.
     decode: (buf, off, len) =>
       checkServiceMessage(buf, off, len, LITTLE) >= 0 && cpg.readCpgJoinList(buf, off, len, LITTLE) !== undefined,
   },
-  { name: 'cpg mcast', sample: samples.CPG_MCAST, decode: decodeMulticast(cpg.readCpgMcast) },
-  { name: 'cpg partial mcast', sample: samples.CPG_PARTIAL_MCAST, decode: decodeMulticast(cpg.readCpgPartialMcast) },
+  { name: 'CPG multicast message', sample: samples.CPG_MCAST, decode: decodeMulticast(cpg.readCpgMcast) },
+  { name: 'CPG message fragment', sample: samples.CPG_PARTIAL_MCAST, decode: decodeMulticast(cpg.readCpgPartialMcast) },
   {
-    name: 'cpg downlist',
+    name: 'CPG list of departed nodes',
     sample: samples.CPG_DOWN_LIST,
     decode: (buf, off, len) => cpg.readCpgDownList(buf, off, len, LITTLE) !== undefined,
   },
   {
-    name: 'cpg downlist of old',
+    name: 'CPG list of departed nodes in the old format',
     sample: samples.CPG_DOWN_LIST_OLD,
     decode: (buf, off, len) => cpg.readCpgDownListOld(buf, off, len, LITTLE) !== undefined,
   },
   {
-    name: 'cmap mcast',
+    name: 'cmap cluster message',
     sample: samples.CMAP_MCAST,
     decode: (buf, off, len) => readCmapMcast(buf, off, len, LITTLE) !== undefined,
   },

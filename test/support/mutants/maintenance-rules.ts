@@ -8,17 +8,17 @@ const ORDERED = /(instantiate|terminate|cleanup) of .* in maintenance mode/
 
 export const MAINTENANCE_RULES: readonly BrokenRule[] = [
   {
-    words: 'an expired lease counts as a stop in maintenance mode',
+    words: 'a service in maintenance mode counts as stopped when the lease of its node expires',
     change: skip('held-unit-is-not-released'),
     fault: UNLEASED,
   },
   {
-    words: 'a clean leave counts as a stop in maintenance mode',
+    words: 'a service in maintenance mode counts as stopped when its node leaves cleanly',
     change: rewrite('clean-leave-proves-nothing', 'for (const [dn] of this.#nodesOf(owner)) this.stopped(dn)'),
     fault: UNLEASED,
   },
   {
-    words: 'leases are enforced again before the probes that end maintenance mode',
+    words: 'node leases are enforced after maintenance mode before the services have been probed',
     change: set('held-until-probed', "mode.phase !== 'ending'"),
     fault: UNLEASED,
   },
@@ -28,12 +28,12 @@ export const MAINTENANCE_RULES: readonly BrokenRule[] = [
     fault: UNLEASED,
   },
   {
-    words: 'a late report is counted for the next phase of maintenance mode',
+    words: 'a late reply from a node is counted for the next phase of maintenance mode',
     change: force('maintenance-report-is-current', true),
     fault: /runs without a lease|the guard would stop/,
   },
   {
-    words: 'maintenance mode begins before the guard processes have confirmed it',
+    words: 'maintenance mode begins before the process supervisors have confirmed it',
     change: set('maintenance-awaits-guards', "phase === 'beginning'"),
     fault: /the guard would stop/,
   },

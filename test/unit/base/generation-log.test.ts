@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { GenerationLog, SECAUTH_PACKETS } from '../../../src/base/generation-log.js'
+import { captureTitle } from '../../support/captures/capture-titles.js'
 import { securedDatagrams } from '../../support/captures/legacy-captures.js'
 
 /** The log of a node that receives one of these packets every `intervalMs`. */
@@ -27,7 +28,7 @@ describe('the log advice about packets of an older protocol version', () => {
     ['legacy14-secauth-sober128-2n', '1.4', '2.4'],
     ['legacy14-secauth-nss-2n', '1.4', '2.4'],
   ] as const) {
-    it(`suggests wire: ${wire} for the capture ${name}, unless this node already uses that protocol`, () => {
+    it(`suggests the setting "wire: ${wire}", unless it is already set, for ${captureTitle(name)}`, () => {
       const packets = captured(name)
       for (const own of ['3', other]) assert.deepEqual(advice(logOf(own, packets)), [`wire: ${wire}`])
       assert.deepEqual(logOf(wire, packets), [])
@@ -50,7 +51,7 @@ describe('the log advice about packets of an older protocol version', () => {
 
 describe('no advice about the protocol version is logged for', () => {
   for (const name of ['knet-aes256-sha256-2n', 'knet-none-2n', 'udpu-join-leave']) {
-    it(name, () => assert.deepEqual(logOf('3', captured(name)), []))
+    it(captureTitle(name), () => assert.deepEqual(logOf('3', captured(name)), []))
   }
 
   it('padded datagrams of unrelated software', () => {

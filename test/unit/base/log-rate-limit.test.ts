@@ -52,7 +52,7 @@ describe('the per-sender log rate limiter', () => {
     assert.equal(lines.length - before, 2)
   })
 
-  it('bounds the output under spoofed senders, and still logs senders that it already knew', () => {
+  it('limits its output under a flood of spoofed senders, and still logs senders that it already knew', () => {
     const packets = (packet: number) => (packet % 100 === 0 ? 'peer' : `invented ${packet}`)
     const lines = tell(packets, 100, DAY / 24)
     assert.ok(lines.length < 400, `${lines.length} lines in an hour`)

@@ -27,20 +27,20 @@ describe('README.md', () => {
     ['commit', /commit \w+/, 'commit 00000000'],
     ['machine', /Linux /, 'Linux 0.'],
   ] as const)
-    it(`is not generated if one of its tables is from another ${what}`, () => {
+    it(`is not regenerated if the benchmark tables that it quotes do not come from the same ${what}`, () => {
       for (const place of README_PLACES) {
         const mixed = withMeasured(page, place, measuredText(page, place)!.replace(pattern, other))
         assert.throws(() => readmeFigures(mixed), /is from another run/, place)
       }
     })
 
-  it('is not generated if a table lacks a row that it quotes', () => {
+  it('is not regenerated if a benchmark table lacks a row that it quotes', () => {
     const partial = page.replace(/^\| 64 clients: writes.*\n/m, '')
     assert.throws(() => readmeFigures(partial), /has no figure for '64 clients: writes/)
   })
 })
 
-describe('the chart of the sick-node benchmark', () => {
+describe('the chart of the faulty-node benchmark', () => {
   it('shows the recorded figures, with none missing', () => {
     assert.equal(text(CHART_FILE), sickChart(page))
     assert.doesNotMatch(sickChart(page), /not measured/)

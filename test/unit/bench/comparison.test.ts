@@ -77,7 +77,7 @@ describe('the benchmark analysis of an injected fault', () => {
   })
 })
 
-describe('the verdict of the benchmark against the C daemon', () => {
+describe('the pass/fail check of the benchmark against the C daemon', () => {
   const worse = (rounds: Partial<Outcome>[], ofC: Partial<Outcome>) =>
     worseMeasures(
       rounds.map(round => ({ ...UNHARMED, ...round })),
@@ -97,8 +97,20 @@ describe('the verdict of the benchmark against the C daemon', () => {
     ['megabytesPerSecond', 2, 1.7, 1.69],
     ['longestWaitMs', 1000, 2500, 2501],
   ]
+  const units: Partial<Record<keyof Outcome, string>> = {
+    membersLost: 'lost member',
+    noQuorumMs: 'ms without quorum',
+    twoQuorateMs: 'ms of split brain',
+    victimNotifiedMs: 'ms until the faulty node is notified',
+    victimRemovedMs: 'ms until the faulty node is removed',
+    stalledMs: 'ms of stalled traffic',
+    recoveredMs: 'ms of recovery time',
+    worstNoQuorumMs: 'ms without quorum on the worst node',
+    megabytesPerSecond: 'MB/s of throughput',
+    longestWaitMs: 'ms as the longest wait',
+  }
   for (const [key, ofC, atMargin, beyond] of margins) {
-    it(`accepts a ${key} of ${atMargin} when the C daemon has ${ofC}, but rejects ${beyond}`, () => {
+    it(`accepts ${atMargin} ${units[key]}, but not ${beyond}, if the result of the C daemon is ${ofC}`, () => {
       assert.deepEqual(worse([{ [key]: atMargin }], { [key]: ofC }), [])
       assert.deepEqual(worse([{ [key]: beyond }], { [key]: ofC }), [key])
     })
@@ -109,7 +121,7 @@ describe('the verdict of the benchmark against the C daemon', () => {
     assert.deepEqual(worseMeasures([late], [{ ...UNHARMED, recoveredMs: 3000 }], true), [])
   })
 
-  it('tolerates low throughput in one round of three, but not a lost member', () => {
+  it('tolerates low throughput in one of three benchmark rounds, but never a lost member', () => {
     const good = { megabytesPerSecond: 2 }
     assert.deepEqual(worse([{ megabytesPerSecond: 1, membersLost: 1 }, good, good], good), ['membersLost'])
   })
@@ -126,7 +138,7 @@ describe('a result row of the benchmark against the C daemon', () => {
     })),
   })
 
-  it('accepts time without quorum only if the C daemon has a split brain for that time', () => {
+  it('accepts extra time without quorum only if the C daemon spends that time in a split brain', () => {
     const ofC = { ...UNHARMED, twoQuorateMs: 9000 }
     const table = (worstNoQuorumMs: number) => comparisonTable([row(ofC, { ...UNHARMED, worstNoQuorumMs }, ofC, ofC)])
     assert.match(table(9000), /less split brain \|$/)

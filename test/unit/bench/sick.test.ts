@@ -1,4 +1,4 @@
-// How the sick-node benchmark plans its trials, and turns the times of writes into figures and verdicts.
+// How the faulty-node benchmark plans its trials, and turns the times of writes into figures and verdicts.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -14,7 +14,7 @@ function result(system: string, fault: string, figures: Partial<Figures>, victim
   return { system, fault, nodes: 3, victim, outcome }
 }
 
-describe('the write stalls in the sick-node benchmark', () => {
+describe('the write stalls in the faulty-node benchmark', () => {
   const figures = (text: string) => {
     const { stalledMs, longestMs } = stallsOf(parseWrites(text), { fromMs: 1000, untilMs: 5000 })
     return [stalledMs, longestMs]
@@ -29,8 +29,8 @@ describe('the write stalls in the sick-node benchmark', () => {
   })
 })
 
-describe('the trial plan of the sick-node benchmark', () => {
-  it('covers every table cell in its first pass, and makes each node the faulty one once', () => {
+describe('the trial plan of the faulty-node benchmark', () => {
+  it('covers every cell of the result table in its first pass, and injects the fault on each node once', () => {
     const passes = planPasses(SYSTEMS, SICK_FAULTS, [3, 5], [1, 2, 3, 4, 5])
     assert.equal(passes[0]!.length, SYSTEMS.length * SICK_FAULTS.length * 2)
     const names = passes.flat().map(idOf).map(trialName)
@@ -40,7 +40,7 @@ describe('the trial plan of the sick-node benchmark', () => {
   })
 })
 
-describe('the targets of the sick-node benchmark', () => {
+describe('the targets of the faulty-node benchmark', () => {
   const ofC = [result('c', 'stutter', { stalledMs: 5000 }), result('c', 'freeze', { longestMs: 8000 })]
   const limits: [system: string, fault: string, keyof Figures, limit: number][] = [
     ['ours', 'loss-10', 'stalledMs', 200],
@@ -53,14 +53,31 @@ describe('the targets of the sick-node benchmark', () => {
     ['ours', 'stutter', 'stalledMs', 7500],
     ['ours', 'freeze', 'longestMs', 10_000],
   ]
+  const words: Record<string, string> = {
+    ours: 'the TypeScript daemon',
+    'ours+key': 'the TypeScript daemon with slow-node removal',
+    embedded: 'embedded nodes',
+    'embedded+key': 'embedded nodes with slow-node removal',
+    'loss-2': 'one node loses 2% of its packets',
+    'loss-10': 'one node loses 10% of its packets',
+    'loss-30': 'one node loses 30% of its packets',
+    'broken-pair': 'two nodes cannot reach each other',
+    'crash-loop': 'one node crashes repeatedly',
+    freeze: 'one node freezes',
+    stutter: 'one node pauses repeatedly',
+    stalledMs: 'ms of stalled writes',
+    membersLost: 'lost members',
+    longestMs: 'ms of write latency',
+    noQuorumMs: 'ms without quorum',
+  }
   for (const [system, fault, key, limit] of limits)
-    it(`allow a ${key} of at most ${limit} for ${system} under the fault ${fault}`, () => {
+    it(`allow at most ${limit} ${words[key]} for ${words[system]} when ${words[fault]}`, () => {
       assert.deepEqual(misses(result(system, fault, { [key]: limit }), ofC), [])
       assert.equal(misses(result(system, fault, { [key]: limit + 1 }), ofC).length, 1)
     })
 })
 
-describe('the results of a partial run of the sick-node benchmark', () => {
+describe('the results of a partial run of the faulty-node benchmark', () => {
   const results = [
     result('ours', 'loss-2', { stalledMs: 300 }),
     result('ours', 'loss-2', { longestMs: 90 }, 3),

@@ -6,8 +6,8 @@ import { ROWS, rowCells } from '../../../bench/wire/rows.js'
 
 const RESULT = { c: { value: 0, note: 'members lost' }, ours: { value: 1 }, limit: 2 }
 
-describe('a row of the wire benchmark', () => {
-  it('has a distinct title', () => {
+describe('a result row of the network benchmark', () => {
+  it('has a title that no other row has', () => {
     const rows = Object.values(ROWS).flat()
     assert.equal(new Set(rows.map(row => rowCells(row, RESULT)[0])).size, rows.length)
   })

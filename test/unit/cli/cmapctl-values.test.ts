@@ -94,7 +94,7 @@ describe('setting a boolean daemon option with corosync-cmapctl', () => {
 
 describe('floating-point values in corosync-cmapctl', () => {
   for (const [given, printed] of TEXTS) {
-    it(`are parsed and printed as by the C tool: ${JSON.stringify(given)} is ${printed ?? 'refused'}`, () => {
+    it(`behave as in the C tool, where the input ${JSON.stringify(given)} is ${printed ? `printed as ${printed}` : 'rejected'}`, () => {
       const value = parseValue('dbl', given, () => new Uint8Array())
       if ('problem' in value)
         assert.deepEqual([printed, value.problem], [undefined, `${given} is not valid dbl type value`])

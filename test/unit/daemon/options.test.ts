@@ -40,7 +40,7 @@ const STARTS: readonly (readonly [string, Partial<DaemonOptions>])[] = [
 
 describe("the daemon's command-line parser", () => {
   for (const [line, expected] of STARTS) {
-    it(`accepts the arguments '${line}'`, () => {
+    it(line ? `accepts the arguments '${line}'` : 'accepts an empty command line', () => {
       const args = line.split(' ').filter(word => word !== '')
       assert.deepEqual(parseCommandLine(args), { kind: 'start', options: { ...none, ...expected } })
     })

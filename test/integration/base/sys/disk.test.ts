@@ -48,7 +48,7 @@ function runText(text: string, pool: object): [number | null, string] {
 }
 
 describe('disk I/O', () => {
-  it('works in a bundled application while the thread pool is busy, and skips its preload scripts', () => {
+  it('works in a bundled application even while the libuv thread pool is busy', () => {
     assert.deepEqual(run(BUNDLE, `fs.open('hung', () => {}); ${ROUND_TRIP}; fs.openSync('hung', 'w')`), [0, OUTPUT])
   })
 
@@ -59,7 +59,7 @@ describe('disk I/O', () => {
     assert.deepEqual(run(MODULE, `${hang}; ${ROUND_TRIP}; sick.abandon(); throw 'fatal'`), [1, `${OUTPUT}fatal\n`])
   })
 
-  it('runs urgent calls while all other threads of their volume are blocked', () => {
+  it('runs urgent calls even while all regular I/O threads for that volume are blocked', () => {
     const hang = "const sick = new Disk('sick'); for (let i = 0; i < 20; i++) sick.open('hung', 'r')"
     const urgent = "console.log((await new Disk('sick', true).stat('.')).isDirectory); sick.abandon()"
     assert.deepEqual(run(MODULE, `${hang}; await disk.stat('.'); ${urgent}`), [0, 'preloaded true\n'])
@@ -72,7 +72,7 @@ describe('disk I/O', () => {
     assert.deepEqual(run(BUNDLE, `${load}; ${other}`), [0, 'preloaded true\n'])
   })
 
-  it('yields to the event loop during a chain or burst of calls whose replies are ready', () => {
+  it('does not block the event loop during a long series of calls that complete at once', () => {
     const count = 'let turns = 0; const count = () => { turns++; setImmediate(count).unref() }'
     const work = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4)'
     const chain = `for (let i = 0; i < 10; i++) { const call = disk.stat('.'); ${work}; await call }`

@@ -24,26 +24,30 @@ describe('with the SIGBUS handler installed, a truncated page of a mapped file',
     assert.deepEqual(run('arena'), { status: 0, signal: null, stdout: 'alive 1\n', stderr: '' })
   })
 
-  it('is handled in each of two memory arenas of one process', () => {
+  it('is survived in each of two shared memory regions of one process', () => {
     assert.deepEqual(run('two arenas'), { status: 0, signal: null, stdout: 'alive 2\n', stderr: '' })
   })
 
-  it('is handled in another thread that has its own memory arena', () => {
+  it('is survived by a worker thread that has its own shared memory region', () => {
     const stdout = 'alive 1\nalive 1\n'
     assert.deepEqual(run('worker'), { status: 0, signal: null, stdout, stderr: '' })
   })
 })
 
 describe('a SIGBUS that is not caused by a truncated shared memory file', { skip: unless('binding') }, () => {
-  for (const what of ['outside', 'two arenas, outside', 'signal']) {
-    it(`terminates the process (${what})`, () => {
+  for (const [what, cause] of [
+    ['outside', 'it comes from an unrelated memory mapping'],
+    ['two arenas, outside', 'it comes from an unrelated mapping while two shared memory regions are guarded'],
+    ['signal', 'it is sent with kill'],
+  ] as const) {
+    it(`terminates the process if ${cause}`, () => {
       assert.deepEqual(run(what), { status: null, signal: 'SIGBUS', stdout: '', stderr: '' })
     })
   }
 })
 
 describe('the SIGBUS handler', () => {
-  it('has machine code for both CPU architectures that does not overlap its data', () => {
+  it('keeps its machine code separate from its data, on both supported CPU architectures', () => {
     for (const architecture of ['x64', 'arm64']) {
       const code = handlerCode(architecture)
       assert.ok(code !== undefined && code.length > 100 && code.length < 4096, architecture)

@@ -23,7 +23,7 @@ const threadModule = new URL('../../../../src/base/sys/thread.js', import.meta.u
 const loopback = Uint8Array.of(127, 0, 0, 1)
 
 describe('a native UDP socket', { skip: unless('binding') }, () => {
-  it('reports unread datagrams until the last one is read', async t => {
+  it('stays readable until its last datagram is read', async t => {
     const socket = new UdpSocket(4)
     t.after(() => socket.close())
     socket.bind(loopback, 0)
@@ -66,7 +66,7 @@ describe('native memory', () => {
 })
 
 describe('the epoll binding', { skip: unless('binding') }, () => {
-  it('reports the tags of ready descriptors only', () => {
+  it('reports only the file descriptors that are ready', () => {
     const poll = new EventPoll()
     const [a, b] = [openEventFd(), openEventFd()]
     poll.add(a, Epoll.IN, 0xfffffff0)

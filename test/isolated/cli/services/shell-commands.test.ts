@@ -20,7 +20,7 @@ import { fc } from '../../../support/properties.js'
 
 process.env.COROSYNC_SERVICES_SOCKET = ''
 
-describe('a usage error in a shell command of corosync-services', () => {
+describe('the corosync-services tool', () => {
   for (const [line, status, message] of [
     ['lock a', 125, /COMMAND is missing/],
     ['lock -- true', 125, /NAME is missing/],
@@ -44,7 +44,7 @@ describe('a usage error in a shell command of corosync-services', () => {
     ['put --max-attempts 0 q v', 1, /--max-attempts must be an integer from 1/],
     ['set m k -- -1', 1, /COROSYNC_SERVICES_SOCKET is empty/],
   ] as const) {
-    it(`is reported for '${line}'`, async () => {
+    it(`reports a usage error for the command line '${line}'`, async () => {
       const errors: string[] = []
       assert.equal(await servicesTool(line.split(' '), { out: assert.fail, err: text => errors.push(text) }), status)
       assert.match(errors.join('\n'), message)
@@ -52,8 +52,8 @@ describe('a usage error in a shell command of corosync-services', () => {
   }
 })
 
-describe('a shell command of corosync-services', () => {
-  it('fails if it has to drop the server connection after connecting', { timeout: WAIT_MS }, async t => {
+describe('a corosync-services subcommand', () => {
+  it('fails if the server sends invalid data after the handshake', { timeout: WAIT_MS }, async t => {
     const folder = mkdtempSync(join(tmpdir(), 'shell-'))
     const server = createServer(async socket => {
       socket.on('error', () => {})

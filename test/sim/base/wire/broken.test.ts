@@ -39,17 +39,17 @@ describe('the buffer guards of the decoder fuzz tests', () => {
   })
 })
 
-describe('decoding of corrupt wire messages', () => {
+describe('the wire message decoder', () => {
   for (const decoder of DECODERS) {
     const { name, sample, payloadAt = sample.length } = decoder
-    it(`rejects every truncation of the sample message '${name}'`, () => {
+    it(`rejects every truncation of a ${name}`, () => {
       assert.equal(decodeGuarded(decoder, sample), true)
       for (let length = 0; length < sample.length; length++) {
         assert.equal(decodeGuarded(decoder, sample, length), length >= payloadAt, `at ${length}`)
       }
     })
 
-    it(`does not crash on any single-byte change to the sample message '${name}'`, () => {
+    it(`does not crash on any single-byte change to a ${name}`, () => {
       const bytes = Uint8Array.from(sample)
       let refused = 0
       for (let at = 0; at < bytes.length; at++) {

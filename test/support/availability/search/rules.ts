@@ -12,19 +12,19 @@ export interface SearchRule {
 
 export const SEARCH_RULES: readonly SearchRule[] = [
   {
-    words: 'any successful stop ends a workload that was restarted by hand',
+    words: 'any successful stop command is trusted, even for a service that was restarted by hand',
     change: force('evidence-escaped-needs-healthy-stop', false),
     scenario: 'redis-grep/none/restart by hand@n1,busy@n1',
     violation: /^safe/,
   },
   {
-    words: 'a merely suspected stray copy gets a lost node fenced at once',
+    words: 'a lost node is fenced at once on the mere suspicion that it runs a copy of the service',
     change: set('suspicion-fences-only-for-a-start', '() => true'),
     scenario: 'remote/fence/partition@n2',
     violation: /^reset/,
   },
   {
-    words: 'other nodes ignore that the processes of a service were tracked',
+    words: 'other nodes do not learn that a service has run as supervised processes',
     change: force('tracking-counts-on-all-nodes', true),
     scenario: 'redis-grep/fence/swap,misconfigured@n2',
     violation: /^needless doubt/,

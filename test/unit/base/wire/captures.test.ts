@@ -1,5 +1,6 @@
 // Every packet of the captures of unencrypted 3.x rings decodes down to totem, process groups and synchronisation, and
 // encodes back to the same bytes. Service messages have their header checked, those of cpg and cmap their body too.
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readU32 } from '../../../../src/base/wire/cursor.js'
@@ -25,6 +26,7 @@ import {
   writeBarrier,
   writeServiceBuild,
 } from '../../../../src/base/wire/sync.js'
+import { captureTitle } from '../../../support/captures/capture-titles.js'
 import { loadCapture, totemOverKnet, totemOverUdp } from '../../../support/captures/captures.js'
 import { checkServiceEncoding } from '../../../support/captures/service-encodings.js'
 import { CAPTURES, type Tally } from './captures.expected.js'
@@ -231,9 +233,9 @@ function counts(tally: Record<string, number>): string {
     .join(', ')
 }
 
-describe('packets captured from corosync 3.x C nodes', () => {
+describe('packets from C nodes', () => {
   for (const { name, ...expected } of CAPTURES) {
-    it(`decode and re-encode to the same bytes (capture ${name})`, () => {
+    it(`decode and re-encode to the same bytes in ${captureTitle(name)}`, () => {
       const capture = loadCapture(name)
       assert.equal(capture.incomplete, 0)
       const messages = OVER_KNET.includes(name) ? totemOverKnet(capture) : totemOverUdp(capture)

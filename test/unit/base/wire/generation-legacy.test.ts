@@ -107,7 +107,7 @@ for (const name of LEGACY_NAMES) {
       )
     })
 
-    it('is re-encoded in forwarded lists with the same bytes that it sent', () => {
+    it('keeps its original address bytes when another node forwards it in a member list', () => {
       const wire = node(name, 1, 99)
       const sample = legacySample(name, 'join')
       const { systemFrom } = readJoin(wire, sample)!
@@ -194,7 +194,7 @@ for (const name of LEGACY_NAMES) {
       return cancel.ring.rep
     }
 
-    it('is distinct if any byte differs, but still maps to the same representative', () => {
+    it('differs from an id with other bytes, even if both name the same representative', () => {
       const wire = node(name, 1, 1)
       const message = cancelOf(node(name, 2, 2), 2)
       const rep = repIn(wire, message)
@@ -205,7 +205,7 @@ for (const name of LEGACY_NAMES) {
       assert.equal(wire.processorOf(repIn(wire, residue)), wire.processorOf(rep))
     })
 
-    it('keeps its interned number while it is in use, even in a flood of other ring ids', () => {
+    it('stays in the lookup table while it is in use, even in a flood of other ring ids', () => {
       const wire = node(name, 1, 1)
       const message = cancelOf(node(name, 2, 2), 2)
       const rep = repIn(wire, message)

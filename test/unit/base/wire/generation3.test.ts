@@ -551,7 +551,7 @@ describe('a message object that the 3.x decoder reuses', () => {
   })
 })
 
-describe('a probe message about another node', () => {
+describe('a membership probe message that reports on a third node', () => {
   it('is attributed to the node that sent it, not to the node that it describes', () => {
     const bytes = new Uint8Array(100)
     const probe = { ...createMergeDetect(), nodeId: 2, systemFrom: 3, probe: Probe.probationPassed }

@@ -59,7 +59,7 @@ describe('the intern table for byte strings', () => {
     assert.equal(names.get(ids[0]!), undefined)
   })
 
-  it('never evicts an entry that the current message refers to', () => {
+  it('never evicts an entry that the message being decoded refers to', () => {
     const names = table()
     for (let n = 0; n < CAPACITY; n++) names.intern(key(n))
     names.beginMessage()

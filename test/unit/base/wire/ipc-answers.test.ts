@@ -178,7 +178,7 @@ const READERS: readonly Reader[] = [
     },
   },
   {
-    name: 'a quorum notification, model 0',
+    name: 'a quorum notification of the older API (model 0)',
     written: written(500, buf => quorum.writeQuorumNotification({ quorate: true, ring, members: [1, 2] }, OK, buf)),
     read: quorum.readQuorumNotification,
     value: { quorate: true, ring: { ...ring, nodeId: 0 }, members: [1, 2] },
@@ -198,7 +198,7 @@ const READERS: readonly Reader[] = [
     value: { ring, members: [1, 2], joined: [2], left: [3, 4] },
   },
   {
-    name: 'the votes of a node',
+    name: 'a votequorum node information response',
     written: written(500, buf => votequorum.writeVotequorumInfo(OK, info, buf)),
     read: answer(votequorum.readVotequorumInfo),
     value: info,

@@ -53,14 +53,14 @@ describe('the extension fields of a join message', () => {
     assert.deepEqual(read(written(EMPTY_NOTES)).notes, EMPTY_NOTES)
   })
 
-  it('place the death notice hash after the bytes that an older release reads', () => {
+  it('put the hash that authenticates crash notices after the bytes that older releases read', () => {
     const notes = { ...NOTES, deathNotice: { hash: Uint8Array.from({ length: 16 }, (_, i) => i), isNotified: true } }
     assert.deepEqual(read(written(notes)).notes, notes)
     assert.deepEqual(written(notes).subarray(0, -17), written(NOTES))
     assert.deepEqual(read(written(notes).subarray(0, -1)).notes, NOTES)
   })
 
-  it('follow the bytes that a C daemon reads', () => {
+  it('come after the bytes that a C daemon reads', () => {
     const plain = written(undefined)
     assert.deepEqual(written(NOTES).subarray(0, plain.length), plain)
   })

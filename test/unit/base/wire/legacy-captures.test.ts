@@ -1,5 +1,6 @@
 // Every datagram of the captures of unencrypted 1.4 and 2.4 rings decodes, and encodes back to the same bytes (spec:
 // legacy 22).
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
@@ -14,6 +15,7 @@ import {
 } from '../../../../src/base/wire/generation.js'
 import { createLegacyGeneration } from '../../../../src/base/wire/generation-legacy.js'
 import type { LegacyName } from '../../../../src/base/wire/legacy-behaviour.js'
+import { captureTitle } from '../../../support/captures/capture-titles.js'
 import { loadCapture, totemOverUdp } from '../../../support/captures/captures.js'
 
 /**
@@ -104,9 +106,9 @@ function encode(wire: WireGeneration, bytes: Uint8Array, out: Uint8Array, counts
   }
 }
 
-describe('datagrams captured from corosync 1.4 and 2.4 C nodes', () => {
+describe('datagrams from legacy C nodes', () => {
   for (const [name, expected] of Object.entries(CAPTURES)) {
-    it(`decode and re-encode to the same bytes (capture ${name})`, () => {
+    it(`decode and re-encode to the same bytes in ${captureTitle(name)}`, () => {
       const { generation, messages } = messagesOf(name)
       const wire = listener(generation)
       const counts = expected.map(() => 0)
@@ -125,7 +127,7 @@ describe('datagrams captured from corosync 1.4 and 2.4 C nodes', () => {
     })
   }
 
-  it('include exactly two 1.4 multicasts with two surplus trailing bytes', () => {
+  it('have surplus trailing bytes in exactly two of the captured corosync 1.4 multicasts', () => {
     const longer: string[] = []
     for (const name of Object.keys(CAPTURES).filter(each => each.startsWith('legacy14'))) {
       const wire = listener('1.4')
@@ -149,7 +151,7 @@ describe('datagrams captured from corosync 1.4 and 2.4 C nodes', () => {
 
 describe('a captured legacy ring in which node 9 has a lower address than node 1', () => {
   for (const name of ['legacy14-nodeid-order-2n', 'legacy24-nodeid-order-2n']) {
-    it(`has node 9 as its representative (capture ${name})`, () => {
+    it(`has node 9 as its representative in corosync ${name.startsWith('legacy14') ? '1.4' : '2.4'}`, () => {
       const { generation, messages } = messagesOf(name)
       const wire = listener(generation)
       const commits = messages.filter(bytes => wire.open(bytes, 0, bytes.length) === MessageType.commitToken)

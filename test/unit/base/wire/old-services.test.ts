@@ -1,5 +1,6 @@
 // Every message above the ring in the unencrypted captures of 1.4 and 2.4 decodes, and encodes back to the same bytes
 // but for those that C nodes leave as they were in memory.
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { functionOf, serviceOf } from '../../../../src/base/wire/service.js'
@@ -7,6 +8,7 @@ import { type ServiceWire, serviceWireOf } from '../../../../src/base/wire/servi
 import * as sync from '../../../../src/base/wire/sync.js'
 import { readYkdMessage, writeYkdState, YKD_ATTEMPT_LENGTH } from '../../../../src/base/wire/ykd.js'
 import { GroupBits } from '../../../../src/engine/pg/types.js'
+import { captureTitle } from '../../../support/captures/capture-titles.js'
 import { type OldGeneration, oldRings } from '../../../support/captures/old-ring-messages.js'
 import { checkServiceEncoding } from '../../../support/captures/service-encodings.js'
 import type { Received } from '../../../support/engine/messages.js'
@@ -115,12 +117,12 @@ function check({ group, bytes }: Received, wire: ServiceWire, generation: OldGen
   return undefined
 }
 
-describe('service and sync messages of corosync 1.4 and 2.4', () => {
+describe('legacy service and synchronisation messages', () => {
   for (const [generation, names] of Object.entries(CAPTURES) as [OldGeneration, readonly string[]][]) {
     const wire = serviceWireOf(generation)
     for (const name of names) {
       const capture = `legacy${generation.replace('.', '')}-${name}`
-      it(`survive decoding and re-encoding (packet capture ${capture})`, () => {
+      it(`survive decoding and re-encoding in ${captureTitle(capture)}`, () => {
         const without = new Set<string>()
         let messages = 0
         for (const { packets } of oldRings(capture, generation)) {

@@ -33,7 +33,7 @@ describe('error messages that earlier releases parse', () => {
   })
 
   for (const [condition, sentence] of Object.entries(ERRORS)) {
-    it(`are mapped to the error condition ${condition} in both client protocols`, () => {
+    it(`are mapped to the error code ${condition} if they begin with "${sentence.trim()}"`, () => {
       const message = `${sentence}...`
       assert.equal(conditionOf(errorOfCallFailure({ name: 'ClusterError', number: 6, message })), condition)
       const frame = decodeFrame(encodeFrame({ kind: 'failed', number: 1, error: new Error(message) }).subarray(4))
@@ -41,18 +41,18 @@ describe('error messages that earlier releases parse', () => {
     })
   }
 
-  it('yield the reason for a missing quorum when they come from an older server', () => {
+  it('still tell a client why quorum is missing when they come from an older server', () => {
     const message = 'no quorum: x; the command may have been applied'
     assert.equal(quorumFailureOf(errorOfCallFailure({ name: 'ResultUnknownError', number: 16, message })), 'x')
   })
 
-  it('are not needed if the server sends an explicit condition code', () => {
+  it('need not be parsed if the server sends an explicit error code', () => {
     const error = new WriteSkippedError('wait')
     assert.equal(conditionOf(errorOfCallFailure(callFailureOf(error))), undefined)
     assert.equal(conditionOf(errorOfCallFailure(callFailureOf(withCondition(error, 'grants_paused')))), 'grants_paused')
   })
 
-  it('keep the phrases that released tools search for in a reason for blocking', () => {
+  it('keep the phrases that older tools look for to explain why a service is blocked', () => {
     const phrases = ['--force-recovery', 'may be frozen', 'has not been read', 'in another folder']
     assert.deepEqual(Object.values(released.BLOCKING_PHRASES), phrases)
     assert.equal(released.blockingCodeOf('node 2 has a state directory that has not been read: start it'), 'unread')
@@ -61,13 +61,13 @@ describe('error messages that earlier releases parse', () => {
 })
 
 describe('availability manager messages that earlier releases parse', () => {
-  it('map to the evidence codes for snapshots of feature level 6', () => {
+  it('are mapped to reason codes when they come from an older snapshot (feature level 6)', () => {
     assert.equal(released.evidenceCodeOf('the node was fenced or confirmed down'), 'node_down')
     assert.equal(released.evidenceCodeOf('its agent has reported a possible copy'), 'reported_copy')
     assert.equal(released.evidenceCodeOf('its monitor succeeds'), undefined)
   })
 
-  it('announce a pending SIGKILL exactly if the error has the corresponding flag', () => {
+  it('announce a pending SIGKILL if and only if the error object is flagged as awaiting one', () => {
     const notice = 'x; its processes still run, and get SIGKILL unless the cleanup stops them first'
     for (const [error, message, isKillDue] of [
       [withKillNotice(new Error('x')), notice, true],

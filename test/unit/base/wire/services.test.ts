@@ -310,7 +310,7 @@ describe('the cmap cluster message', () => {
     )
   })
 
-  it("carries a host report as a second item, and drops a report that could forge another node's entry", () => {
+  it("carries the sender's version report, unless its text could forge another node's report", () => {
     for (const little of [true, false]) {
       const through = (hostReport: string) => {
         const message = { reason: 0, configVersion: 7n, hostReport }
@@ -331,7 +331,7 @@ describe('the cmap cluster message', () => {
     assert.deepEqual(read(none), { reason: CmapReason.newConfigVersion, configVersion: undefined })
   })
 
-  it('is treated as having no configuration version if the item has the wrong type or name', () => {
+  it('is treated as having no configuration version if its version item has the wrong type or name', () => {
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48 + 264, 6))?.configVersion, undefined)
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48 + 272, 4))?.configVersion, undefined)
     assert.equal(read(copyOf(samples.CMAP_MCAST, 48 + 8, 0x6f746f74))?.configVersion, undefined)

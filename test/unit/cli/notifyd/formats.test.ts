@@ -28,7 +28,7 @@ const link = (number: number, state: 'operational' | 'disconnected'): ClusterEve
 })
 const program: ClusterEvent = { type: 'program', node, program: '0x1.7.cpgtool', state: 'connected' }
 
-describe('corosync-notifyd formats an event as a log line and a D-Bus signal:', () => {
+describe('corosync-notifyd formats a cluster event', () => {
   const forms: readonly [ClusterEvent, string, string, readonly (string | number)[]][] = [
     [member('left'), 'node2b[2] ip:10.71.0.2 left', 'NodeStateChange', ['node2b', 2, '10.71.0.2', 'left']],
     [quorum('quorate'), 'node1[1] is now quorate', 'QuorumStateChange', ['node1', 1, 'quorate']],
@@ -53,7 +53,7 @@ describe('corosync-notifyd formats an event as a log line and a D-Bus signal:', 
     ],
   ]
   for (const [event, line, name, values] of forms) {
-    it(line, () => {
+    it(`as the log line "${line}" and as a ${name} D-Bus signal`, () => {
       assert.equal(eventLine(event), line)
       assert.deepEqual(signalOf(event), { path: '/org/corosync', interface: 'org.corosync', member: name, values })
     })
@@ -138,9 +138,11 @@ describe('the SNMP manager address of corosync-notifyd', () => {
     ['fd00::1', 'fd00::1', 162],
     ['udp6:[fd00::1]:1162', 'fd00::1', 1162],
   ]
-  for (const [text, host, port] of forms) it(text, () => assert.deepEqual(readManager(text), { host, port }))
+  for (const [text, host, port] of forms)
+    it(`is parsed from '${text}' as host ${host} and port ${port}`, () =>
+      assert.deepEqual(readManager(text), { host, port }))
 
   for (const text of ['', 'two words', 'tcp:10.0.0.1', '10.0.0.1:0', '10.0.0.1:65536', '10.0.0.1:snmp']) {
-    it(`is rejected if it is '${text}'`, () => assert.equal(readManager(text), undefined))
+    it(`is rejected if it is ${text ? `'${text}'` : 'empty'}`, () => assert.equal(readManager(text), undefined))
   }
 })

@@ -22,7 +22,7 @@ const CAUSES: readonly [Partial<CommandOutcome>, string][] = [
 ]
 
 describe('processes that detach from a command run by corosync-services', () => {
-  it('keep running after a lock or job command exits by itself, with any exit code', () => {
+  it('keep running if that command exits by itself, with any exit code', () => {
     for (const outcome of FINISHED) assert.equal(reasonToStopDetached(outcome), undefined)
   })
 
@@ -33,7 +33,7 @@ describe('processes that detach from a command run by corosync-services', () => 
       assert.equal(reasonAfter(signal), `${signal} was forwarded`)
   })
 
-  it('are stopped for any combination of causes, and the first cause is reported', () => {
+  it('are stopped if several reasons to stop them apply, and the first reason is reported', () => {
     for (let bits = 1; bits < 1 << CAUSES.length; bits++) {
       const causes = CAUSES.filter((_, i) => bits & (1 << i))
       const changes = Object.assign({}, ...causes.map(([change]) => change))

@@ -122,7 +122,7 @@ describe('the overview of the coordination services', { timeout: 300_000 }, () =
     assert.equal(mock.callCount(), 0)
   })
 
-  it('lists a queue that contains only deduplication ids', async t => {
+  it('lists a job queue that has no jobs but still remembers deduplication ids', async t => {
     const { list, program, run } = await threeHosts(t, 'queues')
     const client = program(2)
     await run(client.queue('mail').put('job', { deduplicationId: 'a' }))

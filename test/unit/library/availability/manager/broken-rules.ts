@@ -16,7 +16,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     fault: /are active for|does not know/,
   },
   {
-    words: 'a takeover does not wait until a lost node has stopped its services',
+    words: 'a failover does not wait until a lost node has stopped its services',
     change: rewrite('wait-for-lost-node', 'this.#release(nodeDn)'),
     fault: /are active for/,
   },
