@@ -6,7 +6,7 @@ import type { Mutation } from './mutation.js'
 export const GROUPS: readonly Mutation[] = [
   {
     property: 'B2',
-    words: 'a reassembled message is left in the buffer, before the next one of its sender',
+    words: 'the reassembly buffer is not cleared between two messages of a sender',
     on: 'groups',
     within: 10,
     change: skip('reset-assembly'),
@@ -27,7 +27,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'S1',
-    words: 'clients may send while services are synchronised',
+    words: 'clients may send while service synchronisation is still running',
     on: 'groups',
     within: 3,
     change: skip('no-sends-during-sync'),
@@ -41,7 +41,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'S3',
-    words: 'members are listed in the order in which this node confirmed them',
+    words: 'the order of a CPG member list depends on when the local node confirmed each member',
     on: 'groups',
     within: 4,
     change: set('member-order', '$it.sort((a, b) => a.confirmedIn - b.confirmedIn)'),

@@ -6,7 +6,7 @@ import type { Mutation } from './mutation.js'
 export const KNET: readonly Mutation[] = [
   {
     property: 'B5',
-    words: 'fragments of knet are joined in the order of their arrival',
+    words: 'knet fragments are reassembled in arrival order',
     on: 'fragments',
     within: 3,
     change: set('fragment-offset', 'assembly.received % (fragments - 1) * $2'),

@@ -48,10 +48,10 @@ function describeFindings(findings: readonly MutantFinding[]): string {
 /** Seeds that were run, per scenario: the unbroken engine has to be clean on them. */
 const used = new Map<Mutation['on'], number>()
 
-describe('the simulator detects a bug injected into the cluster engine', { concurrency: 2 }, () => {
+describe('the simulator detects an injected engine bug', { concurrency: 2 }, () => {
   for (const mutation of TABLE) {
     const { property, words, on, within, change } = mutation
-    it(`in which ${words} (property ${property})`, async () => {
+    it(`in which ${words} (violates property ${property})`, async () => {
       const until = { property, seeds: Math.min(SEEDS_CAUGHT, within) }
       const task = { mutation: mutate(change), scenarios: scenariosOf(mutation), until }
       const findings = await runMutant(task, CPU_LIMIT_MS)
@@ -61,6 +61,23 @@ describe('the simulator detects a bug injected into the cluster engine', { concu
     })
   }
 })
+
+const SCENARIO_TITLES: Readonly<Record<Mutation['on'], string>> = {
+  torn: 'packet loss, partitions and crashes under load',
+  groups: 'changing CPG members, partitions and crashes',
+  committed: 'replicas that commit through safe delivery during partitions',
+  confirmed: 'replicas that commit through explicit acknowledgements during partitions',
+  restless: 'partitions during service synchronisation',
+  leftBehind: 'one node isolated while the others repeatedly split and merge',
+  parted: 'idle nodes that are repeatedly partitioned and merged',
+  alone: 'a single node that crashes and restarts',
+  idle: 'no traffic and no faults',
+  waiting: 'clients that wait for safe delivery on a ring that holds its token',
+  deaf: 'a one-way link failure among three nodes',
+  deafPair: 'a one-way link failure between two nodes',
+  fragments: 'reordered knet fragments and crashes',
+  flooded: 'a flood of messages over slow links and a crash',
+}
 
 describe('the simulator finds no violation in a correct engine', { concurrency: 2 }, () => {
   it('after a source change that preserves its behaviour', async () => {
@@ -73,7 +90,7 @@ describe('the simulator finds no violation in a correct engine', { concurrency: 
   })
 
   for (const on of Object.keys(SCENARIOS) as Mutation['on'][]) {
-    it(`with the random seeds that expose the injected bugs (scenario '${on}')`, async () => {
+    it(`in the mutation test scenario with ${SCENARIO_TITLES[on]}`, async () => {
       const last = used.get(on) ?? 0
       assert.ok(last > 0, 'no mutant has run on it')
       const seeds = Array.from({ length: last }, (_, index) => SCENARIOS[on](index + 1))

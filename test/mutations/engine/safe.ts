@@ -6,7 +6,7 @@ import type { Mutation } from './mutation.js'
 export const SAFE: readonly Mutation[] = [
   {
     property: 'D8',
-    words: 'a message is safe when the aru of the token covers it for the first time',
+    words: 'a message counts as safe the first time that the aru of the token covers it',
     on: 'torn',
     within: 4,
     change: force('safe-after-two-visits', true),
@@ -33,21 +33,21 @@ export const SAFE: readonly Mutation[] = [
   },
   {
     property: 'D9',
-    words: 'a message is safe when the token has left this node with an aru that covers it',
+    words: 'a message counts as safe as soon as a node forwards a token whose aru covers it',
     on: 'torn',
     within: 2,
     change: force('safe-after-two-visits', false),
   },
   {
     property: 'D10',
-    words: 'the messages of RECOVERY are safe as soon as this node installs the ring',
+    words: 'recovered messages count as safe as soon as the local node installs the new ring',
     on: 'idle',
     within: 2,
     change: set('report-only-safe', '$it || state !== membership.state'),
   },
   {
     property: 'S7',
-    words: 'an idle ring holds its token while a client waits',
+    words: 'an idle ring holds its token while a client waits for safe delivery',
     on: 'waiting',
     within: 20,
     change: skip('no-hold-while-awaiting-safe'),

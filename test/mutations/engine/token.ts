@@ -6,7 +6,7 @@ import type { Mutation } from './mutation.js'
 export const TOKEN: readonly Mutation[] = [
   {
     property: 'T1',
-    words: 'a token that arrives again is accepted again',
+    words: 'a duplicate token is accepted',
     on: 'torn',
     within: 3,
     change: skip('drop-old-token'),
@@ -20,14 +20,14 @@ export const TOKEN: readonly Mutation[] = [
   },
   {
     property: 'T3',
-    words: "this node's own messages do not raise the highest number seen",
+    words: "a node's own messages do not raise its highest seen sequence number",
     on: 'torn',
     within: 2,
     change: skip('own-messages-raise-high'),
   },
   {
     property: 'T3',
-    words: "this node's own messages do not count as received before the token leaves",
+    words: "a node's own messages do not count as received before it forwards the token",
     on: 'torn',
     within: 2,
     change: skip('own-messages-advance-aru'),
@@ -41,14 +41,14 @@ export const TOKEN: readonly Mutation[] = [
   },
   {
     property: 'T5',
-    words: 'retransmissions do not count among the messages of a token visit',
+    words: 'retransmissions do not count towards the message limit of a token visit',
     on: 'torn',
     within: 3,
     change: skip('count-retransmissions'),
   },
   {
     property: 'T5',
-    words: 'the window does not limit what is sent in a rotation',
+    words: 'the flow control window does not limit the messages sent per token rotation',
     on: 'torn',
     within: 3,
     change: skip('window-limit'),
@@ -62,7 +62,7 @@ export const TOKEN: readonly Mutation[] = [
   },
   {
     property: 'T5',
-    words: 'a sender keeps relaying messages along the ring in RECOVERY',
+    words: 'a sender keeps relaying messages along the ring in the RECOVERY state',
     on: 'flooded',
     within: 3,
     change: skip('recovery-is-direct'),
@@ -104,14 +104,14 @@ export const TOKEN: readonly Mutation[] = [
   },
   {
     property: 'L4',
-    words: 'the frames of released messages are not returned to the pool',
+    words: 'the buffers of released messages are not returned to the pool',
     on: 'torn',
     within: 2,
     change: skip('free-released-frame'),
   },
   {
     property: 'L4',
-    words: 'the frame of an old message that another node has sent is not returned to the pool',
+    words: 'the buffer of a message that another node resent in recovery is not returned to the pool',
     on: 'torn',
     within: 2,
     change: skip('free-recovered-frame'),

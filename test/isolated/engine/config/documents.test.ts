@@ -51,7 +51,7 @@ describe('the example configuration files', () => {
   })
 
   for (const name of ['udpu', 'udp', 'udp-broadcast', 'udpu-ipv6']) {
-    it(`include ${name}, which starts without a warning`, () => {
+    it(`include one for the ${name} transport setup, which loads without a warning`, () => {
       const configuration = example(name)
       assert.deepEqual(configuration.refusals, [])
       assert.deepEqual(configuration.warnings, [])
@@ -76,7 +76,7 @@ describe('the example configuration files', () => {
     )
   })
 
-  it('include a multicast file without a member list that selects a primary component', () => {
+  it('include a multicast file that has no member list and enables primary component selection', () => {
     const configuration = example('legacy-multicast')
     assert.deepEqual([configuration.refusals, hasPrimaryComponent(sharedStateSetup(configuration))], [[], true])
   })

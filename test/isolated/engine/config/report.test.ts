@@ -203,7 +203,7 @@ describe('corosync -t', () => {
     assert.ok(stderr.includes(`The key file ${key} exists but is not used`), stderr)
   })
 
-  it('shows only the quorum keys that apply to a 1.4 ring', () => {
+  it('shows only the applicable quorum keys for a configuration that uses the 1.4 protocol', () => {
     const totem = 'totem {\nversion: 2\nsecauth: off\ninterface {\nbindnetaddr: 127.0.0.1\nmcastaddr: 239.5.0.1\n}\n}\n'
     const quorum = 'quorum {\nprovider: corosync_votequorum\nexpected_votes: 2\ntwo_node: 1\nlast_man_standing: 1\n}\n'
     const { stdout } = check(totem + quorum, true)
@@ -226,7 +226,7 @@ describe('corosync -t', () => {
     assert.match(check(GOOD, true).stdout, /totem\.token_retransmit +238 ms +derived/)
   })
 
-  describe('shows the vote calculation with -v', () => {
+  describe('with -v shows the quorum vote calculation', () => {
     /** The rows about votes, by their keys. */
     const votes = (...lines: string[]) => {
       const { stdout } = check(`${GOOD}quorum {\n${lines.join('\n')}\n}\n`, true)
@@ -235,7 +235,7 @@ describe('corosync -t', () => {
     }
     const PROVIDER = 'provider: corosync_votequorum'
 
-    it('from the nodelist and the settings', () => {
+    it('based on the nodelist and the quorum settings', () => {
       const shown = votes(PROVIDER, 'two_node: 1', 'last_man_standing: 1')
       assert.equal(shown.expected_votes, '2, derived: votes of the nodelist')
       assert.equal(shown.two_node, '1, corosync.conf:22')
@@ -268,7 +268,7 @@ describe('corosync -t', () => {
     assert.match(lost.stderr, /Cannot chdir to state directory .*missing\. No such file or directory/)
   })
 
-  it('exits with the status of a failed start and prints the reason, regardless of the logging settings', {
+  it("prints the reason and exits with the daemon's failure status if the daemon would not start, whatever the logging settings", {
     skip: unless('binding'),
   }, () => {
     const quiet = 'logging {\nto_stderr: no\n}\n'
@@ -290,7 +290,7 @@ describe('corosync -t', () => {
       check(`${GOOD}quorum {\nprovider: corosync_votequorum\n${lines.join('\n')}\n}\n`)
     const DEVICE = ['device {', 'model: net', '}']
 
-    it('if votequorum would not start, with a correction that works', () => {
+    it('together with a working correction if votequorum would not start', () => {
       const cases: readonly (readonly [wrong: string[], key: string, corrected: string[]])[] = [
         [['two_node: 1', ...DEVICE], 'quorum.two_node', DEVICE],
         [['last_man_standing: 1', ...DEVICE], 'quorum.last_man_standing', DEVICE],

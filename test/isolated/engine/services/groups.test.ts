@@ -110,7 +110,7 @@ describe('the listing of CPG members', () => {
       ({ group, nodeId, pid }) => `${Buffer.from(group)} ${nodeId}:${pid}`,
     )
 
-  it('puts the newest group first, and in each group the first member, then the rest in reverse order', () => {
+  it("puts the newest group first, and lists each group's first member followed by the rest in reverse order", () => {
     assert.deepEqual(list(CpgIteration.ALL), ['beta 1:4', 'alpha 1:2', 'alpha 2:1', 'alpha 1:3'])
   })
 
@@ -120,7 +120,7 @@ describe('the listing of CPG members', () => {
     assert.deepEqual(list(CpgIteration.ONE_GROUP), [])
   })
 
-  it('is fast enough with many members not to delay the token', () => {
+  it('is fast enough that it does not delay the token, even with many members', () => {
     const groups = Array.from({ length: 10_000 }, (_, i) => entry(`group ${i}`, 1, i))
     const members = Array.from({ length: 200_000 }, (_, i) => entry('alpha', 2, i))
     // Processor time, because other processes may take the machine's.

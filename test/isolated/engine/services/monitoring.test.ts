@@ -102,7 +102,7 @@ describe('the system resource monitor', () => {
     assert.equal(mon.nextDeadline(), 1100)
   })
 
-  it('reports a failure above the limit, and keeps reporting it until the limit is set again', () => {
+  it('reports a failure once usage exceeds the limit, and keeps reporting it until the limit is set again', () => {
     const mon = new MonService({ map, log, readings })
     map.set('resources.system.load_15min.max', str('2'))
     host.load = 2
@@ -213,7 +213,7 @@ describe('the watchdog service', () => {
     assert.deepEqual(look(), ['crit WD none resource "p2" failed!'], 'p2 never said when it was last there')
   })
 
-  it('waits for a grace period, then checks once per period', () => {
+  it('waits for a grace period, then checks each resource once per polling period', () => {
     resource('quit')
     const wd = new WdService({ map, log, readings })
     wd.expire(50_000)
@@ -223,7 +223,7 @@ describe('the watchdog service', () => {
     assert.deepEqual(look().slice(2), [])
   })
 
-  it('considers a resource failed if it reports a failure, or is silent for 1.5 periods', () => {
+  it('considers a resource failed if it reports a failure, or is silent for 1.5 polling periods', () => {
     resource('quit')
     const wd = new WdService({ map, log, readings })
     let now = 0

@@ -55,7 +55,7 @@ describe('the only knet link to a peer', () => {
     assert.deepEqual(net.log, [])
   })
 
-  it('goes down at both ends after a one-way failure, and then gets only routine pings', () => {
+  it('goes down at both ends after a one-way failure, and is then pinged only at the normal rate', () => {
     const net = connected(1)
     net.pass = ({ from }) => from === 1
     net.run(TIMERS.pingTimeoutMs)
@@ -68,7 +68,7 @@ describe('the only knet link to a peer', () => {
 })
 
 describe('knet links without packet loss', () => {
-  it('get only routine pings, even if one is much slower', () => {
+  it('are pinged only at the normal rate, even if one link is much slower', () => {
     const net = connected(2)
     net.delayMs = ({ link }) => 40 * link
     net.run(5000)
@@ -98,7 +98,7 @@ describe('knet links without packet loss', () => {
 describe('a lossy knet link', () => {
   for (const mode of ['passive', 'rr'] as const) {
     for (const rate of [0.02, 0.05, 0.3]) {
-      it(`is avoided within seconds in ${mode} mode at ${100 * rate} % loss in one direction`, () => {
+      it(`is avoided within seconds in ${mode === 'rr' ? 'round-robin' : mode} mode at ${100 * rate} % loss in one direction`, () => {
         const net = connected(2, mode)
         lose(net, ({ link, from }) => (link === 0 && from === 1 ? rate : 0))
         assert.ok(timeUntilUsed(net, 1, true) < 8000)
@@ -213,7 +213,7 @@ describe('a knet link with bulk traffic', () => {
     )
   })
 
-  it('is avoided if it loses packets without congestion', () => {
+  it('is taken out of use if it loses packets without congestion', () => {
     const net = connected(2)
     flood(net, 10_000, 0, 0, 0.05)
     assert.deepEqual(linksUsed(net), [1])
@@ -221,7 +221,7 @@ describe('a knet link with bulk traffic', () => {
 })
 
 describe('a restarted knet peer in a cluster with a libknet node', () => {
-  it('is reconnected no sooner than libknet would reconnect it, whatever it sends', () => {
+  it('is reconnected no sooner than libknet would reconnect it, whatever the peer sends', () => {
     const net = connected(1, 'passive', 3)
     net.pass = ({ from, to, bytes }) => {
       if (from === 3 && to === 1 && bytes[1] === KnetType.pong) bytes[TIMED] = 1
@@ -281,7 +281,7 @@ describe('a knet peer in a crash loop', () => {
     assert.ok(reconnects(2, 500, net => net.restart(3).setPeers(net.now, []))[0])
   })
 
-  it('is predicted to be up for libknet two rounded ping intervals after its first pong', () => {
+  it('is assumed to be reachable from libknet nodes two ping intervals (rounded) after its first pong', () => {
     const net = connected(2)
     net.stop(2)
     net.run(5000)

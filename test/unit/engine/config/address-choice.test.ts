@@ -28,7 +28,7 @@ describe('the local address that a running ring binds to', () => {
     assert.deepEqual(history(lists, new AddressChoice('10.0.0.5')), ['2', '2'])
   })
 
-  it('is replaced by an address that is added after, or at the same time as, its removal', () => {
+  it('is replaced, once it is removed, by an address that is added at the same time or later', () => {
     assert.deepEqual(history([[at(2)], [], [at(2)], [], [at(12)], [at(2)]]), ['2', '', '2', '', '12', '2'])
     assert.deepEqual(history([[alias(2), other('10.9.0.1')], [alias(12)]]), ['2', '12'])
   })
@@ -59,18 +59,18 @@ describe('the local address that a running ring binds to', () => {
     assert.deepEqual(history([[at(2)], [managed(100)], [at(100)]]), ['2', 'short-lived', 'additional'])
   })
 
-  it('moves from a DHCP lease only to another lease, even if the two overlap', () => {
+  it('is replaced only by another DHCP lease if it is a lease itself, even if the two leases overlap', () => {
     const lists = [[lease(2)], [managed(2), lease(12)], [lease(12)], [at(100)], [at(100), lease(13)]]
     assert.deepEqual(history(lists), ['2', '2', '12', 'no lease', '13'])
   })
 
-  it('moves only to an address in the member list with udpu', () => {
+  it('moves only to an address in the member list if the transport is udpu', () => {
     const choice = new AddressChoice('10.0.0.0')
     choice.members = ['10.0.0.2', '10.0.0.3']
     assert.deepEqual(history([[at(2)], [at(12)], [at(12), at(3)]], choice), ['2', 'unlisted', '3'])
   })
 
-  it('is always exactly the configured address with IPv6', () => {
+  it('is always exactly the configured address on an IPv6 network', () => {
     const v6 = (address: string) => at(0, { family: 6, address, prefix: 64, lifetimeSeconds: 3600 })
     const lists = [[v6('fd00::9')], [v6('fd00::9'), v6('fd00::2')], [v6('fd00::9')]]
     assert.deepEqual(history(lists, new AddressChoice('fd00::2')), ['', 'fd00::2', ''])
@@ -85,7 +85,7 @@ describe('the local address that a ring first binds to', () => {
     assert.deepEqual(history(lists), ['', 'label,short-lived', 'short-lived', '2'])
   })
 
-  it('may be an alias that is configured, was used before, or adds a network to its interface', () => {
+  it('may be an IP alias if that alias is configured, was used before, or is in a network of its own', () => {
     assert.deepEqual(history([[at(1), alias(2)]], new AddressChoice('10.0.0.2')), ['2'])
     assert.deepEqual(history([[other('10.9.0.1'), alias(2)]]), ['2'])
     assert.deepEqual(history([[alias(100), alias(2)]], afterUseOf2()), ['2'])

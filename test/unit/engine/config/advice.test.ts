@@ -49,7 +49,8 @@ describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => 
     ['nodes without nodeid', false, listed('', '', 'node {\nring0_addr: 10.5.0.1\n}\n')],
   ]
   for (const [setting, isAccepted, text] of files) {
-    it(`is shown for a file with ${setting}, which is ${isAccepted ? 'accepted' : 'refused'}, and fixes it`, () => {
+    const inWords = setting.replace(', ', ' and ').replace(/ with (udpu?)$/, ' on the $1 transport')
+    it(`is shown for ${isAccepted ? 'a valid' : 'a rejected'} file with ${inWords}, and works when followed`, () => {
       assert.equal(load(text).ok, isAccepted)
       const lead = isAccepted ? ' If' : '\n    help: if'
       const advice = `1.x or 2.x (${setting}).${lead} the other nodes run corosync 2, add "wire: 2.4"`
@@ -82,7 +83,7 @@ describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => 
     assert.match(output(listed('threads: 0\ntoken: soon')), /note: .*"wire: 2\.4".*\n +help: use a whole number/)
   })
 
-  it('comes first even if the key file is missing too', () => {
+  it("comes first in the error's help text, even if the key file is also missing", () => {
     const result = loadText(listed('transport: udpu\nsecauth: on'), host)
     assert.match(result.ok ? '' : result.problems[0]!.help, /^if the other nodes run corosync 2, add "wire: 2\.4"/)
   })
@@ -119,7 +120,7 @@ describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => 
 describe('a corosync.conf key that is unknown in its section', () => {
   const warnings = (text: string) => valid(text).warnings.map(({ message }) => message)
 
-  it('gets a spelling suggestion that keeps its link number', () => {
+  it('gets a spelling suggestion with the same link number, such as ring1_addr for ring1_adr', () => {
     for (const [key, link] of Object.entries({ ring1_adr: 1, ring_1_addr: 1, ring2addr: 2, ring_addr: 0 })) {
       assert.ok(output(listed('', '', node(1, `${key}: 10.5.1.1\n`))).includes(`nodelist.node.ring${link}_addr?`), key)
     }
@@ -151,11 +152,14 @@ describe('a configured address with extra text, such as a port or prefix length,
     ['ring1_addr of another node', address => listed('', '', node(1) + node(2, `ring1_addr: ${address}\n`))],
     ['a node without an id', address => listed('transport: udpu', '', `node {\nring0_addr: ${address}\n}\n`)],
     ['bindnetaddr', address => unlisted(`bindnetaddr: ${address}`)],
-    ['bindnetaddr beside a nodelist', address => listed(`interface {\nbindnetaddr: ${address}\n}`)],
+    ['bindnetaddr of a file with a nodelist', address => listed(`interface {\nbindnetaddr: ${address}\n}`)],
     ['mcastaddr', address => unlisted(`bindnetaddr: 10.5.0.0\nmcastaddr: ${address}`)],
     ['memberaddr', address => unlisted(`member {\nmemberaddr: ${address}\n}`, 'transport: udpu')],
-    ['the quorum server', address => listed('', `quorum {\ndevice {\nnet {\nhost: ${address}\n}\n}\n}`)],
-    ['nozzle', address => listed('', `nozzle {\nipaddr: ${address}\n}`)],
+    [
+      'the host key of the quorum device',
+      address => listed('', `quorum {\ndevice {\nnet {\nhost: ${address}\n}\n}\n}`),
+    ],
+    ['nozzle.ipaddr', address => listed('', `nozzle {\nipaddr: ${address}\n}`)],
   ]
   const corrections = [
     ['10.5.0.1/24', 'remove the prefix length "/24", and write 10.5.0.1'],
@@ -168,7 +172,7 @@ describe('a configured address with extra text, such as a port or prefix length,
     ['fd05:0:0:0:0:0:0:1:5405', 'remove the port ":5405", and write fd05:0:0:0:0:0:0:1'],
   ] as const
   for (const [name, file] of places) {
-    it(`gets a suggested correction in ${name}`, () => {
+    it(`gets a suggested correction when it appears in ${name}`, () => {
       for (const [address, correction] of corrections) {
         assert.ok(output(file(address)).includes(correction), output(file(address)))
       }
@@ -235,7 +239,7 @@ describe('the table of effective settings from corosync -t -v', () => {
     ],
   ]
   for (const [key, reason, without, withEffect] of cases) {
-    it(`notes once that ${key} has no effect: ${reason}`, () => {
+    it(`lists ${key} once, marked as having no effect for the reason "${reason}"`, () => {
       const [row, ...others] = rows(without, key)
       assert.match(row ?? '', new RegExp(`corosync\\.conf:\\d+, no effect: ${reason}$`))
       assert.deepEqual(others, [])
@@ -261,7 +265,7 @@ describe('the table of effective settings from corosync -t -v', () => {
   })
 })
 
-it('corosync -t explains how a multicast cluster behaves in a partition, and suggests vsftype', () => {
+it('corosync -t warns that both sides of a partitioned multicast cluster can continue, and suggests "vsftype: ykd"', () => {
   assert.match(output(unlisted(MULTICAST)), /both sides of a partition can continue.*set "vsftype: ykd"/)
   assert.match(output(unlisted(MULTICAST, 'vsftype: ykd')), /only in the primary component. It survives a partition/)
   assert.doesNotMatch(output(unlisted(MULTICAST, 'vsftype: ykd')), /both sides/)

@@ -70,7 +70,7 @@ describe("loading the availability manager's configuration", () => {
     assert.equal(path({}), '/etc/corosync/amf.conf')
   })
 
-  it('warns what happens when one node of a two-node cluster fails', () => {
+  it('warns about the consequences of a node failure in a two-node cluster', () => {
     const told = (quorum: string, more = '') => {
       const two = ENABLED.replace(/node {\nring0_addr: 203.0.113.3[^}]*}\n/, '')
       const service = `service = s {\nnodes = alpha beta\ncomponent = c {\nrun = /a\n}\n}\n${more}`

@@ -9,6 +9,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { failureLines, type LoadResult, loadConfiguration, successLines } from '../../../../src/engine/config/index.js'
 import { optionsFor } from '../../../support/engine/config-host.js'
+import { describeSample } from '../../../support/engine/config-samples.js'
 import { mapLine } from '../../../support/tools/map-line.js'
 
 const DATA = fileURLToPath(new URL('../../../../../test/data/config/', import.meta.url))
@@ -61,9 +62,9 @@ const OWN_WORDING: Readonly<Record<string, string>> = {
     'Value of key "totem.config_version" is expected to be unsigned integer, but "1a" was given',
 }
 
-describe('the configuration parser, compared with recorded results of corosync 3.1.7,', () => {
+describe('the configuration parser, like corosync 3.1.7,', () => {
   for (const expected of readJson<Case>('expected.json')) {
-    it(`gives the expected result for the sample file '${expected.id}'`, () => {
+    it(`${expected.expect_exit === 0 ? 'accepts' : 'rejects'} a file with ${describeSample(expected.id)}`, () => {
       const path = join(DATA, 'cases', expected.id, 'corosync.conf')
       const result = load(
         path,
@@ -93,9 +94,9 @@ const LEGACY_WORDING: Readonly<Record<string, string>> = {
   'l-brace-next-line': 'Line is not opening or closing section or key value',
 }
 
-describe('the configuration parser, compared with recorded results of corosync 1.4.10,', () => {
+describe('the configuration parser, given a corosync 1.x file,', () => {
   for (const expected of readJson<LegacyCase>('expected-legacy.json')) {
-    it(`gives the expected result for the sample file '${expected.id}'`, () => {
+    it(`${expected.started ? 'accepts' : 'rejects'} it, as corosync 1.4.10 does, if it has ${describeSample(expected.id)}`, () => {
       const path = join(DATA, 'legacy-cases', expected.id, 'corosync.conf')
       const result = load(path, { COROSYNC_TOTEM_AUTHKEY_FILE: '/nonexistent/authkey' })
       assert.equal(result.ok, expected.started, printed(result))
@@ -134,7 +135,7 @@ const OF_LATER_RELEASES = /^runtime\.config\.totem\.interface\.\d\.mcastport /
 
 describe('the loaded configuration', () => {
   for (const id of readdirSync(join(DATA, 'dumps'))) {
-    it(`matches the cmap dump of a running corosync 3.1.7 for the sample file '${id}'`, () => {
+    it(`matches the cmap dump of a running corosync 3.1.7 for a file with ${describeSample(id)}`, () => {
       const result = load(join(DATA, 'dumps', id, 'corosync.conf'))
       assert.ok(result.ok, printed(result))
       const { map } = result.configuration

@@ -71,7 +71,7 @@ describe('the directory /etc/corosync/uidgid.d', () => {
     assert.deepEqual(load('/srv/corosync.conf'), [[], []])
   })
 
-  it('grants no access from an invalid or unreadable file, which does not prevent startup', () => {
+  it('grants no access through an invalid or unreadable file, and the daemon still starts', () => {
     for (const file of ['EACCES', Buffer.from('uidgid {\nuid: 7\nuid: unknown\n}\n')])
       assert.deepEqual(load('/etc/ais/corosync.conf', undefined, { '/etc/corosync/uidgid.d/app': file }), [
         [9],
@@ -103,7 +103,7 @@ describe('the encryption key file', () => {
     assert.deepEqual(load({ [old]: key(3), [usual]: key(7) }), [usual, key(7)])
   })
 
-  it('is named by its actual path in the error if it cannot be opened', () => {
+  it('is named by its actual path in the error message if it cannot be opened', () => {
     assert.equal(load({ [old]: key(3), [usual]: 'EACCES' }), `Could not open ${usual}: Permission denied`)
     assert.equal(load({ [old]: 'EACCES' }), `Could not open ${old}: Permission denied`)
     assert.equal(load({}), `Could not open ${usual}: No such file or directory`)

@@ -20,7 +20,7 @@ function message(totem: string): string {
 }
 
 describe('the Totem parameters derived from corosync.conf', () => {
-  it('park the token of an idle ring early, unless seqno_unchanged_const is raised or token_parking is no', () => {
+  it('let an idle ring hold its token early, unless seqno_unchanged_const is raised or token_parking is "no"', () => {
     const rotations = 'seqno_unchanged_const: 5'
     const texts = ['', 'seqno_unchanged_const: 4', rotations, `${rotations}\ntoken_parking: yes`, 'token_parking: no']
     assert.deepEqual(
@@ -29,7 +29,7 @@ describe('the Totem parameters derived from corosync.conf', () => {
     )
   })
 
-  it('enable the fast path only with fast_path: yes', () => {
+  it('enable the low-latency fast path only if the file sets "fast_path: yes"', () => {
     const texts = ['', 'fast_path: no', 'fast_path: yes']
     assert.deepEqual(
       texts.map(text => parameters(text, 2).usesFastPath),
@@ -38,7 +38,7 @@ describe('the Totem parameters derived from corosync.conf', () => {
     assert.match(message('fast_path: on'), /Invalid totem.fast_path. Should be yes or no/)
   })
 
-  it('have the defaults of 3.x if the file sets none', () => {
+  it('have the defaults of corosync 3.x if the file sets none', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
@@ -50,7 +50,7 @@ describe('the Totem parameters derived from corosync.conf', () => {
     })
   })
 
-  it('enable ring_forwarding only on request, and with auto only if max_messages is not set', () => {
+  it('enable ring forwarding for "ring_forwarding: yes", and for "auto" unless max_messages is set', () => {
     const lines = [
       '',
       'ring_forwarding: no',
@@ -154,7 +154,7 @@ describe('the Totem parameters derived from corosync.conf', () => {
     assert.match(message('downcheck: 1\njoin: 1'), /join timeout/)
   })
 
-  it('fit in a u32 for any input', () => {
+  it('always fit in an unsigned 32-bit integer, whatever the input', () => {
     const number = fc.oneof(fc.integer({ min: 0, max: 0xffffffff }), fc.constantFrom(0, 1, 30, 126, 0xffffffff))
     fc.assert(
       fc.property(number, number, number, fc.integer({ min: 1, max: 12 }), (token, coefficient, retransmits, nodes) => {
@@ -293,7 +293,7 @@ ipc_type: socket
 })
 
 describe('the frame size derived from netmtu', () => {
-  it('leaves room for the IPv6 headers, and is the whole netmtu on IPv4', () => {
+  it('leaves room for the IP headers on IPv6, but equals netmtu on IPv4', () => {
     for (const transport of ['udp', 'udpu'] as const) {
       assert.equal(frameMtu(1500, transport, 4), 1500)
       // 1452 - 90 is the packet, 45 its header, 45 a recovery wrapper, 48 the headers of IPv6 and UDP: 1500 in all.
@@ -301,7 +301,7 @@ describe('the frame size derived from netmtu', () => {
     }
   })
 
-  it('is the whole netmtu with knet, which fragments packets itself', () => {
+  it('equals netmtu with knet, which fragments packets itself', () => {
     assert.equal(frameMtu(65_536, 'knet', 6), 65_536)
   })
 })

@@ -32,12 +32,12 @@ describe('a line of corosync.conf', () => {
     assert.equal(verdict(`\n#${'x'.repeat(FILE_LINE_BYTES_MAX)}\n`), '2:511 Line too long')
   })
 
-  it('has the same length limit if it is the last line and lacks a newline', () => {
+  it('is subject to the length limit even if it is the last line and lacks a newline', () => {
     assert.equal(verdict(`#${'x'.repeat(FILE_LINE_BYTES_MAX - 1)}`), 'good')
     assert.equal(verdict(`#${'x'.repeat(FILE_LINE_BYTES_MAX)}`), '1:511 Line too long')
   })
 
-  it('is measured in bytes, including a carriage return, not in characters', () => {
+  it('has its length measured in bytes rather than characters, including any carriage return', () => {
     assert.equal(verdict(`#${'ü'.repeat(254)}x\n`), 'good')
     assert.equal(verdict(`#${'ü'.repeat(255)}\n`), '1:511 Line too long')
     assert.equal(verdict(`#${'x'.repeat(FILE_LINE_BYTES_MAX - 1)}\r\n`), '1:511 Line too long')

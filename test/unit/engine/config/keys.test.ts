@@ -65,7 +65,7 @@ describe('numbers in corosync.conf', () => {
 })
 
 describe('keyword values in corosync.conf', () => {
-  it('are validated during parsing where the C daemon validates them', () => {
+  it("are validated during parsing if the C daemon's parser also validates them", () => {
     assert.equal(converted('totem.crypto_model', 'gcrypt'), 'Invalid crypto model. Should be nss or openssl')
     assert.equal(converted('totem.ip_version', 'IPv4'), 'Invalid ip_version type')
     assert.equal(
@@ -77,7 +77,7 @@ describe('keyword values in corosync.conf', () => {
     assert.equal(converted('system.udp_offload', 'on'), 'Invalid system.udp_offload')
   })
 
-  it('are left to later checks where the C parser does not validate them', () => {
+  it("are validated only after parsing if the C daemon's parser does not validate them", () => {
     assert.equal(converted('totem.transport', 'iba'), 'iba')
     assert.equal(converted('logging.timestamp', 'yes'), 'yes')
     assert.equal(converted('totem.secauth', 'yes'), 'yes')

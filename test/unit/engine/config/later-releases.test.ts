@@ -91,7 +91,7 @@ describe('the port of each knet link', () => {
   const port = ({ map }: Configuration, link: number) =>
     map.getNumber(`runtime.config.totem.interface.${link}.mcastport`, 'u16')
 
-  it('is published in cmap, including default ports', () => {
+  it('is published in cmap, even if it is the default port', () => {
     const more = 'ring2_addr: 127.0.0.2\nring3_addr: 127.0.0.3\n'
     const configuration = load(file('interface {\nlinknumber: 3\nmcastport: 7000\n}', more))
     assert.deepEqual(

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import type { Configuration, HostInfo, LoadOptions } from '../../../../src/engine/config/index.js'
 import { fakeHost, loadText } from '../../../support/engine/config-host.js'
+import { describeCapture } from '../../../support/engine/config-samples.js'
 
 const KEY = Uint8Array.from({ length: 128 }, (_, i) => (i * i * 7 + i) % 251)
 const host = fakeHost({ interfaces: ['127.0.0.1/8', '10.78.0.1/24', '10.78.1.1/24', 'fd78::1/64'] })
@@ -43,7 +44,7 @@ const ring = (number: number, more = '') =>
 const old = (totem = '', rest = '') => `totem {\nversion: 2\n${totem}${ring(0)}}\n${rest}`
 const two = (totem: string) => `totem {\nversion: 2\n${totem}${ring(0)}${ring(1)}}\n`
 
-describe('the protocol version that corosync.conf selects', () => {
+describe('the wire protocol version that corosync.conf selects', () => {
   it('is 1.4 without a nodelist, and 3 with one', () => {
     assert.equal(good(old('secauth: off\n')).wire, '1.4')
     const text = 'totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 10.78.0.1\n}\n}\n'
@@ -67,7 +68,7 @@ describe('the protocol version that corosync.conf selects', () => {
     assert.match(problem(old('crypto_cipher: aes256\n')).help, /add "wire: 2\.4"/)
   })
 
-  it('stays 3 if the node has run with 3 before, with a warning to add "wire: 3"', () => {
+  it('stays 3 for a legacy file if the node has already run version 3, with a warning to add "wire: 3"', () => {
     const id = 0x01004e0a
     const files = [`ringid_${id}`]
     const { wire, warnings, legacyWire } = good(old('secauth: off\n'), { files })
@@ -89,14 +90,14 @@ describe('the protocol version that corosync.conf selects', () => {
   })
 })
 
-describe('the configuration files of captured legacy clusters', () => {
+describe('the configuration loader', () => {
   const path = new URL('../../../../../test/data/captures/legacy-configs.txt', import.meta.url)
   for (const each of readFileSync(path, 'utf8').split(/^### /m).slice(1)) {
     const [name = '', ...lines] = each.split('\n')
     if (name.includes('3.1.7')) continue
     const wires = ['1.4', '2.4'].filter(wire => name.includes(`legacy${wire.replace('.', '')}`))
     for (const wire of name.includes('legacy24-udp-plain') ? ['2.4'] : wires) {
-      it(`load correctly with wire protocol ${wire} (captures: ${name})`, () => {
+      it(`accepts the file of a captured corosync ${wire} cluster with ${describeCapture(name)}`, () => {
         const text = lines
           .join('\n')
           .replaceAll(/(::|nodeid: |10\.78\.0\.)i$/gm, '$11')
@@ -115,7 +116,7 @@ describe('the configuration files of captured legacy clusters', () => {
   }
 })
 
-describe('node ids with the legacy protocols', () => {
+describe('node ids with the corosync 1.4 and 2.4 protocols', () => {
   it('default to the IP address, read as little-endian in 1.4 and as big-endian in 2.4', () => {
     assert.equal(good(old('secauth: off\n')).nodeId, 16797194)
     assert.equal(good(old('secauth: off\nwire: 2.4\n')).nodeId, 172883969)
@@ -123,14 +124,14 @@ describe('node ids with the legacy protocols', () => {
     assert.equal(good(old('secauth: off\nclear_node_high_bit: yes\n'), { on: high }).nodeId, 0x48004e0a)
   })
 
-  it('must be configured explicitly with IPv6', () => {
+  it('must be configured explicitly on an IPv6 network', () => {
     const text = (nodeid: string) =>
       `totem {\nversion: 2\nsecauth: off\n${nodeid}interface {\nbindnetaddr: fd78::1\nmcastaddr: ff15::7801\n}\n}\n`
     assert.match(problem(text('')).message, /An IPV6 network requires that a node ID be specified/)
     assert.equal(good(text('nodeid: 3\n')).legacyWire?.ringIdFile, 'ringid_fd78::1')
   })
 
-  it('of other members are unknown at startup if the local nodeid is configured explicitly', () => {
+  it('are unknown for the other members at startup if the local nodeid is configured explicitly', () => {
     const member = (i: number) => `member {\nmemberaddr: 10.78.0.${i}\n}\n`
     const text = (totem: string) =>
       `totem {\nversion: 2\nsecauth: off\ntransport: udpu\n${totem}interface {\nbindnetaddr: 10.78.0.1\n${member(1)}${member(2)}}\n}\n`
@@ -225,7 +226,7 @@ describe('packet encryption with the 1.4 protocol', () => {
     assert.equal(security('secauth: off\n'), undefined)
   })
 
-  it('sends in the nss format only if crypto_accept is new', () => {
+  it('uses the NSS packet format for sending only if crypto_accept is "new"', () => {
     const sent = (totem: string) => {
       const found = security(totem)
       return found?.wire === '1.4' ? found.cipher : undefined
@@ -346,7 +347,7 @@ describe('a corosync 1.x or 2.x configuration file', () => {
     assert.equal(good(old('secauth: off\n', provider)).quorumProvider, 'corosync_quorum_ykd')
   })
 
-  it('needs no key with transport iba, and causes a warning that packets are unencrypted', () => {
+  it('needs no encryption key with the InfiniBand transport, and causes a warning that packets are unencrypted', () => {
     for (const more of ['', 'secauth: off\nnodeid: 1\n', 'wire: 2.4\ncrypto_cipher: none\ncrypto_hash: sha1\n']) {
       const { transport, legacyWire, warnings } = good(old(`transport: iba\n${more}`), {
         key: new Uint8Array(),
@@ -357,7 +358,7 @@ describe('a corosync 1.x or 2.x configuration file', () => {
     }
   })
 
-  it('is refused with settings that transport iba does not support', () => {
+  it('is refused if it has settings that the InfiniBand transport does not support', () => {
     const refusal = (lines: string) =>
       problem(`totem {\nversion: 2\nnodeid: 1\ntransport: iba\ninterface {\nmcastport: 5405\n${lines}\n}\n}\n`).message
     assert.match(refusal('bindnetaddr: fd78::1\nmcastaddr: ff05::1'), /does not support IPv6/)
@@ -397,7 +398,7 @@ describe('a legacy two-node configuration that starts Pacemaker', () => {
     assert.deepEqual(votes('provider: corosync_votequorum\nexpected_votes: 2\ntwo_node: 1'), [1, 2])
   })
 
-  it('leaves wait_for_all off if the file turns it or two_node off, or once it has no Pacemaker service', () => {
+  it('leaves wait_for_all off if the file disables wait_for_all or two_node, or drops the Pacemaker service', () => {
     assert.deepEqual(votes('wait_for_all: 0'), [0, 2])
     assert.deepEqual(votes('two_node: 0'), [undefined, 2])
     assert.deepEqual(votes('provider: corosync_votequorum\ntwo_node: 1', 'corosync_cpg'), [undefined, undefined])

@@ -81,7 +81,7 @@ describe('a two-node configuration file of corosync 1.x', () => {
     assert.deepEqual(quorum(file(multicast)), [undefined, undefined, undefined])
   })
 
-  it('leaves starting Pacemaker to the init system with "ver: 1", even with a trailing comment', () => {
+  it('has the "ver" value of its Pacemaker service parsed correctly, even with a trailing comment', () => {
     const version = (ver: string) => configured(SEED.replace(/ver: .*/, `ver: ${ver}`), host).services[0]?.version
     assert.deepEqual(['0', '1', '1 # by systemd', 'x'].map(version), [0, 1, 1, 0])
   })
@@ -161,7 +161,7 @@ describe('a multicast configuration file of corosync 1.x', () => {
     assert.equal(problem.line, 6)
   })
 
-  it('needs different multicast groups or ports for two rings, and cannot have two with "wire: 3"', () => {
+  it('needs a different multicast group or port for each of two rings, and cannot have two rings with "wire: 3"', () => {
     const ring = (number: number, port: number) =>
       `interface {\nringnumber: ${number}\nbindnetaddr: 10.70.0.0\nmcastaddr: 226.94.1.1\nmcastport: ${port}\n}\n`
     const text = (port: number, wire = '') =>

@@ -75,7 +75,7 @@ describe('the interface selected by bindnetaddr', () => {
   })
 })
 
-describe('the host names to resolve before loading the configuration', () => {
+describe('the host names that are resolved before the configuration is loaded', () => {
   const text = `
 totem {
   interface {
@@ -97,13 +97,13 @@ nodelist {
   }
 }
 `
-  it('are only those in address fields if the local node is found by name or address', () => {
+  it('are limited to those in address fields if the local node can be identified without DNS', () => {
     const addresses = ['group.lan', 'm1.lan', 'one.lan']
     assert.deepEqual(namesToResolve(Buffer.from(text), fakeHost()), { names: addresses, reverse: false })
     assert.deepEqual(namesToResolve(Buffer.from(text), fakeHost({ hostname: 'two', interfaces: [] })).reverse, false)
   })
 
-  it('also include node names and reverse lookups if the local node is not found directly', () => {
+  it('include node names and reverse lookups if the local node cannot be identified without DNS', () => {
     const outsider = fakeHost({ interfaces: ['192.0.2.1/24'] })
     assert.deepEqual(namesToResolve(Buffer.from(text), outsider), {
       names: ['group.lan', 'm1.lan', 'one.lan', 'one', 'two'],

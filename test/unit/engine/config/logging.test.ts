@@ -78,7 +78,7 @@ describe('the logging section of corosync.conf', () => {
     })
   })
 
-  it('has one syslog facility, which a subsystem section without that key resets to the default', () => {
+  it('has a single syslog facility, which a logger_subsys section resets to the default unless it sets one', () => {
     assert.equal(logging('syslog_facility: local5').syslogFacility, 'local5')
     const section = (more: string) => `syslog_facility: local5\nlogger_subsys {\nsubsys: TOTEM\n${more}}`
     assert.equal(logging(section('')).syslogFacility, 'daemon')
@@ -89,7 +89,7 @@ describe('the logging section of corosync.conf', () => {
     assert.equal(logging('to_stderr: no\nlogger_subsys {\nsubsys: TOTEM\nto_stderr: yes\n}').toStderr, false)
   })
 
-  it('is rejected with the first invalid value in evaluation order', () => {
+  it('is rejected with an error about the first invalid value that is evaluated', () => {
     assert.equal(message('timestamp: yes'), 'unknown value for timestamp.')
     assert.equal(message('timestamp: yes\nfileline: yes'), 'unknown value for fileline.')
     assert.equal(message('debug: yes\nto_stderr: x'), 'unknown value for to_stderr.')
@@ -105,7 +105,7 @@ describe('the logging section of corosync.conf', () => {
     assert.equal(message(section(64)), 'unable to create new logging subsystem.')
   })
 
-  it('has its log file opened even with to_logfile: no, and a failure names the file', () => {
+  it('causes the log file to be opened even with "to_logfile: no", and an error names the file if that fails', () => {
     const opened: string[] = []
     const openLogFile = (path: string) => {
       opened.push(path)

@@ -118,7 +118,7 @@ describe('a value in the configuration map', () => {
     assert.equal(map.getString('text'), '7')
   })
 
-  it('is copied on write if it is binary', () => {
+  it('is stored as a copy if it is binary', () => {
     const map = new ConfigMap()
     const bytes = Uint8Array.of(1, 2)
     map.set('key', { type: 'bin', value: bytes })

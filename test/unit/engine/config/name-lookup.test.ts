@@ -18,11 +18,11 @@ describe('the host name of a peer in the nodelist', () => {
     assert.equal(firstProblem(file(''), host(OWN)).message, "failed to parse node address 'b'")
   })
 
-  it('need not resolve with name_lookup: live', () => {
+  it('need not resolve at startup if the file sets "name_lookup: live"', () => {
     assert.deepEqual(addresses(file(LIVE), OWN), ['10.0.0.1', ''])
   })
 
-  it('need not resolve for an embedded node, unless name_lookup is once', () => {
+  it('need not resolve for a node embedded in an application, unless the file sets "name_lookup: once"', () => {
     const embedded = { prefersLiveNames: true }
     assert.equal(loadText(file(''), host(OWN), embedded).ok, true)
     assert.equal(loadText(file('name_lookup: once'), host(OWN), embedded).ok, false)
@@ -41,7 +41,7 @@ describe('the host name of a peer in the nodelist', () => {
     }
   })
 
-  it('must be unique with name_lookup: live, and otherwise a duplicate only causes a warning', () => {
+  it('is rejected as a duplicate with "name_lookup: live", while otherwise a duplicate only causes a warning', () => {
     const message = /Nodes 1 and 2 have the same ring0_addr, 'a'/
     assert.match(firstProblem(file(LIVE, 'a'), host(OWN)).message, message)
     assert.ok(configured(file('', 'a'), host(OWN)).warnings.some(each => message.test(each.message)))
@@ -86,7 +86,7 @@ describe('the host name of the local node in the nodelist', () => {
     )
   })
 
-  it('causes an immediate error if it does not resolve and name_lookup is not live', async () => {
+  it('causes an immediate error if it does not resolve, unless the file sets "name_lookup: live"', async () => {
     const result = await loadWithOwnAddress(async () => loadText(file(''), host({})), assert.fail)
     assert.equal(!result.ok && result.problems[0]?.message, "failed to parse bindnet address 'a'")
   })

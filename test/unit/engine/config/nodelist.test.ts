@@ -99,7 +99,7 @@ describe('the shared_state key of a node in the nodelist', () => {
     ])
   })
 
-  it('must leave at least one node with a replica, and fewer than three can cause a warning', () => {
+  it('cannot be "no" on every node, and causes a warning if it leaves a larger cluster with fewer than three replicas', () => {
     const problem = firstProblem(file('transport: udpu', ...nodesWith('no', 'no', 'no')))
     assert.equal(
       problem.message,
@@ -321,7 +321,7 @@ describe('a nodelist is rejected', () => {
 })
 
 describe('an explicit node id is required', () => {
-  it('for an IPv6 address and for the broadcast address', () => {
+  it('for a node whose address is an IPv6 address or the IPv4 broadcast address', () => {
     const message = (...nodes: readonly Node[]) => firstProblem(file('transport: udpu', ...nodes)).message
     assert.equal(message({ ring0_addr: '::1' }), 'An IPV6 network requires that a node ID be specified')
     assert.equal(
@@ -339,7 +339,7 @@ describe('the encryption settings of a file with a nodelist', () => {
   }
   const text = (totem: string) => file(totem, { ...ONE, nodeid: 1 })
 
-  it('need a key of at least 128 bytes, which is checked before the transport', () => {
+  it('are rejected if the key is shorter than 128 bytes, before the transport is validated', () => {
     const short = firstProblem('', fakeHost(), { read: read(new Uint8Array(127)) })
     assert.equal(short.message, 'Could only read 1016 bits of minimum 1024 bits from /k.')
     const udpu = firstProblem('', fakeHost(), { read: read(new Uint8Array(128)) })

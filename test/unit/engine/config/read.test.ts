@@ -46,7 +46,7 @@ describe('node sections in corosync.conf', () => {
     ])
   })
 
-  it('may contain subsections, and continue after them', () => {
+  it('may contain subsections, and keys after a subsection still belong to the node', () => {
     const text = 'nodelist {\nnode {\nextra {\nkey: 1\n}\nnodeid: 7\n}\n}\n'
     assert.deepEqual(lines(text), ['nodelist.node.0.nodeid (u32) = 7', 'nodelist.node.extra.key (str) = 1'])
   })
@@ -90,7 +90,7 @@ describe('interface sections in corosync.conf', () => {
     assert.match(warnings[0]?.message ?? '', /^ringnumber 1 is ignored/)
   })
 
-  it('store unknown keys without a link number in their path', () => {
+  it('have their unknown keys stored under a cmap path that has no link number', () => {
     assert.deepEqual(lines('totem {\ninterface {\nfoo: 1\n}\n}\n'), ['totem.interface.foo (str) = 1'])
   })
 
@@ -188,7 +188,7 @@ describe('uidgid sections in corosync.conf', () => {
 })
 
 describe('an ordinary key in corosync.conf', () => {
-  it('is stored under its path even if it is unknown, and the last value wins', () => {
+  it('is stored in cmap even if it is unknown, with its last value if it is repeated', () => {
     assert.deepEqual(lines('a {\nb {\nc: 1\nc: 2\n}\n}\ncompatibility: whitetank\nTOTEM {\nversion: x\n}\n'), [
       'TOTEM.version (str) = x',
       'a.b.c (str) = 2',

@@ -68,7 +68,7 @@ describe('a reloaded configuration file', () => {
     assert.equal(configuration.totem.tokenTimeoutMs, 2000)
   })
 
-  it('does not restore keys that are written only at startup', () => {
+  it('does not set the derived cmap keys that are written only at startup, such as bindnetaddr', () => {
     assert.ok(START.map.has('totem.interface.0.bindnetaddr'))
     assert.ok(!('totem.interface.0.bindnetaddr' in shown(good(file()).derived)))
   })
@@ -174,7 +174,7 @@ describe('a reloaded knet configuration', () => {
     )
   })
 
-  it('is rejected with the key as the cause if the encryption key is unusable', () => {
+  it('is rejected with an error about the encryption key if that key is unusable', () => {
     const result = again(text('crypto_hash: sha256\nkey: short\n'), text(''))
     assert.equal(result.ok ? '' : result.problem, 'Crypto configuration is not valid: key is too short')
   })
@@ -186,7 +186,7 @@ describe('the configuration keys that cannot change at run time', () => {
     assert.deepEqual([...unchangeableKeys()].sort(), refused.sort())
   })
 
-  it('are reported, if a reload changes them, in the same order as by the C daemon', () => {
+  it('are reported in the same order as by the C daemon if a reload changes them', () => {
     const spoken = ['totem.netmtu', 'totem.transport', 'totem.cluster_name']
     assert.deepEqual(
       unchangeableKeys().filter(key => spoken.includes(key)),

@@ -53,20 +53,20 @@ const indented = CLEAN.replaceAll('    ', NO_BREAK.repeat(4))
 
 const SAVED: Readonly<Record<string, (text: string) => Uint8Array>> = {
   'a byte-order mark': text => plain(`\ufeff${text}`),
-  'UTF-16 of Windows': text => utf16(text, true),
-  'UTF-16 with the high byte first': text => utf16(text, true, true),
-  'UTF-16 without a mark': text => utf16(text, false),
-  'DOS line ends': text => plain(text.replaceAll('\n', '\r\n')),
-  'DOS line ends that were converted twice': text => plain(text.replaceAll('\n', '\r\r\n')),
-  'the line ends of old Macs': text => plain(text.replaceAll('\n', '\r')),
+  'little-endian UTF-16 encoding, as on Windows': text => utf16(text, true),
+  'big-endian UTF-16 encoding': text => utf16(text, true, true),
+  'UTF-16 encoding and no byte-order mark': text => utf16(text, false),
+  'CRLF line endings': text => plain(text.replaceAll('\n', '\r\n')),
+  'line endings that were converted to CRLF twice': text => plain(text.replaceAll('\n', '\r\r\n')),
+  'the CR line endings of classic Mac OS': text => plain(text.replaceAll('\n', '\r')),
   'no-break spaces': text => plain(text.replaceAll(' ', NO_BREAK)),
-  'no-break spaces in Latin 1': text => Buffer.from(text.replaceAll(' ', NO_BREAK), 'latin1'),
-  'no-break spaces behind the colons': text => plain(text.replaceAll(': ', `:${NO_BREAK}`)),
+  'no-break spaces in Latin-1 encoding': text => Buffer.from(text.replaceAll(' ', NO_BREAK), 'latin1'),
+  'no-break spaces after the colons': text => plain(text.replaceAll(': ', `:${NO_BREAK}`)),
   'zero-width spaces': text => plain(text.replaceAll(': ', ':\u200b ')),
   'the end-of-file character of DOS': text => plain(`${text}\u001a`),
 }
 
-describe('a configuration file yields the same values when it is saved with', () => {
+describe('a configuration file is parsed to the usual values even if it is saved with', () => {
   const clean = values(plain(CLEAN))
   const ids = 'uidgid {\n uid: root\n}\n'
   const cleanIds = values(plain(CLEAN), plain(ids))
@@ -92,7 +92,7 @@ describe('a configuration value with an invisible character', () => {
     )
   })
 
-  it('is cleaned if such characters elsewhere would make the C daemon reject the file', () => {
+  it('is cleaned up if invisible characters elsewhere would make the C daemon reject the file', () => {
     const result = load(plain(indented.replace('office', `office${NO_BREAK}`)))
     assert.ok(result.ok)
     assert.equal(result.configuration.clusterName, 'office')
@@ -100,7 +100,7 @@ describe('a configuration value with an invisible character', () => {
 })
 
 describe('a configuration file with no-break spaces', () => {
-  it('opens only the state directory and log file from its cleaned-up text', () => {
+  it('has those spaces removed from its state directory and log file paths before they are opened', () => {
     const used: string[] = []
     const text = `${indented}system {\n state_dir:${NO_BREAK}state\n}\nlogging {\n logfile:${NO_BREAK}log\n}\n`
     const result = load(plain(text), undefined, {
@@ -111,7 +111,7 @@ describe('a configuration file with no-break spaces', () => {
     assert.deepEqual(used, ['log', 'state'])
   })
 
-  it('is rejected for an unrelated error with the correct line number', () => {
+  it('still reports the correct line number if it is rejected for an unrelated error', () => {
     const { message, line } = firstProblem(indented.replace('5000', '5 s'))
     assert.match(message, /"totem\.token" is expected to be integer/)
     assert.equal(line, 5)

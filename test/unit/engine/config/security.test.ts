@@ -84,7 +84,7 @@ describe('encryption settings other than secauth', () => {
 })
 
 describe('encryption with the udpu transport', () => {
-  it('is refused with an error that names the setting, and with corrections that work', () => {
+  it('is refused with an error that names the setting and suggests working corrections', () => {
     const nodes = (...totem: string[]) => file(KEY, ...totem)
     const chosen = ['secauth: off', 'crypto_cipher: aes256', 'crypto_hash: sha1']
     const problem = firstProblem(nodes('transport: udpu', ...chosen))
@@ -128,7 +128,7 @@ describe('secauth in a file without a nodelist', () => {
   })
 })
 
-describe('an embedded node', () => {
+describe('a node embedded in an application', () => {
   it('refuses to start if secauth is "true", "yes" or "On" instead of "on"', async () => {
     for (const secauth of ['true', 'yes', 'On']) {
       const config = {

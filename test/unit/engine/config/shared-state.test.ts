@@ -27,25 +27,25 @@ function oldFile(members: number, quorum = ''): string {
   return `totem {\n${totem}interface {\nbindnetaddr: 127.0.0.1\n${list}}\n}\nquorum {\n${quorum}}\n${QUIET}`
 }
 
-describe('the commit rule of each replicated service', () => {
+describe('the choice between majority and cluster quorum as the commit rule of each replicated service', () => {
   // biome-ignore format: a table
   const CASES: readonly (readonly [string, string, string])[] = [
     // The rules are for maps, SA Forum data, SA Forum locks and the availability manager.
-    ['three nodes', nodelist(3, VOTES), 'majority majority majority majority'],
-    ['two nodes without a provider', nodelist(2), 'majority majority majority quorum'],
-    ['two nodes and a device', nodelist(2, DEVICE), 'majority quorum majority quorum'],
-    ['two nodes that need each other', nodelist(2, VOTES), 'majority quorum majority majority'],
-    ['three nodes and a device', nodelist(3, DEVICE), 'majority majority majority quorum'],
-    ['two_node', nodelist(2, TWO_NODE), 'majority quorum majority quorum'],
-    ['two_node and follow', nodelist(2, TWO_NODE + FOLLOW), 'quorum quorum quorum quorum'],
-    ['two_node and majority', nodelist(2, `${TWO_NODE}shared_state: majority\n`), 'majority majority majority majority'],
-    ['three members', oldFile(3), 'majority majority majority majority'],
-    ['two members', oldFile(2), 'majority quorum quorum quorum'],
-    ['multicast', oldFile(0), 'refused quorum quorum quorum'],
-    ['multicast and follow', oldFile(0, FOLLOW), 'quorum quorum quorum quorum'],
+    ['three nodes with votequorum', nodelist(3, VOTES), 'majority majority majority majority'],
+    ['two nodes without a quorum provider', nodelist(2), 'majority majority majority quorum'],
+    ['two nodes and a quorum device', nodelist(2, DEVICE), 'majority quorum majority quorum'],
+    ['two nodes that are both needed for quorum', nodelist(2, VOTES), 'majority quorum majority majority'],
+    ['three nodes and a quorum device', nodelist(3, DEVICE), 'majority majority majority quorum'],
+    ['two nodes with two_node set', nodelist(2, TWO_NODE), 'majority quorum majority quorum'],
+    ['two_node with "shared_state: follow"', nodelist(2, TWO_NODE + FOLLOW), 'quorum quorum quorum quorum'],
+    ['two_node with "shared_state: majority"', nodelist(2, `${TWO_NODE}shared_state: majority\n`), 'majority majority majority majority'],
+    ['a 1.x file with three members', oldFile(3), 'majority majority majority majority'],
+    ['a 1.x file with two members', oldFile(2), 'majority quorum quorum quorum'],
+    ['a 1.x multicast file', oldFile(0), 'refused quorum quorum quorum'],
+    ['a 1.x multicast file with "shared_state: follow"', oldFile(0, FOLLOW), 'quorum quorum quorum quorum'],
   ]
   for (const [name, text, rules] of CASES) {
-    it(`is derived correctly for a configuration with ${name}`, () => {
+    it(`is correct for ${name}`, () => {
       const setup = sharedStateSetup(configured(text))
       const kinds = ['coordination', 'sa data', 'sa locks', 'availability'] as const
       assert.equal(kinds.map(kind => commitRule(setup, kind) ?? 'refused').join(' '), rules)
@@ -53,18 +53,18 @@ describe('the commit rule of each replicated service', () => {
   }
 })
 
-describe('the advice of corosync -t about quorum.shared_state', () => {
+describe('the corosync -t check of quorum.shared_state', () => {
   const said = (text: string) =>
     successLines(configured(text))
       .map(line => `${line.level} ${line.text}`)
       .join('\n')
 
-  it('is omitted where the setting would not help', () => {
+  it('gives no advice where the setting would not help', () => {
     for (const text of [nodelist(1, VOTES), nodelist(2), nodelist(3, VOTES), oldFile(3)]) assert.equal(said(text), '')
     assert.doesNotMatch(said(nodelist(2, VOTES)), /shared_state/)
   })
 
-  it('suggests "follow" in a notice, not a warning, until the file sets a value', () => {
+  it('suggests the value "follow" in a notice, not a warning, as long as the key is unset', () => {
     for (const text of [nodelist(2, DEVICE), nodelist(2, TWO_NODE), oldFile(0), oldFile(2)]) {
       assert.match(said(text), /^notice .*"shared_state: follow" in the quorum section/m)
       assert.doesNotMatch(said(text), /^warning/m)
@@ -72,7 +72,7 @@ describe('the advice of corosync -t about quorum.shared_state', () => {
     assert.equal(said(nodelist(2, `${TWO_NODE}shared_state: majority\n`)), '')
   })
 
-  it('explains what "follow" can lose in a partition with each quorum setup', () => {
+  it('explains, for each quorum setup, what can be lost in a partition with the value "follow"', () => {
     assert.match(
       said(nodelist(2, DEVICE + FOLLOW)),
       /^notice Locks, .* Only one side of a partition is quorate\. [^\n]*$/,
@@ -87,7 +87,7 @@ describe('the advice of corosync -t about quorum.shared_state', () => {
     }
   })
 
-  it('rejects a misspelt value, and "majority" without a list of nodes', () => {
+  it('rejects a misspelt value, and rejects "majority" if the file lists no nodes', () => {
     assert.match(firstProblem(nodelist(2, 'shared_state: folow\n')).help, /use one of: auto, majority, follow/)
     assert.match(firstProblem(oldFile(0, 'shared_state: majority\n')).message, /needs a list of the nodes/)
   })

@@ -18,12 +18,12 @@ function load(system: string) {
   return { statusListen, warnings: warnings.map(({ message }) => message).filter(text => text.includes('status')) }
 }
 
-describe("the status server's listen address", () => {
-  it('needs no credentials on loopback', () => {
+describe('the HTTP status server', () => {
+  it('needs no credentials if it listens on loopback', () => {
     assert.deepEqual(load('status_listen: [::1]:9644'), { statusListen: { address: '::1', port: 9644 }, warnings: [] })
   })
 
-  it('needs a token or client certificates on other addresses than loopback, even with HTTPS', () => {
+  it('needs an access token or client certificates if it listens on a non-loopback address, even with HTTPS', () => {
     for (const more of ['', TLS]) {
       assert.match(
         load(`status_listen: 0.0.0.0:9644\n${more}`).problem!,
@@ -41,7 +41,7 @@ describe("the status server's listen address", () => {
   })
 })
 
-describe('the credentials of the status server', () => {
+describe('the credentials of the HTTP status server', () => {
   it('cause a warning if they are exposed, unreadable or unused', () => {
     const token = 'status_listen: 10.0.0.1:9644\nstatus_token_file: /token'
     assert.match(load(token).warnings!.join(), /crosses the network unencrypted/)

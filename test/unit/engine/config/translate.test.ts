@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { translate } from '../../../../src/cli/corosync-translate.js'
 import { type Configuration, type HostInfo, loadConfiguration } from '../../../../src/engine/config/index.js'
 import { fakeHost, optionsFor } from '../../../support/engine/config-host.js'
+import { describeCapture, describeSample } from '../../../support/engine/config-samples.js'
 
 const DATA = fileURLToPath(new URL('../../../../../test/data/config/', import.meta.url))
 const KEY = Uint8Array.from({ length: 128 }, (_, i) => (i * i * 7 + i) % 251)
@@ -68,7 +69,7 @@ describe('corosync --translate produces a valid corosync 3 configuration', () =>
     cases: { id: string; started: boolean }[]
   }
   for (const { id } of cases.filter(({ started }) => started)) {
-    it(`from the legacy sample file '${id}'`, () =>
+    it(`from a corosync 1.x file with ${describeSample(id)}`, () =>
       assertAccepted(readFileSync(join(DATA, 'legacy-cases', id, 'corosync.conf'), 'utf8')))
   }
 
@@ -78,21 +79,22 @@ describe('corosync --translate produces a valid corosync 3 configuration', () =>
     const [name = '', ...lines] = each.split('\n')
     if (name.includes('3.1.7')) continue
     const text = lines.join('\n').replaceAll(/(::|nodeid: |10\.78\.0\.)i$/gm, '$11')
-    if (!text.includes('CIPHER')) it(name, () => assertAccepted(text))
+    const source = `from the file of a captured ${name.startsWith('legacy14') ? '1.4' : '2.4'} cluster`
+    if (!text.includes('CIPHER')) it(`${source} with ${describeCapture(name)}`, () => assertAccepted(text))
     else
       for (const [cipher, hash] of [
         ['3des', 'md5'],
         ['aes128', 'sha512'],
         ['none', 'sha384'],
       ])
-        it(`from a legacy file with the cipher ${cipher} and the hash ${hash} (captures: ${name})`, () =>
+        it(`${source} with "crypto_cipher: ${cipher}" and "crypto_hash: ${hash}"`, () =>
           assertAccepted(text.replace('CIPHER', cipher!).replace('HASH', hash!)))
   }
 })
 
 describe('translating a configuration file that is already valid for corosync 3', () => {
   for (const id of readdirSync(join(DATA, 'cases')).filter(name => name.startsWith('ok-'))) {
-    it(`leaves it unchanged (sample file '${id}')`, () => {
+    it(`changes nothing in a file with ${describeSample(id)}`, () => {
       const old = readFileSync(join(DATA, 'cases', id, 'corosync.conf'), 'utf8')
       const local = fakeHost()
       const result = translated(old, local)
@@ -366,7 +368,7 @@ describe('corosync --translate exits with status 8', () => {
     assert.match(said, /Missing closing brace/)
   })
 
-  it('but still prints the translation if the input belongs to another host', () => {
+  it('but still prints the translated configuration if the input file was written for another host', () => {
     const { status, text, said } = translated(MANUAL, fakeHost({ hostname: 'laptop' }))
     assert.equal(status, 8)
     assert.match(text, /ring0_addr: 10\.78\.0\.2/)

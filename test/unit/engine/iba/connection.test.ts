@@ -93,7 +93,7 @@ describe('the multicast group of the InfiniBand transport', () => {
 })
 
 describe('the InfiniBand address lookup of the next node in the ring', () => {
-  it('queues only the latest token while it is pending, and drops ring test messages', () => {
+  it('queues only the latest token, and drops ring test messages, while the lookup is pending', () => {
     const script = up()
     assert.equal(script.commit(), 'startLookup')
     assert.equal(script.send(1) + script.send(2) + script.send(3, 6), '')
@@ -101,7 +101,7 @@ describe('the InfiniBand address lookup of the next node in the ring', () => {
     assert.equal(script.send(4, 6), 'send:4')
   })
 
-  it('survives a late UNREACHABLE event, but is redone after a membership change', () => {
+  it('stays valid after a late UNREACHABLE event, but is repeated after a membership change', () => {
     const script = up()
     script.commit()
     script.events('lookup', ...ANSWER)
@@ -127,7 +127,7 @@ describe('the InfiniBand address lookup of the next node in the ring', () => {
 
 describe('a failed InfiniBand link', () => {
   for (const kind of ['DEVICE_REMOVAL', 'ADDR_CHANGE'] as const) {
-    it(`is reopened after ${kind}, however many attempts that takes`, () => {
+    it(`is reopened after the RDMA event ${kind}, however many attempts that takes`, () => {
       const script = up()
       script.commit()
       assert.equal(script.events('other', kind), 'endLookup close down')

@@ -76,7 +76,7 @@ describe('two knet endpoints', () => {
   })
 
   for (const packets of [100, 5000, 40_000]) {
-    it(`ignore a replay of earlier traffic ${packets} packets later`, () => {
+    it(`ignore old packets that are replayed after ${packets} newer packets`, () => {
       const net = new KnetNet({ nodes: 2, links: 1 })
       net.run(1000)
       for (let i = 0; i < 50; i++) net.multicast(1, message(1000))
@@ -394,7 +394,7 @@ describe('a knet link without ping replies', () => {
       assert.equal(down(net), 'unreachable')
     })
 
-    it("'no-answer' if the peer's packets still arrive but a firewall rejects ours", () => {
+    it("'no-answer' if the peer's packets still arrive but a firewall rejects the packets sent to the peer", () => {
       const net = connected()
       net.pass = ({ to }) => to !== 2
       pass(net, 5000, 'unreachable')
@@ -419,7 +419,7 @@ describe('a knet link without ping replies', () => {
     assert.deepEqual(net.linksUp(1, 2), [true, true])
   })
 
-  it('is detected as quickly as usual after a local stall, even if an old pong was queued', () => {
+  it('is detected as down without extra delay after a local process stall, even if an old pong was queued', () => {
     const net = new KnetNet({ nodes: 2, links: 2 })
     // The last pings have arrived, and their replies are in flight.
     net.run(300.3)
@@ -438,7 +438,7 @@ describe('knet diagnostics for packets with mismatched encryption', () => {
   const refusals = (net: KnetNet, nodeId: number) =>
     net.endpoint(nodeId).refusals.list.map(({ cause, from, nodeId: claimed }) => [cause, from, claimed])
 
-  it('name the peer on both sides if only one node does not encrypt', () => {
+  it('are logged on both nodes, each naming its peer, if only one of them encrypts', () => {
     const net = new KnetNet({ nodes: 3, links: 1, security: nodeId => (nodeId === 3 ? undefined : sealed(1)) })
     net.run(900)
     for (const nodeId of [1, 2]) {
@@ -468,7 +468,7 @@ describe('knet diagnostics for packets with mismatched encryption', () => {
     )
   })
 
-  it('use only the debug level for packets from unknown senders', () => {
+  it('are logged only at debug level for packets from unknown senders', () => {
     const net = new KnetNet({ nodes: 2, links: 1 })
     net.inject({ from: 9, to: 1, link: 0, bytes: new Uint8Array(100).fill(7) })
     net.run(10)
@@ -490,7 +490,7 @@ describe('a knet peer with a long ping interval', () => {
     assert.deepEqual([net.linksUp(1, 3), net.linksUp(3, 1)], [[true], [true]])
   })
 
-  it("connects at libknet's pace while a libknet node responds, so that all links come up together", () => {
+  it('is connected as slowly as libknet would connect it if the cluster has a libknet node, so that all links come up together', () => {
     const net = new KnetNet({ nodes: 3, links: 1, settings: slow })
     net.pass = ({ from, bytes }) => {
       if (from === 2 && bytes[1] === PONG) bytes[TIMED] = 1

@@ -54,7 +54,7 @@ describe('knet path MTU discovery', () => {
     assert.equal(discover(path, it => it.measure(PING, exactly)).size, 1500)
   })
 
-  it('does not lower the MTU while the peer does not answer pings either', () => {
+  it('does not lower the MTU for unanswered probes while pings also go unanswered', () => {
     const discovery = new MtuDiscovery()
     discovery.confirm(1500, PING, exactly)
     let now = 0

@@ -26,7 +26,7 @@ const TABLE = `
 describe('the payload size of a knet fragment', () => {
   for (const line of TABLE.trim().split('\n')) {
     const [cipher, hash, ...numbers] = line.trim().split(/\s+/)
-    it(`has the expected values for the cipher ${cipher} and the hash ${hash}`, () => {
+    it(`matches that of the C daemon with ${cipher === 'aes' ? 'AES' : 'no'} encryption and ${hash === 'none' ? 'no' : hash} authentication`, () => {
       const security = overheads(cipher === 'aes', hash!)
       assert.deepEqual(
         [

@@ -40,10 +40,11 @@ function opened(slots: SecuritySlots, cipher: string, now = 0): number {
 }
 
 describe('a change of the knet cipher without a new key', () => {
+  const inWords = (cipher: string) => (cipher === 'none' ? 'no encryption' : cipher)
   for (const from of CIPHERS) {
     for (const to of CIPHERS) {
       if (from === to) continue
-      it(`keeps packets of both ciphers readable until the change from ${from} to ${to} completes`, () => {
+      it(`keeps both old and new packets readable during a switch from ${inWords(from)} to ${inWords(to)}`, () => {
         const slots = new SecuritySlots(security(from), () => {})
         slots.load(security(to))
         assert.equal(opened(slots, from), PACKETS)
@@ -82,7 +83,7 @@ describe('a knet peer that still uses the previous encryption settings', () => {
     ['clear', 'sealed'],
     ['sealed', 'clear'],
   ] as const) {
-    it(`is accepted for only a few seconds after a change from ${from} to ${to}`, () => {
+    it(`is accepted for only a few seconds after encryption is turned ${to === 'sealed' ? 'on' : 'off'}`, () => {
       const slots = new SecuritySlots(keys[from], () => {})
       slots.load(keys[to])
       slots.activate()

@@ -36,7 +36,7 @@ describe('the knet duplicate detection window', () => {
     for (let i = 0; i < 140_000; i++) assert.equal(take(window, after(1, i)), true)
   })
 
-  it('rejects sequence numbers far outside the window until it is moved there', () => {
+  it('rejects sequence numbers far outside its range until it is explicitly moved to them', () => {
     const window = new SequenceWindow()
     for (let i = 20_000; i < 20_100; i++) take(window, i)
     assert.equal(take(window, 3), false)

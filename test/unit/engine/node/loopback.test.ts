@@ -19,7 +19,7 @@ describe("the loopback queue for a node's packets to itself", () => {
     assert.equal(loopback.pending, false)
   })
 
-  it('defers a packet that is sent during a drain to the next drain', () => {
+  it('defers a packet that is sent while the queue is being drained until the next drain', () => {
     const loopback = new Loopback()
     loopback.push(Uint8Array.of(1), 0, 1)
     const got: number[] = []

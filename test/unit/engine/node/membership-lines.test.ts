@@ -24,7 +24,7 @@ describe('Totem retransmit lists', () => {
 })
 
 describe('the log lines of a membership change', () => {
-  it('show the address for a generated node id in either byte order, but not for a configured id', () => {
+  it("show a node's IP address if its id was generated from that address, but not if its id was configured", () => {
     const addresses = {
       167772161: '10.0.0.1',
       33554442: '10.0.0.2',

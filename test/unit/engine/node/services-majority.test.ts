@@ -19,7 +19,7 @@ function majorityOf(replicas: readonly number[], quorum: Record<string, string> 
   return new ServicesMajority({ members }, map)
 }
 
-describe('the check whether the coordination services keep a majority', () => {
+describe('the check that the remaining nodes have a majority of the coordination service replicas', () => {
   it('counts only voters that hold a replica, and passes if no node holds one', () => {
     assert.equal(majorityOf([]).remainsWith([4]), true)
     assert.equal(majorityOf([1, 2, 3, 4]).remainsWith([1, 2]), true)
@@ -27,7 +27,7 @@ describe('the check whether the coordination services keep a majority', () => {
     assert.equal(majorityOf([1, 1, 3]).remainsWith([1, 2, 4]), false)
   })
 
-  it('uses the last known replica status of an absent node until it rejoins', () => {
+  it('uses the last known information on whether an absent node holds a replica, until that node rejoins', () => {
     const replicas = [1, 3]
     const majority = majorityOf(replicas)
     majority.ringChanged([1, 2])

@@ -74,7 +74,7 @@ describe('the Totem packer, given small messages,', () => {
     )
   })
 
-  it('grows the length table if more messages fit than the first one suggested', () => {
+  it("grows a packet's table of message lengths if more messages fit than were estimated from the first", () => {
     const packets = pack([600, ...new Array(8).fill(0)])
     assert.deepEqual(
       packets.map(packet => packet.pieces.length),
@@ -82,11 +82,11 @@ describe('the Totem packer, given small messages,', () => {
     )
   })
 
-  it('sends no unused slots of the length table', () => {
+  it("sends no unused slots of a packet's table of message lengths", () => {
     assert.deepEqual(pack([0, 0], [1]), [{ fragmented: 0, continuation: 0, pieces: [189, 189], length: 390 }])
   })
 
-  it('uses space reserved for the length table to fit a larger message', () => {
+  it("uses space reserved for a packet's table of message lengths to fit a larger message", () => {
     // 14 places are reserved for lengths after the first message; this one needs all of the packet.
     const small = 5 + 184
     const big = PACKET_SIZE - 8 - 2 * 2 - small

@@ -179,7 +179,7 @@ describe('message reassembly during a configuration change', () => {
     assert.deepEqual(receiver.texts, ['synchronisation', 'ordinary message'])
   })
 
-  it('delivers the rest of a packet when the transitional phase ends within it', () => {
+  it('delivers the remaining messages of a packet if the transitional configuration ends partway through that packet', () => {
     const { receiver, reassembly } = layer()
     reassembly.useTransitional()
     receiver.onMessage = () => reassembly.useNormal()
@@ -206,7 +206,7 @@ describe('message reassembly during a configuration change', () => {
 })
 
 describe('Totem packets from a node of the other byte order', () => {
-  it('are reassembled, and delivered with their byte order', () => {
+  it("are reassembled, and delivered with the sender's byte order indicated", () => {
     const { receiver, reassembly } = layer()
     const big = grouped(GROUP_SERVICES, text('from afar, in two pieces'), false)
     receive(reassembly, packetOf([big.subarray(0, 10)], { fragmented: 1, little: false }), ORIGIN, true)

@@ -66,7 +66,7 @@ describe('the redundant ring protocol in active mode', () => {
     }
   })
 
-  it('delivers a late copy of an old token at once, and keeps waiting for the copy of the latest', () => {
+  it('delivers a late copy of an old token at once, and keeps waiting for the second copy of the latest token', () => {
     const node = new RecordedRings('active')
     for (const ring of [0, 1]) node.receive(ring, tokenPacket(1))
     node.receive(0, tokenPacket(3))
@@ -77,7 +77,7 @@ describe('the redundant ring protocol in active mode', () => {
     assert.deepEqual(node.delivered, [tokenPacket(2), tokenPacket(3)])
   })
 
-  it('counts a problem for a ring that delivers no token within the timeout', () => {
+  it('increments the problem count of a ring that delivers no token within the timeout', () => {
     const node = new RecordedRings('active')
     node.receive(0, tokenPacket(7))
     node.pass(tokenExpiredTimeoutMs - 1)
@@ -86,7 +86,7 @@ describe('the redundant ring protocol in active mode', () => {
     assert.deepEqual(node.events, [{ kind: 'problem', ring: 1, tokenSeq: 7, problems: 1 }])
   })
 
-  it('counts no problem for an occasional lost copy while tokens keep arriving', () => {
+  it("does not increment a ring's problem count for an occasional lost token copy while tokens keep arriving", () => {
     const node = new RecordedRings('active')
     for (let seq = 0; seq < 1000; seq++) {
       node.receive(0, tokenPacket(seq))

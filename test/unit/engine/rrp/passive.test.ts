@@ -64,7 +64,7 @@ describe('the redundant ring protocol in passive mode', () => {
     assert.equal(node.rings.tokenRings(2), RING0)
   })
 
-  it('counts multicasts and commit tokens against a separate fault threshold', () => {
+  it('uses a separate fault threshold for lost multicasts and commit tokens than for regular tokens', () => {
     const node = new RecordedRings('passive')
     const commit = mcastPacket(0)
     commit[0] = 4
@@ -120,7 +120,7 @@ describe('the redundant ring protocol in passive mode', () => {
     assert.deepEqual(node.news(), ['faulty 1'])
   })
 
-  it('never marks a ring FAULTY if it is the only one, as in the other modes', () => {
+  it('never marks a ring FAULTY if it is the only ring', () => {
     for (const mode of ['none', 'passive', 'active'] as const) {
       const node = new RecordedRings(mode, { rings: 1 })
       assert.deepEqual(visits(node, [0, 0, 0]), [RING0, RING0, RING0])

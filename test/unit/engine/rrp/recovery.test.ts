@@ -21,7 +21,7 @@ function withFaultyRing(options: { tellsEveryRecovery?: boolean } = {}): Recorde
 }
 
 describe('a FAULTY redundant ring', () => {
-  it("is tested periodically with a message on that ring to the token's next node", () => {
+  it('is tested periodically by sending a test message over it to the next node', () => {
     const node = withFaultyRing()
     node.pass(PERIOD - 1)
     assert.deepEqual(node.sent, [])
@@ -78,7 +78,7 @@ describe('a FAULTY redundant ring', () => {
 })
 
 describe('a healthy redundant ring', () => {
-  it('reports a recovery on an activate message only with the 1.4 protocol', () => {
+  it('is reported as recovered when an activate message arrives, but only with the 1.4 protocol', () => {
     for (const [tellsEveryRecovery, kind] of [
       [false, 'enabled 1'],
       [true, 'recovered 1'],
@@ -137,7 +137,7 @@ describe('the redundant ring protocol, given a misbehaving peer,', () => {
     }
   })
 
-  it('keeps delivering tokens after one of maximum size or with an arbitrary sequence number', () => {
+  it('keeps delivering tokens after receiving a token of maximum size or with an arbitrary sequence number', () => {
     const node = new RecordedRings('active')
     for (const ring of [0, 1]) node.receive(ring, tokenPacket(10))
     const long = Buffer.alloc(65_507)

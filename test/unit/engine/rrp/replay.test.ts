@@ -16,8 +16,8 @@ function replayed(name: string, options: ReplayOptions): string[] {
   return replayRings(name, options).map(line)
 }
 
-describe('replaying a captured failure and recovery of one redundant ring matches the C daemon of', () => {
-  it('corosync 1.4 in active mode with a problem threshold of 3', () => {
+describe('the redundant ring protocol, replaying a captured ring failure and recovery,', () => {
+  it('behaves like corosync 1.4 in active mode with a problem threshold of 3', () => {
     assert.deepEqual(replayed('legacy14-rrp-active-cut-2n', { generation: '1.4', mode: 'active', threshold: 3 }), [
       '3.458 problem 1 (1)',
       '4.14 problem 1 (2)',
@@ -33,7 +33,7 @@ describe('replaying a captured failure and recovery of one redundant ring matche
     ])
   })
 
-  it('corosync 2.4 in active mode with a problem threshold of 3', () => {
+  it('behaves like corosync 2.4 in active mode with a problem threshold of 3', () => {
     assert.deepEqual(replayed('legacy24-rrp-active-cut-2n', { generation: '2.4', mode: 'active', threshold: 3 }), [
       '3.516 problem 1 (1)',
       '4.172 problem 1 (2)',
@@ -49,7 +49,7 @@ describe('replaying a captured failure and recovery of one redundant ring matche
     ])
   })
 
-  it('corosync 1.4 in passive mode', () => {
+  it('behaves like corosync 1.4 in passive mode', () => {
     const steps = replayed('legacy14-rrp-passive-cut-2n', { generation: '1.4', mode: 'passive' })
     assert.deepEqual(steps.slice(0, 3), [
       '6.448 #494 faulty 1',
@@ -59,7 +59,7 @@ describe('replaying a captured failure and recovery of one redundant ring matche
     assert.ok(steps.includes('9.249 #592 recovered 1'), steps.join('\n'))
   })
 
-  it('corosync 2.4 in passive mode', () => {
+  it('behaves like corosync 2.4 in passive mode', () => {
     // Datagram 407 was in flight at the moment of the cut: captured, but never delivered.
     const options: ReplayOptions = { generation: '2.4', mode: 'passive', without: [407] }
     const steps = replayed('legacy24-rrp-passive-cut-2n', options)

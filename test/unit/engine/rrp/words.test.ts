@@ -33,9 +33,16 @@ const TEXTS: readonly (readonly [RrpEvent, status: string, log: string | undefin
   [{ kind: 'enabled', ring: 1 }, NO_FAULTS, undefined],
 ]
 
+function inWords(event: RrpEvent): string {
+  if (event.kind === 'problem') return 'the problem count rises'
+  if (event.kind === 'forgiven') return `the problem count falls to ${event.problems}`
+  if (event.kind === 'faulty') return `the ring is marked FAULTY in ${'tokenSeq' in event ? 'active' : 'passive'} mode`
+  return event.kind === 'recovered' ? 'the ring recovers automatically' : 'an administrator re-enables the ring'
+}
+
 describe('the status text of a redundant ring', () => {
   for (const [event, status, log] of TEXTS) {
-    it(`matches the C daemon, as does the log line, for the event '${event.kind}'${event.kind === 'forgiven' ? ` with a problem count of ${event.problems}` : ''}`, () => {
+    it(`and its log line match those of the C daemon when ${inWords(event)}`, () => {
       assert.equal(ringStatusText(1, { faulty: event.kind === 'faulty', last: event }, NAMES), status)
       const line = ringLogLine(event, NAMES)
       assert.equal(line && `${line.level}: ${line.text}`, log)

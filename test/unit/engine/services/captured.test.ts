@@ -74,7 +74,7 @@ function compare(ring: Ring, captured: readonly Packet[]): void {
   assert.deepEqual(ours, theirs, `ring ${ring.identity.nodeId}.${ring.identity.seq}`)
 }
 
-describe('three nodes that start, join and leave as in the capture udpu-join-leave', () => {
+describe('three nodes that start, join and leave as in a packet capture of C daemons', () => {
   const captured = packetsByRing(totemOverUdp(loadCapture('udpu-join-leave')))
   const cluster = new FakeCluster()
   for (const id of [1, 2, 3]) startNode(cluster, id, { map: votequorumMap(id, { nodes: [1, 2, 3] }) })
@@ -82,7 +82,7 @@ describe('three nodes that start, join and leave as in the capture udpu-join-lea
 
   for (const ring of cluster.rings) {
     const name = `${ring.identity.nodeId}.${ring.identity.seq}`
-    it(`send the same messages as the C nodes, in the same packets and order, on ring ${name}`, () => {
+    it(`send the same messages as the C nodes, in the same packets and order, on the ring with id ${name}`, () => {
       const packets = captured.get(name)
       assert.ok(packets !== undefined)
       compare(ring, packets)
@@ -91,7 +91,7 @@ describe('three nodes that start, join and leave as in the capture udpu-join-lea
   }
 })
 
-describe('dynamic linear voting through the partitions and restarts of the capture ykd-3n', () => {
+describe('dynamic linear voting (YKD), under the partitions and restarts of a packet capture of C daemons,', () => {
   const captured = packetsByRing(totemOverKnet(loadCapture('ykd-3n')))
   const cluster = new FakeCluster()
   const start = (id: number) => {
@@ -119,12 +119,12 @@ describe('dynamic linear voting through the partitions and restarts of the captu
   start(1)
   form(37, [1, 3])
 
-  it('makes half of the last primary membership primary, but not less than half', () => {
+  it("makes a partition primary if it has at least half of the previous primary component's members", () => {
     assert.deepEqual(found, [[1, 2, 3], [1, 2], [1, 2], [1, 2, 3], [1, 2, 3], [2, 3], [3], [3, 1]])
   })
 
   for (const name of ['1.9', '1.13', '1.25', '1.37']) {
-    it(`sends the same messages as the C nodes, in the same order, on ring ${name}`, () => {
+    it(`sends the same messages as the C nodes, in the same order, on the ring with id ${name}`, () => {
       const packets = captured.get(name)
       const ring = cluster.rings.find(({ identity }) => `${identity.nodeId}.${identity.seq}` === name)
       assert.ok(packets !== undefined && ring !== undefined)
@@ -134,7 +134,7 @@ describe('dynamic linear voting through the partitions and restarts of the captu
   }
 })
 
-describe('three nodes with CPG groups and a configuration version, as in the capture exec-messages-3n,', () => {
+describe('three nodes with CPG groups and a config_version, set up as in a packet capture of C daemons,', () => {
   const captured = packetsByRing(totemOverKnet(loadCapture('exec-messages-3n')))
 
   it('send the same messages as the C nodes in the same order, from startup until two nodes fail', () => {

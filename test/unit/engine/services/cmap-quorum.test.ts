@@ -22,7 +22,7 @@ describe("a node's config_version", () => {
     assert.ok(all[1]!.logged.includes(line))
   })
 
-  it('is compared only once, when the node first joins other nodes', () => {
+  it('is compared with that of other members only once, when the node first joins them', () => {
     const cluster = new FakeCluster()
     const [one, two, three] = nodes(cluster, [4, 4, 5])
     cluster.run(cluster.form([1, 2]))
@@ -33,7 +33,7 @@ describe("a node's config_version", () => {
     )
   })
 
-  it('is not compared if the node is alone, or if it is unset', () => {
+  it('is not checked against other members if the node is alone, or if the version is unset', () => {
     const cluster = new FakeCluster()
     const [one, two] = nodes(cluster, [0, 9])
     assert.ok(one!.logged.includes('debug CMAP Single node sync -> no action'))
@@ -129,7 +129,7 @@ describe('the quorum service', () => {
     assert.deepEqual(one.quorum.members, [1])
   })
 
-  it('logs on a node that was frozen that the others left and rejoined, and on the others that it joined', () => {
+  it('logs, after a frozen node resumes, that its peers left and rejoined, while the peers log only its join', () => {
     const cluster = new FakeCluster()
     const all = nodes(cluster, [0, 0, 0])
     cluster.run(cluster.form([1, 2, 3]))

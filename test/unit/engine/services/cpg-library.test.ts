@@ -66,7 +66,7 @@ function mcast(client: LibraryClient, data: string, guarantee = 2): void {
 }
 
 describe('a client that joins a CPG group', () => {
-  it('gets the response, then the membership event, then the ring event if it requested one', () => {
+  it('gets the join response, then the group membership event, then the ring membership event if it requested one', () => {
     const world = new World(3)
     const others = [world.program(1, 0xd8), world.program(2, 0xe1)]
     for (const other of others) join(other, 'g')
@@ -140,7 +140,7 @@ describe('a client that joins a CPG group with safe delivery', () => {
     assert.deepEqual(run(JOIN_SAFELY)[0], run(0)[0])
   })
 
-  it('gets direct receipts only if it sets their flag, which the 0.3.0 library does not', () => {
+  it('gets storage acknowledgements outside the total order only if it opts in, which the 0.3.0 library does not', () => {
     const world = new World(1)
     const { layer, queue } = world.nodes[0]!
     const [current, older] = [world.program(1, 10), world.program(1, 11)]
@@ -333,7 +333,7 @@ describe('the CPG zero-copy API', () => {
     }
   })
 
-  it('limits the number of buffers, and still deletes the files of those beyond the limit', () => {
+  it('limits the number of shared buffers, and still deletes the backing file of a refused buffer', () => {
     const program = member(new World(1))
     for (let i = 0; i < ZERO_COPY_BUFFERS_MAX; i++) allocate(program, 1)
     const file = allocate(program, 1)

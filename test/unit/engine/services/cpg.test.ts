@@ -110,7 +110,7 @@ describe('a CPG handle that has left its group', () => {
 })
 
 describe('a CPG handle', () => {
-  it('accepts or refuses a join according to its state', () => {
+  it('is refused a join if it has already joined a group, or if the group name or flags are invalid', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     assert.equal(a.join('g', 2), INVALID_PARAM)
@@ -127,7 +127,7 @@ describe('a CPG handle', () => {
     assert.equal(other.join('g'), OK)
   })
 
-  it('accepts or refuses a leave according to its state', () => {
+  it('is refused a leave if it has not joined a group, or if its join is still pending', () => {
     const world = new World(1)
     const a = world.client(1, 10)
     assert.equal(a.leave('g'), NOT_EXIST)
@@ -159,7 +159,7 @@ describe('a CPG handle', () => {
     assert.equal(a.mcast('x'), NOT_EXIST)
   })
 
-  it('can request the leave of a named group and process that another handle joined', () => {
+  it('can make another handle of the same process leave a group by naming that group', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     const b = world.client(1, 10, 'h')
@@ -318,7 +318,7 @@ describe('fragmented CPG messages', () => {
     assert.equal(parts(joiner), '1 new 3 ending')
   })
 
-  it('are reported as missed, and never spliced, after a partition', () => {
+  it('are reported as missed after a partition, rather than assembled from unrelated fragments', () => {
     const world = new World(2)
     world.client(1, 10, 'g')
     inFlight(world, CpgPartial.FIRST, 'old')
@@ -332,7 +332,7 @@ describe('fragmented CPG messages', () => {
     assert.match(world.nodes[1]!.logged.join(), /warning CPG Process 20 missed.*group=g sender=1.10/)
   })
 
-  it('are buffered up to a limit, which does not count senders that have left', () => {
+  it('are buffered up to a limit, and fragments from senders that have left do not count towards it', () => {
     const [log, got] = [[] as string[], [] as string[]]
     const fragments = new FragmentDelivery((_level, _tag, line) => log.push(line), 2 * (3 + FRAGMENT_OVERHEAD_BYTES))
     const group = { name: Buffer.from('g'), listeners: [] as unknown[] }
@@ -386,7 +386,7 @@ describe('CPG multicasts from a node that has no member in the group', () => {
 })
 
 describe('CPG messages from a node of the other byte order', () => {
-  it('are decoded identically', () => {
+  it('are decoded to the same values as messages in the local byte order', () => {
     const world = new World(2)
     const a = world.client(1, 10, 'g')
     a.look()

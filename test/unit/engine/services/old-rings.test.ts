@@ -50,13 +50,14 @@ const SYNCHRONISATIONS = [
   ['legacy24-udp-plain-3n', '2.4', undefined, 10],
 ] as const
 
-describe('service synchronisation between two nodes on a 1.4 or 2.4 ring', () => {
+describe('service synchronisation between two nodes', () => {
   for (const [capture, generation, compatibility, length] of SYNCHRONISATIONS) {
     const ids = NODES[generation].slice(0, 2)
     const [captured] = oldRings(capture, generation)
     const packets = captured!.packets
+    const version = `corosync ${generation}${compatibility ? ` with "compatibility: ${compatibility}"` : ''}`
 
-    it(`sends the same messages as the C nodes in capture ${capture}`, () => {
+    it(`sends the same messages as captured C nodes that ran ${version}`, () => {
       const made = cluster(generation, ids, compatibility)
       const ring = made.form(ids)
       made.run(ring)
@@ -65,7 +66,7 @@ describe('service synchronisation between two nodes on a 1.4 or 2.4 ring', () =>
     })
 
     for (const own of ids) {
-      it(`completes against the peer recorded in ${capture}, when run as node ${ids.indexOf(own) + 1}`, () => {
+      it(`completes on node ${ids.indexOf(own) + 1} when its peer is a replayed capture of ${version}`, () => {
         const made = cluster(generation, [own], compatibility)
         const [rep, seq] = captured!.id.split('.').map(Number)
         assert.equal(rep, ids[0])
@@ -91,7 +92,7 @@ describe('two 1.4 nodes with different compatibility settings', () => {
     [0, 'none', 'whitetank'],
     [1, 'whitetank', 'none'],
   ] as const) {
-    it(`never finish synchronising, and the node set to ${own} logs the reason`, () => {
+    it(`never finish synchronising, and the node with "compatibility: ${own}" logs the reason`, () => {
       const id = ids[index]!
       const made = cluster('1.4', [id], own)
       const ring = made.form(ids, Number(captured!.id.split('.')[1]))

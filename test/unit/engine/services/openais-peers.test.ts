@@ -58,13 +58,13 @@ function met(kind: Kind, store?: OpenaisStore): [MixedRing, ServiceNode] {
 const listOf = (node: ServiceNode): string | undefined => node.map.getString(OPENAIS_NODES_KEY)
 
 describe('a peer that runs openais services', () => {
-  for (const [kind, list] of [
-    ['plain', 'none'],
-    ['0.80', ALL],
-    ['lck', `${OLD}:ckpt,lck`],
-    ['evt', `${OLD}:ckpt,evt`],
+  for (const [kind, list, title] of [
+    ['plain', 'none', 'is distinguished from a plain corosync 1.4 peer, which is never listed as an openais peer'],
+    ['0.80', ALL, 'is listed with all services if it runs openais 0.80, until it rejoins without them'],
+    ['lck', `${OLD}:ckpt,lck`, 'is listed as running the lock service until it rejoins without that service'],
+    ['evt', `${OLD}:ckpt,evt`, 'is listed as running the event service until it rejoins without that service'],
   ] as const) {
-    it(`stays on the list of openais peers until it rejoins without those services (peer type: ${kind})`, () => {
+    it(title, () => {
       const [ring, node] = met(kind)
       assert.equal(node.layer.sync.running, false)
       assert.equal(listOf(node), list)
@@ -76,7 +76,7 @@ describe('a peer that runs openais services', () => {
     })
   }
 
-  it('stays on the list of openais peers while its checkpoint service may merely be silent', () => {
+  it('stays on the list of openais peers if it rejoins and it is unclear whether it still runs the checkpoint service', () => {
     const [ring, node] = met('ckpt')
     ring.meet('plain')
     assert.equal(listOf(node), `${OLD}:ckpt`)
@@ -85,7 +85,7 @@ describe('a peer that runs openais services', () => {
     assert.equal(listOf(node), 'none')
   })
 
-  it('is known to nodes that join later, and one command makes all nodes forget it', () => {
+  it('is also known to nodes that join later, until an administrative command makes all nodes forget it', () => {
     const [ring, node] = met('0.80')
     const late = ring.start(B)
     ring.join(A, B)
@@ -114,7 +114,7 @@ describe('a peer that runs openais services', () => {
     assert.equal(written.at(-1), 'none')
   })
 
-  it('has its hold cancel message recognised as 1.4, whatever the second header byte is', () => {
+  it('has its token hold cancel message recognised as the 1.4 protocol, whatever the second header byte is', () => {
     assert.equal(guessGeneration(Uint8Array.of(5, 0x9c, 0x22, 0xff), 0, 4), '1.4')
   })
 })

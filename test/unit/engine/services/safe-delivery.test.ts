@@ -39,7 +39,7 @@ class World {
 }
 
 describe('a CPG connection with safe delivery', () => {
-  it('gets a storage receipt as soon as all earlier events are safe, if it requested early receipts', () => {
+  it("gets a replica's storage acknowledgement as soon as all earlier events are safe, if it opted in to early delivery", () => {
     const world = new World()
     const [early, plain] = [world.client(1, true, true), world.client(2)]
     world.safe()
@@ -67,7 +67,7 @@ describe('a CPG connection with safe delivery', () => {
     assert.deepEqual(counts(), [2, 0])
   })
 
-  it('gets a replication log record immediately, and its storage receipt once the record is safe', () => {
+  it('gets a replication log record immediately, but the acknowledgement of its storage only once the record is safe', () => {
     const world = new World()
     const early = world.client(1, true, true)
     world.safe()

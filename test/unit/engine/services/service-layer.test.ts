@@ -58,7 +58,7 @@ describe('the service layer, until synchronisation completes,', () => {
     assert.equal(client.join('g'), CsError.OK)
   })
 
-  it('holds back the leave of a disconnected client, and sends it right afterwards', () => {
+  it('holds back the CPG leave of a disconnected client, and sends it as soon as synchronisation ends', () => {
     const { cluster, clients } = three()
     const next = cluster.form([1, 2])
     clients[1]!.connection.close()
@@ -92,7 +92,7 @@ describe('the service layer, until synchronisation completes,', () => {
   })
 })
 
-describe('local delivery of a message before it is transmitted', () => {
+describe("local delivery of a node's own message before it is transmitted", () => {
   it('is used for CPG messages, unless another kind of message is queued', () => {
     const { cluster, ring, nodes, clients } = three()
     const { layer } = nodes[0]!
@@ -174,7 +174,7 @@ describe('a full send queue of the service layer', () => {
     assert.ok(nodes[0]!.readyCalls > 10)
   })
 
-  it('keeps the leave of a disconnected client, and lets no later message overtake it', () => {
+  it('keeps the CPG leave of a disconnected client, and lets no later message overtake it', () => {
     const { cluster, ring, clients } = three()
     const second = new CpgClient(clients[0]!.node, 11)
     second.join('g')

@@ -103,8 +103,8 @@ class World {
   }
 }
 
-describe('a read barrier on the fast path', () => {
-  it('returns to its sender once all members have acknowledged it, without being ordered by the token', () => {
+describe('a read barrier that bypasses token ordering (fast path)', () => {
+  it('returns to its sender once all members have acknowledged it', () => {
     const world = new World()
     const packets = world.ring.packets.length
     const reused = Buffer.from(barrier(1))
@@ -171,7 +171,7 @@ describe('a read barrier on the fast path', () => {
     assert.deepEqual(world.one.look(), [])
   })
 
-  it('falls back to total ordering if too many are pending, or the fast path or early receipts are off', () => {
+  it('falls back to total ordering if too many barriers are pending, or if a feature that it needs is disabled', () => {
     const world = new World()
     const plain = world.join(2, 21, false)
     world.one.look()
@@ -189,9 +189,9 @@ describe('a read barrier on the fast path', () => {
   })
 })
 
-describe('a storage receipt sent directly, outside the total order,', () => {
+describe("a replica's storage acknowledgement that is sent outside the total order", () => {
   for (const isLittle of [true, false]) {
-    it(`reaches both nodes without the token, from a ${isLittle ? 'little' : 'big'}-endian sender`, () => {
+    it(`reaches both nodes of a ring without waiting for the token if its sender is ${isLittle ? 'little' : 'big'}-endian`, () => {
       const world = new World(isLittle)
       const { table } = world.nodes[1]!.layer
       assert.equal(world.two.mcast(direct(5)), CsError.OK)
@@ -215,7 +215,7 @@ describe('a storage receipt sent directly, outside the total order,', () => {
     assert.deepEqual([bytes, world.sent], [direct(5), []])
   })
 
-  it('falls back to an ordered receipt if too many are sent at once, or confirmation is requested', () => {
+  it('falls back to total ordering if too many are sent at once, or if delivery confirmation is requested', () => {
     const world = new World()
     world.two.mcast(direct(99), true)
     for (let number = 0; number <= LOOPBACKS_MAX; number++) world.two.mcast(direct(number))

@@ -13,7 +13,7 @@ function assertNames(expected: readonly string[], lines: string): void {
   }
 }
 
-describe('the host names extracted from a monitor command', () => {
+describe('the host names extracted from a health check command in amf.conf', () => {
   it('include every argument in a position where a host is expected', () => {
     const lines = `
       redis-cli -h NAME ping

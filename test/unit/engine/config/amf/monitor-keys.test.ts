@@ -46,12 +46,12 @@ describe('the parser of monitor settings in amf.conf', () => {
       assert.deepEqual(load(source).settings, settings)
   })
 
-  it('leaves unwritten settings unset, even where the default is probe = no', () => {
+  it('does not fill in defaults for settings that the file omits', () => {
     for (const source of [file(PLAIN), file(REMOTE), shortObject({}), longObject({})])
       assert.deepEqual(load(source).settings, {})
   })
 
-  it('accepts the usual spellings of code lists and booleans', () => {
+  it('accepts the usual spellings of exit code lists and booleans', () => {
     for (const codes of ['3,7', '7, 3', '"3 7"', '3 7 3 # stopped'])
       assert.deepEqual(load(file(`${PLAIN}\nmonitor_stopped_codes = ${codes}`)).settings, {
         monitorStoppedCodes: [3, 7],
@@ -98,7 +98,7 @@ describe('the parser of monitor settings in amf.conf', () => {
     assert.throws(() => load(longObject(both)), /and monitor.stoppedCodes/)
   })
 
-  it('derives the default of probe from the monitor, and warns if the monitor cannot prove a stop', () => {
+  it('derives the default of "probe" from the monitor command, and warns if that command cannot detect a stopped service', () => {
     const placeholder = /^.*cannot fail, so the default is probe = no.*$/
     const suggestion = /^.*has no monitor_stopped_codes.*"stopped"\)$/
     for (const [lines, expected, warning] of [

@@ -131,7 +131,7 @@ describe('the amf.conf parser', () => {
     assert.deepEqual(instances[0]!.parts[1]!.dependencies, ['shop-web'])
   })
 
-  describe('given a component limit of 1 that contradicts its service group,', () => {
+  describe('given a component that is limited to one assignment while its service group allows more,', () => {
     const text = file({ group: 'saAmfSGMaxStandbySIsperSUs=3' })
       .replace('ActiveSIsperSUs=0', 'ActiveSIsperSUs=2')
       .replaceAll('ActiveCsi=2', 'ActiveCsi=1\nsaAmfCompNumMaxStandbyCsi=1')
@@ -148,10 +148,10 @@ describe('the amf.conf parser', () => {
     })
 
     for (const [reason, from, to] of [
-      ['enough units are active', 'nplusm', 'nplusm\nsaAmfSGNumPrefActiveSUs=2'],
+      ['the group has enough active service units', 'nplusm', 'nplusm\nsaAmfSGNumPrefActiveSUs=2'],
       ['the group has no limit', 'ActiveSIsperSUs=2', 'ActiveSIsperSUs=0'],
-      ['the group is not N+M', 'nplusm', '2n'],
-      ['the capability says so too', 'x_active_or', 'one_active_or'],
+      ['the group does not use N+M redundancy', 'nplusm', '2n'],
+      ["the component's capability model also allows only one", 'x_active_or', 'one_active_or'],
     ] as const) {
       it(`keeps the component's limits if ${reason}`, () =>
         assert.deepEqual(limitsOf(text.replaceAll(from, to)), [1, 1]))

@@ -25,8 +25,8 @@ describe('command arguments in amf.conf', () => {
   })
 })
 
-describe('the short form of amf.conf', () => {
-  it('translates an OCF resource agent or a systemd unit into commands', () => {
+describe('an amf.conf in the short syntax', () => {
+  it('has each OCF resource agent or systemd unit translated into commands', () => {
     const { commands, monitor, environment } = componentOf(
       'ocf = heartbeat:IPaddr2 ip=10.0.0.1 x="a b"\nstop_timeout = 7',
     )
@@ -44,7 +44,7 @@ describe('the short form of amf.conf', () => {
     )
   })
 
-  it('shares keys such as fence with the long form', () => {
+  it('has keys, such as fence, that also work in the long SA Forum syntax', () => {
     const [node] = amfModel({
       group: 'saAmfSGRedundancyModel=2n',
       units: ['n1'],
@@ -157,7 +157,7 @@ describe('the short form of amf.conf', () => {
     assert.deepEqual([count('n3'), count('n2 n3')], [0, 1])
   })
 
-  it('causes a warning that fabric fence agents are not supported', () => {
+  it('causes a warning if it names a fabric fence agent such as fence_scsi, which is not supported', () => {
     const model = readModel(file('run = /a', 'node = n1 {\nfence = fence_scsi\n}'))
     const [warning] = checkHost(model, { read: () => Buffer.from('device_opt = ["fabric_fencing"]') })
     assert.equal(warning?.message, 'the fence agent /usr/sbin/fence_scsi is not supported')

@@ -272,12 +272,12 @@ describe('a configuration reload', () => {
     assert.deepEqual(told(reload(valid({}), before).node), ['totem.key was removed, was (not shown)'])
   })
 
-  it('keeps cmap keys outside the sections of the configuration file', () => {
+  it('preserves cmap keys that do not belong to any section of the configuration file', () => {
     const { node } = reload(valid(FILE, DERIVED))
     assert.equal(node.map.getString('mine.key'), 'x')
   })
 
-  it('is applied after cmap is updated, and before the in-progress flags are cleared', () => {
+  it('takes effect after cmap is updated, and before the reload-in-progress flags in cmap are cleared', () => {
     const fixture = new Fixture(1, BEFORE)
     const seen = fixture.node.watch()
     let at = -1
@@ -311,14 +311,14 @@ describe('a configuration reload', () => {
     'modify config.reload_in_progress = 0',
   ]
 
-  it('only records a failure status if the file is invalid', () => {
+  it('changes nothing except for recording a failure status if the file is invalid', () => {
     const { seen, node } = reload({ kind: 'invalid', problem: 'Configuration is not valid: too much.' })
     assert.deepEqual(seen, rejected('Configuration is not valid: too much.'))
     assert.ok(node.logged.includes('error CFG Configuration is not valid: too much.'))
     assert.ok(!node.asked.includes('apply'))
   })
 
-  it('only records a failure status if it would change links that are in use', () => {
+  it('changes nothing except for recording a failure status if it would alter links that are in use', () => {
     const fixture = new Fixture(1, BEFORE)
     const seen = fixture.node.watch()
     fixture.node.refusal = 'they are in use'
@@ -372,7 +372,7 @@ describe('a configuration reload', () => {
 })
 
 describe('a new encryption key in a configuration reload', () => {
-  it('is activated on a node once it has loaded the key, and the old key is removed afterwards', () => {
+  it('is activated on each node once that node has loaded it, and the old key is removed afterwards', () => {
     const fixture = new Fixture(2)
     fixture.order()
     const changed = valid(

@@ -135,7 +135,7 @@ describe('a cfg request to kill a node', () => {
     return { cluster, nodes, program: nodes[0]!.connect() }
   }
 
-  it('makes only that node exit, and logs the reason there', () => {
+  it('makes only the target node exit, and logs the reason on that node', () => {
     const { cluster, nodes, program } = killer(3)
     program.send(killRequest(3, 'Killed by corosync-cfgtool'))
     assert.deepEqual(program.result(), [8, CsError.OK])

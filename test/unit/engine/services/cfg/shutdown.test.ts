@@ -108,7 +108,7 @@ describe('a cfg shutdown request', () => {
     assert.ok(fixture.ends)
   })
 
-  it('with the REGARDLESS flag waits for the votes, and then proceeds whatever they are', () => {
+  it("with the REGARDLESS flag waits for the clients' votes, and then proceeds even if they object", () => {
     const fixture = new Fixture()
     const tracker = fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.regardless))
@@ -118,7 +118,7 @@ describe('a cfg shutdown request', () => {
     assert.ok(fixture.ends)
   })
 
-  it('with the IMMEDIATE flag asks no client, even while another request awaits votes', () => {
+  it('with the IMMEDIATE flag asks no client to vote, even while another request awaits votes', () => {
     const fixture = new Fixture()
     const tracker = fixture.tracker()
     fixture.requester.send(tryShutdown(ShutdownFlag.request))
@@ -205,7 +205,7 @@ describe("a client's vote on a shutdown request", () => {
   })
 })
 
-describe('missing votes on a shutdown request', () => {
+describe('missing client votes on a shutdown request', () => {
   const START = 1000
 
   function waiting(flags: number): Fixture {

@@ -80,7 +80,7 @@ describe('message counters in cmap', () => {
     assert.equal(cmap.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('are not polled for trackers of other keys or other kinds of change', () => {
+  it('are not polled if the only trackers watch other keys or other kinds of change', () => {
     const map = new LiveMap()
     map.compute('runtime.services.x.0.tx', () => ({ type: 'u64', value: 0n }))
     for (const [key, mask] of [
@@ -93,7 +93,7 @@ describe('message counters in cmap', () => {
   })
 })
 
-describe('a cmap key that triggers an administrative command', () => {
+describe('the cmap keys that trigger administrative commands', () => {
   const start = () => {
     const map = new LiveMap()
     const seen: string[] = []
@@ -110,7 +110,7 @@ describe('a cmap key that triggers an administrative command', () => {
     return { map, seen }
   }
 
-  it('initially has the value "no"', () => {
+  it('initially have the value "no"', () => {
     const { map, seen } = start()
     for (const key of ['runtime.force_gather', 'runtime.blackbox.dump_flight_data', 'runtime.blackbox.dump_state']) {
       assert.equal(map.getString(key), 'no')
@@ -118,7 +118,7 @@ describe('a cmap key that triggers an administrative command', () => {
     assert.deepEqual(seen, [])
   })
 
-  it('is reset to "no" before trackers are notified, in the case of force_gather', () => {
+  it('include force_gather, which is reset to "no" before trackers are notified', () => {
     const { map, seen } = start()
     map.track('runtime.', ({ before, after }: LiveMapChange) => seen.push(`${before?.value} => ${after?.value}`), {
       prefix: true,
@@ -128,14 +128,14 @@ describe('a cmap key that triggers an administrative command', () => {
     assert.equal(map.getString('runtime.force_gather'), 'no')
   })
 
-  it('accepts a value that is not a string, in the case of force_gather', () => {
+  it('include force_gather, which also accepts a value that is not a string', () => {
     const { map, seen } = start()
     map.set('runtime.force_gather', { type: 'u8', value: 1 })
     assert.equal(seen.at(-1), 'gather')
     assert.equal(map.getString('runtime.force_gather'), 'no')
   })
 
-  it('triggers a flight data or state dump for any new value, and keeps that value', () => {
+  it('trigger a flight data or state dump for any new value, and keep that value', () => {
     const { map, seen } = start()
     map.set('runtime.blackbox.dump_flight_data', str('1700000000'))
     map.set('runtime.blackbox.dump_flight_data', str('1700000000'))

@@ -109,7 +109,7 @@ describe('a cmap value that a client sets', () => {
     assert.equal(program.set('a.b', TYPE.u8, new Uint8Array(0)), INVALID_PARAM)
   })
 
-  it('is validated after write permission, and before the key name', () => {
+  it('is validated after the write permission is checked, and before the key name is checked', () => {
     assert.equal(program.set('totem.version', TYPE.u32, Uint8Array.of(1)), ACCESS)
     assert.equal(program.set('a!b', TYPE.u32, Uint8Array.of(1)), INVALID_PARAM)
     assert.equal(program.set('a!b', TYPE.u8, Uint8Array.of(1)), NAME_TOO_LONG)
@@ -137,7 +137,7 @@ describe('a cmap key', () => {
     }
   })
 
-  it('is refused to writing clients if it is read-only, whether or not it exists', () => {
+  it('cannot be written by clients if it is marked read-only, whether or not it exists', () => {
     for (const key of ['totem.version', 'nodelist.x', 'runtime.services.x', 'config.reload_in_progress']) {
       assert.equal(program.set(key, TYPE.u8, Uint8Array.of(1)), ACCESS)
       assert.equal(program.delete(key), ACCESS)
@@ -319,7 +319,7 @@ describe('a cmap tracker', () => {
     for (const type of [0, 8, 15]) assert.ok(program.trackAdd('a.', type) > 0)
   })
 
-  it("returns its client's instance value when it is deleted", () => {
+  it('can be deleted only by its own client, which gets back the instance value that it registered', () => {
     const handle = program.trackAdd('a.b', ALL, 0xfedc_ba98_7654_3210n)
     assert.deepEqual(new CmapClient(library).trackDelete(handle), { error: BAD_HANDLE, instance: 0n })
     assert.deepEqual(program.trackDelete(handle), { error: OK, instance: 0xfedc_ba98_7654_3210n })

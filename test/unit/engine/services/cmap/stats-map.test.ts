@@ -108,7 +108,7 @@ describe('a tracker of cmap statistics', () => {
     assert.equal(program.trackAdd('stats.a', 16), -INVALID_PARAM)
   })
 
-  it('with a prefix gets additions and deletions of announced keys, with identical old and new values', () => {
+  it('that watches a prefix is notified when keys that announce themselves are added or deleted', () => {
     program.trackAdd('stats.ipcs.', COMING, 1n)
     program.trackAdd('', COMING, 2n)
     program.trackAdd('stats.ipcs.s', COMING, 3n)
@@ -125,7 +125,7 @@ describe('a tracker of cmap statistics', () => {
     assert.deepEqual([seen[5]!.newBytes, seen[5]!.oldBytes], [u32(9), u32(9)])
   })
 
-  it('of a single key is notified of changes every 1.5 seconds, the newest tracker first', () => {
+  it('that watches a single key is notified of changes every 1.5 seconds, with newer trackers notified first', () => {
     assert.equal(stats.nextDeadline(), Number.POSITIVE_INFINITY)
     stats.define('stats.a', counter)
     stats.define('stats.b', () => ({ type: 'u8', value: 1 }))
@@ -151,7 +151,7 @@ describe('a tracker of cmap statistics', () => {
     assert.equal(stats.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
-  it('of a missing key is notified once the key exists', () => {
+  it('that watches a missing key is notified once the key exists', () => {
     program.trackAdd('stats.a', TRACK.MODIFY)
     stats.expire(0)
     stats.expire(T)

@@ -29,7 +29,7 @@ describe('the Totem statistics in cmap', () => {
     return { map, stats, failures }
   }
 
-  it('show whether the fast path is on', () => {
+  it('show whether the low-latency fast path is enabled', () => {
     assert.equal(text(ring(0).map, 'stats.srp.fast_path_on'), 'u8 1')
   })
 
@@ -221,7 +221,7 @@ describe('scheduling pauses of the daemon', () => {
     ])
   })
 
-  it('are checked for three times per token timeout, and each check reports its own delay', () => {
+  it('are looked for three times per token timeout, and each check reports only its own delay', () => {
     const { misses, late } = start()
     misses.expire(5299)
     misses.expire(5300)
@@ -239,7 +239,7 @@ describe('scheduling pauses of the daemon', () => {
     assert.equal(logged.length, 1)
   })
 
-  it('are kept in cmap, the latest ten and newest first, until they are cleared', () => {
+  it('are listed in cmap, newest first and at most ten, until they are cleared', () => {
     const { map, misses } = start()
     let now = 5000
     for (let i = 1; i <= SCHEDULE_MISSES_MAX + 2; i++) {

@@ -136,7 +136,7 @@ describe('the confdb service', () => {
     assert.equal(dump(), 'runtime{totem{pg{mrp{srp{mcast_tx=9}}}}}')
   })
 
-  it('exposes only the first of several keys or objects with the same name in cmap', () => {
+  it('mirrors only the first of several same-named keys or objects into cmap', () => {
     const [first, second] = [create(ROOT, 'app'), create(ROOT, 'app')]
     const changes: unknown[] = []
     map.track('', ({ after }) => changes.push(after?.value), { prefix: true })
@@ -180,7 +180,7 @@ describe('the confdb service', () => {
     assert.equal(map.getNumber('totem.interface.0.knet_link_priority', 'u8'), 5)
   })
 
-  it('widens 8-bit integers, which keep their type in the map', () => {
+  it('increments an 8-bit cmap integer without changing its type, and refuses an overflow', () => {
     map.set('app.n', { type: 'u8', value: 254 })
     assert.equal(call('keyAdjust', find('app'), 'n', '', 1).number, 255)
     assert.equal(call('keyAdjust', find('app'), 'n', '', 1).error, CsError.INVALID_PARAM)
@@ -200,7 +200,7 @@ describe('the confdb service', () => {
     assert.equal(map.computedTracked, false)
   })
 
-  it('keeps a deleted key that another service immediately restores', () => {
+  it('still shows a key that was deleted if another service immediately restores it', () => {
     set('app.k', '1')
     map.track('app.k', () => set('app.k', '1'))
     call('objectDestroy', find('app'))

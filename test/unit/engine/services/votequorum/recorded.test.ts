@@ -179,7 +179,7 @@ describe('votequorum with auto_tie_breaker', () => {
     assert.equal(cluster.status(3), '3/1/2')
   })
 
-  it('gives no node quorum if three nodes are all partitioned from each other at once', () => {
+  it('leaves all three nodes without quorum if they are all partitioned from each other at once', () => {
     const cluster = list()
     cluster.rings([1], [2], [3])
     assert.equal(cluster.statusOf(1, 2, 3), '3/1/2')
@@ -225,7 +225,7 @@ describe('votequorum with two nodes and a one-vote quorum device', () => {
     return { cluster, polled, programs }
   }
 
-  it('does not count the device on a node where it casts no vote', () => {
+  it("does not count the device's vote on a node for which the device withholds it", () => {
     const { cluster, polled } = start()
     polled([true, false])
     assert.equal(cluster.status(1), '3/3/2 Q')
@@ -273,7 +273,7 @@ describe('votequorum with two nodes and a one-vote quorum device', () => {
 })
 
 describe('votequorum with five expected votes, two of them from a quorum device,', () => {
-  it('refuses a request for 2 expected votes, and applies 4 or 3 only until the next recalculation', () => {
+  it('refuses to lower the expected votes to 2, and keeps a value of 3 or 4 only until the next recalculation', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3], quorum: { 'device.model': 'net' } })
     cluster.startAll()
     assert.equal(cluster.statusOf(1, 2, 3), '5/3/3 Q')

@@ -128,7 +128,7 @@ describe('a change of votes or expected votes', () => {
       .logged.splice(0)
       .flatMap(line => (/^notice VOTEQ (.* changed from .*)$/.exec(line) ?? []).slice(1))
 
-  it('is logged on every node, with its origin', () => {
+  it('is logged on every node, together with where the change came from', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.startAll()
     const program = cluster.program(1)
@@ -199,7 +199,7 @@ describe('a quorum device poll while other nodes are still synchronising', () =>
 })
 
 describe('clients that track votequorum', () => {
-  it('are notified newest first, until they stop tracking or disconnect', () => {
+  it('are notified in reverse order of registration, until they stop tracking or disconnect', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3] })
     cluster.startAll()
     const heard: number[] = []
@@ -267,7 +267,7 @@ describe('votequorum on nodes with different byte orders', () => {
   })
 })
 
-describe('a node that joins after 384 others have been members', () => {
+describe("a node that joins after 384 other nodes (the ring's size limit) have been members", () => {
   it('has its vote counted by votequorum', () => {
     const ids = Array.from({ length: VOTEQUORUM_NODES_MAX + 1 }, (_, i) => i + 1)
     const cluster = new VoteCluster({ nodes: [1], quorum: { expected_votes: 3 } })
@@ -390,7 +390,7 @@ describe('the votequorum configuration in cmap', () => {
     assert.equal(cluster.statusOf(1, 2, 3), '3/3/2 Q')
   })
 
-  it('allows no second quorum if most current members are removed from the nodelist', () => {
+  it('does not let both sides of a partition be quorate after most members are removed from the nodelist', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3, 4, 5] })
     cluster.startAll()
     reduce(cluster, 2)
@@ -399,7 +399,7 @@ describe('the votequorum configuration in cmap', () => {
     assert.equal(cluster.statusOf(3, 4, 5), '5/3/3 Q')
   })
 
-  it('keeps the votes lowered by last_man_standing after a member is removed from the nodelist', () => {
+  it('still lets last_man_standing lower the expected votes after a member is removed from the nodelist', () => {
     const quorum = { last_man_standing: 1, last_man_standing_window: 1000 }
     const cluster = new VoteCluster({ nodes: [1, 2, 3, 4, 5], quorum })
     cluster.startAll()
@@ -437,7 +437,7 @@ describe('the votequorum configuration in cmap', () => {
     )
   })
 
-  it('ends the implied wait_for_all when two_node is turned off', () => {
+  it('turns off the wait_for_all that two_node implied when two_node is turned off', () => {
     const cluster = new VoteCluster({ nodes: [1, 2], quorum: { two_node: 1 } })
     cluster.start(1)
     assert.ok(cluster.service(1).state.waiting)

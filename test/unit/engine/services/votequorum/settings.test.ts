@@ -99,7 +99,7 @@ describe('the auto_tie_breaker setting', () => {
   })
 
   for (const node of ['last', '1 x', '1,2', '0', '-1', '1.5', '4294967296']) {
-    it(`is disabled with a warning if auto_tie_breaker_node is ${node}`, () => {
+    it(`is disabled with a warning if auto_tie_breaker_node has the invalid value "${node}"`, () => {
       const { features, lines } = read({ nodes: [1, 2], quorum: { auto_tie_breaker: 1, auto_tie_breaker_node: node } })
       assert.equal(features.tieBreaker.kind, 'none')
       assert.match(lines.join(), /^warning auto_tie_breaker_nodes is not valid\./)
@@ -198,7 +198,7 @@ describe('a configured quorum device', () => {
     ],
   ]
   for (const [code, error, config] of REFUSALS) {
-    it(`fails the startup, or is disabled at run time, with the error: ${error}`, () => {
+    it(`is refused at startup, or disabled at run time, with the error "${error}"`, () => {
       const withDevice = { ...config, quorum: { ...config.quorum, ...DEVICE } }
       assert.deepEqual(read(withDevice).result, { ok: false, code, error: `configuration error: ${error}` })
       const { lines, result } = read(withDevice, { running: true })
@@ -208,7 +208,7 @@ describe('a configured quorum device', () => {
     })
   }
 
-  it('conflicts with two_node: startup fails, and at run time the feature already in use wins', () => {
+  it('cannot be combined with two_node, so startup fails and a change at run time keeps whichever was already in use', () => {
     const config = { nodes: [1, 2], quorum: { two_node: 1, ...DEVICE } }
     const { result } = read(config)
     assert.deepEqual(result, {
