@@ -5,7 +5,7 @@ import { every } from './cron.js'
 
 const PERIOD_MS = 20_000
 
-test('each tick runs once, while nodes are partitioned and killed', async t => {
+test('the cron example runs each scheduled job once, while nodes are partitioned and killed', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   await cluster.advance(PERIOD_MS - (cluster.now() % PERIOD_MS))
@@ -24,7 +24,7 @@ test('each tick runs once, while nodes are partitioned and killed', async t => {
   assert.deepEqual(ticks, [1, 2, 3, 4])
 })
 
-test('another node repeats a tick whose node is killed', async t => {
+test('the cron example repeats a job on another node if the node that runs it is killed', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   const runs: { nodeId: number; time: number; signal: AbortSignal }[] = []
@@ -46,7 +46,7 @@ test('another node repeats a tick whose node is killed', async t => {
   assert.equal(runs.filter(({ time }) => time === first.time).length, 2)
 })
 
-test('slow ticks do not overlap', async t => {
+test('the cron example does not let slow jobs overlap', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   const events: string[] = []

@@ -6,7 +6,7 @@ import { enqueue, type Send, work } from './mail-queue.js'
 
 const MAIL = { id: 'welcome 17', to: 'alice@example.org' }
 
-test('a partitioned worker stops before another one gets its mail, and works again later', async t => {
+test('a partitioned mail worker stops before another worker gets its job, and resumes later', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   const events: string[] = []
@@ -36,7 +36,7 @@ test('a partitioned worker stops before another one gets its mail, and works aga
   assert.deepEqual(events, ['1 begins welcome 17', '1 stops', '2 sends welcome 17', '1 begins invoice 4'])
 })
 
-test('a failing mail is retried with backoff, and its dead letter survives the worker', async t => {
+test('a mail that cannot be sent is retried with backoff, and its dead letter outlives the worker', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   const start = cluster.now()

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { createTestCluster } from 'corosync-ts/testing'
 import { openSessions } from './sessions.js'
 
-test('a session and its rate limit survive the node that served them', async t => {
+test('a web session and its rate limit survive the loss of the node that served them', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   const on = (nodeId: number) => openSessions(cluster.node(nodeId), { requestsPerMinute: 2 })
@@ -21,7 +21,7 @@ test('a session and its rate limit survive the node that served them', async t =
   assert.equal(await on(1).authorize(token), 200)
 })
 
-test('a session ends when it is idle, or at a logout that a partitioned node has missed', async t => {
+test('a web session ends when it is idle, and at a logout even on a node that was partitioned', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
   const on = (nodeId: number) => openSessions(cluster.node(nodeId), { idleMs: 30_000 })

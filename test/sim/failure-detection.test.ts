@@ -18,7 +18,7 @@ const WITH_KEY = { removesSilentHosts: true }
 const NETWORKS: readonly (readonly [string, Partial<Setting>, readonly number[]])[] = [
   ['udpu', {}, [2, 3, 32]],
   ['knet', { links: 1 }, [2, 3, 12]],
-  ['two links of knet', { links: 2 }, [3]],
+  ['knet with two links', { links: 2 }, [3]],
 ]
 
 function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
@@ -54,11 +54,11 @@ for (const [name, network, sizes] of NETWORKS) {
       })
     }
 
-    it("is removed just as fast from a busy ring, whose traffic exhausts the host's ICMP rate limit", () => {
+    it("is removed without extra delay from a busy ring, whose traffic exhausts the host's ICMP rate limit", () => {
       assertGone(watch({ nodes: 3, gapMs: 10, ...network }, [crash(1)], 1000), 3, [1], 300)
     })
 
-    it('is detected even if only one node sends probes, wherever that node is in the ring', () => {
+    it('is detected even if only one node sends liveness probes, wherever that node is in the ring', () => {
       for (const host of network.links === undefined ? [0, 3, 5] : [3]) {
         assertGone(watch({ nodes: 6, passive: allBut(6, 1), ...network }, [crash(host)], 1000), 6, [host], 300)
       }
@@ -77,7 +77,7 @@ for (const [name, network, sizes] of NETWORKS) {
       }
     })
 
-    it('is reported to every node with the evidence of its failure', () => {
+    it('is reported as failed on every node, together with the evidence of the crash', () => {
       const verdicts = eventsOf(watch({ nodes: 6, ...network }, [crash(2)], 1000), 'failedByEvidence')
       assert.deepEqual(verdicts.map(({ nodeId }) => nodeId).sort(), [1, 2, 4, 5, 6])
       for (const { nodeIds, evidence } of verdicts) assert.deepEqual([nodeIds, evidence], [[3], 'refused'])
@@ -91,14 +91,14 @@ for (const [name, network, sizes] of NETWORKS) {
   describe(`ICMP port-unreachable errors for a running daemon (transport: ${name})`, () => {
     const forge = (from: number, to: number): Fault => ({ kind: 'forge', from, to, everyMs: 2, forMs: 600 })
 
-    it('do not get it removed if a firewall rejects its packets only briefly', () => {
+    it('do not get the daemon removed from the ring if a firewall rejects its packets only briefly', () => {
       for (const host of network.links === undefined ? hosts(4) : [network.links]) {
         const reject: Fault = { kind: 'reject', host, senders: allBut(4, host), link: 0, forMs: 600 }
         assertUndisturbed(watch({ nodes: 4, seed: host + 1, ...network }, [reject], 6000))
       }
     })
 
-    it('do not get it removed if it had not yet been probed when a membership change began', () => {
+    it('do not get the daemon removed if no liveness probe was sent to it before a membership change began', () => {
       const faults: ScheduledFault[] = [
         { atMs: 0, fault: forge(2, 0) },
         // The token stalls at node 5, and the first join of node 3 is late.
@@ -109,29 +109,29 @@ for (const [name, network, sizes] of NETWORKS) {
       assert.deepEqual(eventsOf(watch({ nodes: 5, ...network }, faults, 6000), 'failedByEvidence'), [])
     })
 
-    it('do not get it removed if they are forged, whether or not it is a ring neighbour', () => {
+    it('do not get the daemon removed from the ring if they are forged, even for a ring neighbour', () => {
       for (const from of [1, 2]) assertUndisturbed(watch({ nodes: 5, ...network }, [forge(from, 0)], 6000))
     })
 
-    it('do not get a C daemon removed if they are forged', () => {
+    it('do not get a C daemon removed from the ring if they are forged', () => {
       for (const from of [1, 2]) {
         assertUndisturbed(watch({ nodes: 4, passive: [1, 2], ...network }, [forge(from, 3)], 6000))
       }
     })
 
-    it('do not get it removed during a pause if the previous errors proved false', () => {
+    it('do not get the daemon removed while it is paused, if earlier such errors were false alarms', () => {
       const pause: ScheduledFault = { atMs: 300, fault: { kind: 'pause', host: 1, forMs: 400, inputFirst: true } }
       const seldom: Fault = { kind: 'forge', from: 1, to: 0, everyMs: 70, forMs: 700 }
       assertUndisturbed(watch({ nodes: 3, ...network }, [seldom, pause], 6000))
     })
 
-    it('do not get it removed if it has restarted immediately', () => {
+    it('do not get the daemon removed from the ring if it has restarted immediately', () => {
       const seen = watch({ nodes: 3, ...network }, [{ kind: 'crash', host: 1, forMs: 90 }], 15_000)
       assert.deepEqual(eventsOf(seen, 'failedByEvidence'), [])
       assert.deepEqual(seen.rings.get(1), [1, 2, 3])
     })
 
-    it('do not get it removed by a node that was paused when the probe replies arrived', () => {
+    it("do not get the daemon removed by a peer that was paused when the daemon's probe replies arrived", () => {
       const faults: ScheduledFault[] = [
         { atMs: 0, fault: { kind: 'forge', from: 2, to: 0, everyMs: 1, forMs: 2 } },
         // The answer of node 3 is late, and waits in the socket of node 1.
@@ -162,7 +162,7 @@ for (const [name, network, sizes] of NETWORKS) {
       })
     }
 
-    it('removes a silent host just as fast if it runs a C daemon', () => {
+    it('removes a silent host that runs a C daemon as quickly as any other host', () => {
       assertGone(
         watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2, 3], ...network }, [cutOff(5, 2)], 2000),
         5,
@@ -179,7 +179,7 @@ for (const [name, network, sizes] of NETWORKS) {
       }
     })
 
-    it('does not remove a neighbour whose replies wait in the socket of a slow reader', () => {
+    it('does not remove a neighbour whose probe replies are still unread in the local socket', () => {
       for (const readMs of [35, 40, 45, 49]) {
         const backlog: Fault = { kind: 'overflow', host: 0, readMs, bufferBytes: 1 << 20, forMs: 4500 }
         const seen = watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2], ...network }, [backlog], 5000)
@@ -195,7 +195,7 @@ for (const [name, network, sizes] of NETWORKS) {
       assert.deepEqual(eventsOf(watch({ nodes: 5, totem: WITH_KEY, ...network }, faults, 2500), 'failedByEvidence'), [])
     })
 
-    it('removes a host just as fast if it goes silent while a ring is forming', () => {
+    it('removes a host without extra delay if it goes silent while a ring is forming', () => {
       const faults: Fault[] = [
         { kind: 'poweroff', host: 2, forMs: LONG },
         { kind: 'interface', host: 0 },
@@ -219,8 +219,8 @@ describe('a firewall that permanently rejects one of two links', () => {
   })
 })
 
-describe('a standby link that a firewall permanently rejects', () => {
-  it('is not taken as evidence of a dead daemon while the other link is silent', () => {
+describe('a firewall that permanently rejects packets on a standby link', () => {
+  it('does not get a daemon declared dead while its main link is temporarily silent', () => {
     const spare: ScheduledFault = {
       atMs: -5000,
       fault: { kind: 'reject', host: 1, senders: [0, 2], link: 1, forMs: LONG },
@@ -234,7 +234,7 @@ describe('a standby link that a firewall permanently rejects', () => {
 })
 
 describe('ICMP port-unreachable errors from a node that is needed for quorum', () => {
-  it('do not get it removed, so a firewall change on all hosts does not cost quorum', () => {
+  it('do not get that node removed, so a firewall change on all hosts does not cause a loss of quorum', () => {
     const all: Fault = {
       kind: 'firewall',
       hosts: hosts(3),

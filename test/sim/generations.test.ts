@@ -11,7 +11,7 @@ const SEEDS = 5
 
 for (const wire of LEGACY_NAMES) {
   describe(`simulated clusters with the ${wire} wire format`, () => {
-    it(`satisfy every checked property in ${SEEDS} scenarios with all fault types`, () => {
+    it(`keep all protocol guarantees in ${SEEDS} scenarios with all fault types`, () => {
       for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
         const result = runSeed(seed, { wire })
         assert.deepEqual(result.violations, [], formatFailure(result))

@@ -50,13 +50,13 @@ describe('a knet link that fails between all nodes', () => {
   })
 
   for (const mode of ['passive', 'active', 'rr'] as const) {
-    it(`causes no membership change while a second link works (${mode})`, () => {
+    it(`causes no membership change while a second link works (link_mode: ${mode})`, () => {
       assert.equal(changesUnder(cut(0), { ...TWO_LINKS, mode }), 0)
       assert.equal(changesUnder(cut(1), { ...TWO_LINKS, mode }), 0)
     })
   }
 
-  it('causes no membership change if it only fails one way, or loses and delays packets, beside a second link', () => {
+  it('causes no membership change if the failure is one-way or partial and a second link works', () => {
     const oneWay: Fault = { ...cut(0), senders: [1], receivers: [0, 2] } as Fault
     assert.equal(changesUnder(oneWay, TWO_LINKS), 0)
     assert.equal(changesUnder({ ...cut(0), loss: 0.5, extraMs: 30 } as Fault, { ...TWO_LINKS, mode: 'active' }), 0)
@@ -89,5 +89,5 @@ describe('a change of the knet encryption key', () => {
 })
 
 describe('simulated knet clusters under all fault types', () => {
-  it('satisfy every checked property for seeds 1 to 5', () => runSeeds(1, 5, { transport: 'knet', nodes: [2, 6] }))
+  it('keep all protocol guarantees for random seeds 1 to 5', () => runSeeds(1, 5, { transport: 'knet', nodes: [2, 6] }))
 })

@@ -204,7 +204,7 @@ function sourceFiles(): string[] {
     .sort()
 }
 
-describe('the layers of src/', () => {
+describe('the source folders (layers) of src/', () => {
   const files = sourceFiles().map(name => ({
     file: name.replace(/\.ts$/, ''),
     source: readFileSync(join(SRC, name), 'utf8'),
@@ -241,7 +241,7 @@ describe('the layers of src/', () => {
     assert.deepEqual([...folders].sort(), Object.keys(ALLOWED).sort())
   })
 
-  it('contain exactly the parts that are listed for them', () => {
+  it('contain exactly the subfolders that are listed for them', () => {
     for (const folder of Object.keys(PARTS)) {
       const found = new Set(files.filter(({ file }) => folderOf(file) === folder).map(({ file }) => partOf(file)))
       assert.deepEqual(found, new Set(partsOf(folder)))
@@ -319,7 +319,7 @@ describe('the layers of src/', () => {
     assert.equal(cycleIn(new Map(Object.entries({ a: ['b'], b: ['c'], c: ['b'] }))), 'b -> c -> b')
   })
 
-  it('keep clocks, random sources, the process and impure imports out of pure code', () => {
+  it('keep clocks, random sources, the process object and I/O modules out of deterministic code', () => {
     for (const pattern of PURE)
       assert.ok(
         files.some(({ file }) => pattern.test(file)),

@@ -27,7 +27,7 @@ describe('an application that is bundled with esbuild', () => {
   })
 
   for (const format of ['esm', 'cjs'] as const) {
-    it(`keeps the state in its stateDir across a crash, in module format ${format}`, async t => {
+    it(`keeps the state in its stateDir across a crash (module format: ${format})`, async t => {
       const folder = newStateFolder('bundled-')
       t.after(() => rmSync(folder, { recursive: true }))
       const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs')

@@ -29,7 +29,7 @@ async function withLockSession(t: TestContext) {
   return { site, admin, client, session, locks, maps, stallMaps }
 }
 
-describe('while the map service, which stores the credentials, is stalled', { timeout: 600_000 }, () => {
+describe('while the map service, which stores the client credentials, is stalled,', { timeout: 600_000 }, () => {
   it('a client with pending writes can renew its lock session, and resume it on a restarted server', async t => {
     const { site, client, session, locks, stallMaps } = await withLockSession(t)
     await site.cluster.kill(3)
@@ -45,7 +45,7 @@ describe('while the map service, which stores the credentials, is stalled', { ti
     await (await site.connect(site.secrets.app, 3)).call('session.resume', { service, session, epoch: 1 })
   })
 
-  it("a second connection can keep a session alive, but only with the session's credential and epoch", async t => {
+  it('a client can keep its session alive over a second connection, but only with the same credential and epoch', async t => {
     const { site, admin, client, session, stallMaps } = await withLockSession(t)
     const second = await site.connect(site.secrets.app, 3)
     for (const id of [1, 2, 3]) stallMaps(id)
@@ -79,7 +79,7 @@ describe('the copy of the credential list in the lock service', { timeout: 600_0
     await client.call('map.increment', { map: 'm', key: 'k' })
   })
 
-  it('is updated when a partly failed revocation is retried', async t => {
+  it('is updated when a partly failed revocation of a credential is retried', async t => {
     const { site, admin, locks, stallMaps } = await withLockSession(t)
     t.mock.method(CredentialSources.prototype, 'repairCopy', async () => {})
     t.mock.method(locks(1), 'relay', () => Promise.reject(new Error('broken')), { times: 1 })
@@ -90,7 +90,7 @@ describe('the copy of the credential list in the lock service', { timeout: 600_0
     await assert.rejects(site.connect(site.secrets.app, 2), DENIED)
   })
 
-  it('is not overwritten by a server that read the original list before a revocation', async t => {
+  it('is not overwritten by a server that read the original list before a credential was revoked', async t => {
     const { site, admin, locks } = await withLockSession(t)
     const slow = new CredentialSources(site.cluster.node(3))
     const { json } = locks(3).credentials

@@ -194,7 +194,7 @@ describe('the revocation of a credential', () => {
     await assert.rejects(site.run(site.connect(secrets.app, 3)), { code: 'CS_ERR_ACCESS' })
   })
 
-  it('is checked with one shared read for clients that connect together, unless a credential is unknown', async t => {
+  it('is checked with one shared read for clients that connect together with known credentials', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     await site.connect(site.secrets.app)
@@ -205,7 +205,7 @@ describe('the revocation of a credential', () => {
     assert.equal(mock.callCount(), 1)
   })
 
-  it('cannot be ruled out if the credential list is unreadable, so calls fail', async t => {
+  it('is assumed to be possible if the credential list is unreadable, so client calls fail', async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const client = await site.connect(site.secrets.app)
@@ -213,7 +213,7 @@ describe('the revocation of a credential', () => {
     await assert.rejects(client.call('map.get', localRead), /cannot check credentials: .*invalid entry/)
   })
 
-  it('is checked before calls run, which wait in order until the check completes', async t => {
+  it("is checked before a client's calls run, and the calls wait in order for that check", async t => {
     const site = await ListeningCluster.start(t)
     await site.listen()
     const client = await site.connect(site.secrets.app)

@@ -68,7 +68,7 @@ describe('client sessions', { timeout: 600_000 }, () => {
     ['locks', 'lock', lock, locksOf, (number: number) => acquireCommand({ ...lock, number, clock: 0 })],
     ['queues', 'queue', job, queuesOf, (number: number) => takeCommand({ ...job, number, clock: 0 })],
   ] as const) {
-    it(`have a limit on open requests to the ${service} service, and keep existing requests at the limit`, async t => {
+    it(`have a limit on open requests to the ${service} service, and keep existing requests when it is reached`, async t => {
       const { site, node, client } = await connected(t)
       await site.run(node.lock('after the pause of grants'))
       await site.run(client.call('session.open', { service, leaseMs: 30_000 }))
@@ -109,7 +109,7 @@ describe('client sessions', { timeout: 600_000 }, () => {
 })
 
 describe('a network client', { timeout: 600_000 }, () => {
-  it('has a limit on name length, and cannot force a recovery of the availability manager', async t => {
+  it('may neither exceed the name length limit nor force a recovery of the availability manager', async t => {
     const { site, client } = await connected(t)
     const name = 'é'.repeat(NAME_BYTES_MAX / 2)
     await client.call('election.leader', { name })
@@ -118,7 +118,7 @@ describe('a network client', { timeout: 600_000 }, () => {
     assert.deepEqual(await site.run(admin.call('cluster.forceRecovery')), { services: [], omitted: ['amf'] })
   })
 
-  it('can connect and probe a service while writes wait for admission', async t => {
+  it('can connect and check that a service is available while writes are throttled', async t => {
     const { site, node } = await connected(t)
     await node.map('m').set('k', 1)
     t.mock.method(spaceOf(node).services.get('maps')!.admission, 'submit', () => new Promise(() => {}))
@@ -126,7 +126,7 @@ describe('a network client', { timeout: 600_000 }, () => {
     await client.call('service.probe', { service: 'maps' })
   })
 
-  it("does not lift the embedding application's limit on pending commands", async t => {
+  it('does not disable the limit on pending commands for the application that embeds the server', async t => {
     const { node, client } = await connected(t)
     commandLimitOf(node).max = 10
     await Promise.all(Array.from({ length: 20 }, () => client.call('map.increment', { map: 'm', key: 'k' })))
@@ -154,7 +154,7 @@ describe('a network client', { timeout: 600_000 }, () => {
   })
 
   for (const isPartitioned of [false, true]) {
-    it(`has none of its queued calls started after a revocation${isPartitioned ? ' that its server has missed' : ''}`, async t => {
+    it(`has its queued calls dropped once its credential is revoked${isPartitioned ? ', even if its server is partitioned' : ''}`, async t => {
       const site = await ListeningCluster.start(t, 3)
       const ends: (() => void)[] = []
       const optional = { map: () => {}, key: () => {}, value: () => {} }
@@ -176,7 +176,7 @@ describe('a network client', { timeout: 600_000 }, () => {
     })
   }
 
-  it('can have its credential revoked even when the state is at its size limit', async t => {
+  it('can have its credential revoked even when the replicated state is at its size limit', async t => {
     const { site, node, client } = await connected(t)
     Object.assign(mapsOf(node).replica.machine.stored, { bytes: STATE_BYTES_MAX })
     await assert.rejects(client.call('map.increment', { map: 'm', key: 'k' }), FULL)
@@ -209,7 +209,7 @@ describe('a network client', { timeout: 600_000 }, () => {
     await eventually(() => overflow.mock.callCount() > 0)
   })
 
-  it('gets error messages that contain neither its token nor unbounded text', async () => {
+  it('gets error messages of bounded length that never contain its access token', async () => {
     await assert.rejects(readCredentialFile(`cst_${'x'.repeat(43)}`), {
       message: 'the credential file must be a path, not a token',
     })
@@ -218,7 +218,7 @@ describe('a network client', { timeout: 600_000 }, () => {
 })
 
 describe('an unprivileged user of a shared socket', { timeout: 600_000 }, () => {
-  it('cannot change the credentials by any write', async t => {
+  it('cannot modify the stored client credentials through any write call', async t => {
     const site = await ListeningCluster.start(t)
     const socket = join(site.folder, 'socket')
     let isAdministrator = false

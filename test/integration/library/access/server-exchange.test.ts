@@ -51,7 +51,7 @@ describe('the server list that clients receive', () => {
     await awaitList(site, client, list)
   })
 
-  it("tracks nodes that join, get their certificate late, and replace the client's original server", {
+  it("is updated when nodes join, get a certificate late, or replace the client's original server", {
     skip: unless('loopback network'),
   }, async t => {
     const { folder, log } = await ListeningCluster.start(t)

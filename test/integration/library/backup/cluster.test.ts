@@ -90,7 +90,7 @@ async function stateIn<Machine extends OwnedMachine<unknown>>(path: string, serv
 
 describe('a backup under load', { timeout: 280_000 }, () => {
   for (const late of ['maps', 'queues']) {
-    it(`is a consistent cut of alternating writes to two services, even if the ${late} service pauses late`, async t => {
+    it(`is a consistent snapshot across two services, even if the ${late} service is paused later than the other`, async t => {
       const nodes = (await nodesOf(late, [1, 2, 3])).map(options => ({ ...options, memoryOnly: late === 'maps' }))
       const [one, two, three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]
       // Delay the marker beyond the first pause.
@@ -160,7 +160,7 @@ describe('a cluster that is restored from a backup', { timeout: 280_000 }, () =>
     await closeAll()
   })
 
-  it('has the entries, events and jobs but nothing that clients held, even on different nodes', async () => {
+  it('has the entries, events and jobs of the backup but none of its locks, even on different nodes', async () => {
     const nodes = await nodesOf('larger', [4, 5, 6, 7])
     const beforeMicros = Date.now() * 1000
     await example('Restore', nodes[2]!)
@@ -198,7 +198,7 @@ describe('a cluster that is restored from a backup', { timeout: 280_000 }, () =>
     await closeAll()
   })
 
-  it('is refused by every service of a running cluster, even unused ones, and can still start later', async () => {
+  it('is refused by every service of a running cluster that it tries to join, and can still start later', async () => {
     const nodes = await nodesOf('running', [1, 2, 3])
     const remove = (id: number) => rmSync(join(folder, 'running', `services-shop-${id}`), { recursive: true })
     const [one, , three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]

@@ -59,7 +59,7 @@ describe('fencing tokens', () => {
     [[1, 2, 3], YEAR_MS],
     [[1, 2, 3], -YEAR_MS],
   ] as const) {
-    it(`keep increasing across repeated restores (voters: ${nodes.length}, clock error: ${errorMs} ms)`, () => {
+    it(`keep increasing across repeated restores of a ${nodes.length}-node cluster whose clocks are ${errorMs === 0 ? 'correct' : errorMs > 0 ? 'a year ahead' : 'a year behind'}`, () => {
       const fixture = new TokenFixture(nodes)
       return fixture.play(async () => {
         await fixture.grant()
@@ -115,7 +115,7 @@ describe('fencing tokens', () => {
     })
   })
 
-  it('resume after a restore above any value that 400 restarts can reach below feature level 5', () => {
+  it('resume after a restore above any value that 400 restarts of an older cluster (below feature level 5) can reach', () => {
     const { connected } = new ServedMachine(() => new LockTable(IGNORED))
     const floor = counterFloor('locks', connected, 2, { takenAt: 1, featureLevel: 4 })
     assert.ok(floor > (10 + 3 * 400) * MINUTE_MS * 1000)

@@ -321,7 +321,7 @@ describe('a ring that loses all multicasts for a while, but no token,', () => {
   })
 })
 
-describe('when a C daemon installs a ring first and immediately sends a new join, this node', () => {
+describe('when a C daemon installs a ring first and immediately sends a new join, a corosync-ts node', () => {
   function interrupt(delaysMs: number[], losesToken: boolean) {
     const { network, members } = form([1, 2, 3])
     const first = members[0]!
@@ -429,7 +429,7 @@ describe('a persistent link failure between two nodes', () => {
       [3, 2],
     ],
   ] as [number, number][][]) {
-    it(`causes one membership change, and another when it heals (cut node pairs: ${pairs.join(' and ')})`, () => {
+    it(`causes one membership change, and another when it heals (packets lost ${pairs.length === 1 ? 'one way' : 'both ways'} between nodes ${pairs[0]!.join(' and ')})`, () => {
       const { network, members } = form([1, 2, 3])
       const before = members.map(regular)
       cut(network, ...pairs)
@@ -512,7 +512,7 @@ describe('a node outside the ring', () => {
     for (const { ring } of members) ring.receive(network.now, bytes, 0, length, 'node 4')
   }
 
-  it('disrupts the ring once, not at every join, if it cannot receive from one member', () => {
+  it('disrupts the ring only once, not with every join message, if it cannot receive from one member', () => {
     const { network, members } = form([1, 2, 3])
     const before = configurations(members[0]!)
     for (let i = 0; i < 20; i++) {

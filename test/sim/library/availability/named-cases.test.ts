@@ -24,8 +24,7 @@ async function linesBetween(name: string, first: string, last = '== the faults e
 
 describe('in a simulation of service failover,', () => {
   for (const { title, name, notes } of Object.values(NAMED_CASES)) {
-    it(`${title} (scenario id: ${name})`, async () =>
-      assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
+    it(title, async () => assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
   }
 
   it('start retries after a failed cleanup are at most 30 s apart, even after a restart of the agent', async () => {
@@ -36,7 +35,7 @@ describe('in a simulation of service failover,', () => {
     }
   })
 
-  it('no component starts while its unit is locked, after a manual restart, or after a helper process exits', async () => {
+  it('no component is started while its unit is locked, after a manual restart, or after a helper process exits', async () => {
     const lines = [
       ...(await linesBetween(NAMED_CASES.lockedDoubt.name, '== lock', 'operation:unlock')),
       ...(await linesBetween(NAMED_CASES.handRestart.name, '== hand-restart')),
@@ -45,7 +44,7 @@ describe('in a simulation of service failover,', () => {
     assert.doesNotMatch(lines.join('\n'), /n\d start:/)
   })
 
-  it('a repair is refused, with advice to lock the unit, if a start retry has overtaken it', async () => {
+  it('the repair command is refused, with advice to lock the unit, if a start was retried in the meantime', async () => {
     const lines = await linesBetween(NAMED_CASES.staleRepair.name, '== slow-repair')
     assert.match(lines.join('\n'), /refused: .*corosync-amf lock web-n2/)
   })
@@ -119,14 +118,14 @@ describe('in a simulation of service failover,', () => {
     for (const a of first) for (const b of second) assert.ok(Math.abs(a - b) > 0.95, `claims at ${a} and ${b}`)
   })
 
-  it('a run does not depend on earlier runs', async () => {
+  it('the result of a scenario does not depend on the scenarios that ran before it', async () => {
     const [first, second]: [string[], string[]] = [[], []]
     await runCase(NAMED_CASES.hungCopy.name, line => first.push(line))
     await runCase(NAMED_CASES.hungCopy.name, line => second.push(line))
     assert.deepEqual(second, first)
   })
 
-  it('the search covers the history of every combination of command outcomes', async () => {
+  it('the pruned search still produces the history of every combination of start and monitor outcomes', async () => {
     const scenario = 'run-monitor/none/swap-n2'
     const storyOf = async (name: string, used?: Set<Command>) => {
       const lines: string[] = []

@@ -49,12 +49,12 @@ describe('a planned move of a service away from node n1', () => {
     }
   })
 
-  it('leaves the service on n1 while the monitor hangs on a node that has just joined', async () => {
+  it('leaves the service on n1 while the monitor command hangs on a node that has just joined', async () => {
     for (const move of MOVES)
       assert.equal(await activeAfter('daemon', 'ok,ok,hang', after('leave-n2', 'rejoin'), move), 'n1', move)
   })
 
-  it('does not trust a successful stop of a stray copy if the monitor still finds it running', async () => {
+  it('does not trust a successful stop of a stray copy of the service if the monitor still finds it running', async () => {
     const contradicted = async (world: World) => {
       EVENTS['boot-copy-n2'].act(world)
       const hasRejoined = () =>
@@ -64,7 +64,7 @@ describe('a planned move of a service away from node n1', () => {
     assert.equal(await activeAfter('daemon-codes', 'ok,early,ok', contradicted, 'swap-n3'), 'n1')
   })
 
-  it('is refused until a repair if both the stop and the monitor of a stray copy fail', async () => {
+  it("is refused until an administrator's repair if both the stop and the monitor of a stray copy fail", async () => {
     const silenced = async (world: World) => {
       world.outcomes.inForce = 'all but monitors'
       await after('boot-copy-n2')(world)
@@ -80,13 +80,13 @@ describe('a planned move of a service away from node n1', () => {
     assert.equal(await activeAfter('daemon', 'ok,fail,fail', repaired, 'swap-n3'), 'n3')
   })
 
-  it("is refused, unlike a failover, if standby monitors reach the active node and the standby's stop fails", async () => {
+  it("is refused if the standby's monitor reaches the service on n1 and the standby's stop command fails", async () => {
     const rejoined = after('leave-n2', 'rejoin')
     assert.equal(await activeAfter('remote-monitor', 'ok,ok,ok', rejoined, 'swap-n3'), 'n1')
     assert.match((await activeAfter('remote-monitor', 'ok,ok,ok', rejoined, 'power-n1')) ?? '', /n2|n3/)
   })
 
-  it('succeeds once a stray copy has been stopped', async () => {
+  it('succeeds once a stray copy of the service on another node has been stopped', async () => {
     assert.equal(await activeAfter('daemon', 'ok,ok,ok', after('boot-copy-n2'), 'swap-n3'), 'n3')
   })
 

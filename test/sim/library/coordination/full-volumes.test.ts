@@ -249,7 +249,7 @@ describe('a node with a small disk volume', () => {
       await cluster.advanceUntil(node.ready({ waitMs: 20_000 }))
     }))
 
-  it('stores the writes that it missed even if another process takes any large free space', () =>
+  it('catches up on missed writes even if another process takes any large block of space that becomes free', () =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async ({ cluster, volumes: [, , volume] }) => {
       await cluster.advance(1100)
       await cluster.kill(3)
@@ -260,7 +260,7 @@ describe('a node with a small disk volume', () => {
       await cluster.advanceUntil((await cluster.restart(3)).map('m').clear())
     }))
 
-  it('keeps every acknowledged write in a random history', async () => {
+  it('keeps every acknowledged write in a random sequence of operations', async () => {
     assert.ok((await runVolumeHistory(1)) > 0)
   })
 })

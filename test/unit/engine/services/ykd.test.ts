@@ -101,7 +101,7 @@ describe('dynamic linear voting (YKD)', () => {
     )
   })
 
-  it('uses the first one received if two previous primary components are equally recent', () => {
+  it('breaks a tie between two equally recent primary components in favour of the state received first', () => {
     const lost = { lastPrimary: { members: [1, 5, 6], id: 2 }, sessionId: 2 }
     const kept = { lastPrimary: { members: [2], id: 2 }, sessionId: 2 }
     assert.equal(
@@ -128,7 +128,7 @@ describe('dynamic linear voting (YKD)', () => {
     )
   })
 
-  it('requires half of the members of every later attempt that may have become primary', () => {
+  it('also requires half of the members of each later, unresolved attempt to form a primary component', () => {
     const attempt = (...members: number[]): Partial<YkdState> => ({ ambiguous: [{ members, id: 7 }] })
     assert.equal(
       decides(
@@ -204,7 +204,7 @@ describe('the state machine of dynamic linear voting (YKD)', () => {
     assert.equal(node.sent.length, 1)
   })
 
-  it('never declares a primary component with more nodes than its messages can list', () => {
+  it('declares no primary component that has more nodes than a YKD message can list', () => {
     const node = new Played()
     node.ring(...Array.from({ length: 33 }, (_, i) => i + 1))
     assert.equal(node.sent.length, 0)
@@ -213,7 +213,7 @@ describe('the state machine of dynamic linear voting (YKD)', () => {
     assert.equal(node.sent.length, 1)
   })
 
-  it('keeps working after more unresolved attempts than its state message can hold', () => {
+  it('keeps working after more unresolved attempts to form a primary component than a message can list', () => {
     const node = new Played()
     for (let i = 0; i < 40; i++) {
       node.ring(1, 2)

@@ -74,8 +74,8 @@ function describeMessage(buf: Uint8Array, off: number, len: number): string {
   return `build [${build.services}]`
 }
 
-describe('the 1.4 service synchronisation, which starts with a fixed service list,', () => {
-  it('steps through every listed service, even those the node lacks, and then exchanges lists', () => {
+describe('service synchronisation in the protocol of Corosync 1.4', () => {
+  it('steps through a fixed list of services, even those the node lacks, before it exchanges service lists', () => {
     const { sync, barrier, build, look } = node([1, 8, 30], [12])
     sync.regular([1, 2], RING)
     assert.deepEqual(look(), ['syncv2 determine', 'sync barrier'])
@@ -131,7 +131,7 @@ describe('the 1.4 service synchronisation, which starts with a fixed service lis
     assert.deepEqual(look(), ['process 1', 'sync barrier'])
   })
 
-  it('ignores a barrier message that belongs to the other phase', () => {
+  it('ignores a barrier message of the wrong synchronisation phase', () => {
     const { sync, barrier, look } = node([1])
     sync.regular([1], RING)
     look()

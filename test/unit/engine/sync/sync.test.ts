@@ -129,7 +129,7 @@ describe('service synchronisation', () => {
     assert.equal(state.tokens, 1)
   })
 
-  it('only takes part in the barrier for services that this node lacks', () => {
+  it('joins the barrier for a service that this node lacks, but does nothing else for that service', () => {
     const { sync, look } = layer([0, 3])
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -178,7 +178,7 @@ describe('service synchronisation', () => {
     assert.deepEqual(look(), ['activate 0', 'completed'])
   })
 
-  it('understands nodes of either byte order', () => {
+  it('understands messages from nodes of either byte order', () => {
     const { sync, look } = layer([0])
     sync.transitional([1])
     sync.regular([1, 2], RING)
@@ -209,7 +209,7 @@ describe('service synchronisation with a full send queue', () => {
     assert.deepEqual(look(), ['build 1.9 [0]'])
   })
 
-  it('calls a service again until it has sent its state', () => {
+  it('lets a service retry until it has sent its state', () => {
     const { sync, state, look } = layer([0])
     sync.transitional([])
     sync.regular([1], RING)

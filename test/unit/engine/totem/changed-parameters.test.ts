@@ -150,7 +150,7 @@ describe('a change of Totem parameters on a running ring', () => {
 })
 
 describe('the detection of silent hosts, turned off and on again,', () => {
-  it('does not count the time in between as silence of a host', () => {
+  it('does not count the time during which it was off towards the silence timeout', () => {
     const withKey = { ...SLOW, tokenTimeoutMs: 20_000, removesDeadDaemons: true, removesSilentHosts: true }
     const heardAt = new Map<number, number>()
     const askedAt = new Map<number, number>()

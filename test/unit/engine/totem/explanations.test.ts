@@ -106,7 +106,7 @@ describe('a Totem node emits an event', () => {
     assert.ok(members[0]!.events.slice(since[0]!).every(({ kind }) => kind !== 'tokenLost'))
   })
 
-  it('at the end of the transitional phase, once per ring', () => {
+  it('once per ring, at the end of the transitional configuration', () => {
     const { members } = formNoted([1, 2, 3])
     for (const { events, changes } of members) {
       const rings = changes.filter(({ kind }) => kind === 'regular').length

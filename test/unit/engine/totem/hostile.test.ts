@@ -39,7 +39,7 @@ function assertWhole(network: RingNetwork, members: readonly Member[], text: str
 describe('a forged join message with a huge ring sequence number', () => {
   for (const ringSeq of [2 ** 36 + 1, 2 ** 36 + 2, 2 ** 37, 2 ** 52, Number.MAX_SAFE_INTEGER]) {
     for (const times of [1, 5]) {
-      it(`does not isolate the one node of three that receives it (number: ${ringSeq}, copies: ${times})`, () => {
+      it(`does not isolate the node that receives it ${times === 1 ? 'once' : 'repeatedly'} (sequence number ${ringSeq})`, () => {
         const { network, members } = form([1, 2, 3])
         for (let i = 0; i < times; i++) {
           network.inject(joinBytes({ systemFrom: 9 + i, procList: [9 + i], ringSeq }), 2)
@@ -101,7 +101,7 @@ describe('forged join messages that list many nonexistent nodes', () => {
 
 describe("a forged join message with the receiver's own node id", () => {
   for (const failedList of [[1], [1, 2, 3]]) {
-    it(`does not stop the receiver if it lists the nodes [${failedList}] as failed`, () => {
+    it(`does not stop the receiving daemon, even if its failed list is [${failedList}]`, () => {
       const { network, members } = form([1, 2, 3])
       // Send a join with different sets first, so that the second one arrives in GATHER.
       network.inject(joinBytes({ systemFrom: 9, procList: [9], ringSeq: 1000 }))
@@ -138,12 +138,12 @@ describe('a forged multicast with the current ring id', () => {
   }
 
   for (const [text, nodeId, systemFrom] of [
-    ['a non-member', 9, 9],
-    ['a non-member in the message header', 9, 2],
-    ['a non-member in the source field', 2, 9],
-    ['a different member in each sender field', 2, 3],
+    ['both of its sender fields name a non-member', 9, 9],
+    ['its message header names a non-member as the sender', 9, 2],
+    ['its source field names a non-member as the sender', 2, 9],
+    ['its two sender fields name different members', 2, 3],
   ] as const) {
-    it(`is dropped if its claimed sender is ${text}`, () => {
+    it(`is dropped if ${text}`, () => {
       const { network, members } = form([1, 2, 3])
       const dropped = members.map(member => member.ring.stats.rx_msg_dropped)
       for (let seq = 1; seq < 20; seq++) network.inject(mcast(members, nodeId, systemFrom, seq, 'forged'))
@@ -167,7 +167,7 @@ function withForgery(pass: RingNetwork['pass'], forge: (datagram: Uint8Array) =>
 }
 
 describe('a forged Totem token', () => {
-  it('is not accepted if its message sequence number goes backwards', () => {
+  it('is rejected if its message sequence number goes backwards', () => {
     const { network, members } = form([1, 2, 3])
     for (let i = 0; i < 60; i++) members[i % 3]!.send(`m${i}`)
     network.run(1000)
@@ -191,7 +191,7 @@ describe('a forged Totem token', () => {
     assertWhole(network, members, 'after it')
   })
 
-  it('does not keep the ring from freeing messages if a non-member lowered its aru', () => {
+  it("does not keep the ring from freeing delivered messages by lowering the aru in a non-member's name", () => {
     const { network, members } = form([1, 2, 3])
     for (let i = 0; i < 30; i++) members[i % 3]!.send(`m${i}`)
     network.run(500)
@@ -211,7 +211,7 @@ describe('a forged Totem token', () => {
   })
 
   for (const aruAddr of [0, 9]) {
-    it(`does not circulate forever in RECOVERY by announcing more old messages (aru address ${aruAddr})`, () => {
+    it(`does not circulate forever in RECOVERY by claiming pending retransmissions (aru set by ${aruAddr === 0 ? 'no node' : 'a non-member'})`, () => {
       const { network, members } = form([1, 2, 3])
       const traffic = new Traffic(network)
       let forged = false

@@ -139,10 +139,10 @@ function generatedNodeId(generation: '1.4' | '2.4', address: Buffer): number {
   return generation === '1.4' ? address.readUInt32LE() : address.readUInt32BE()
 }
 
-describe('a node that replaces a C node in a packet capture', () => {
+describe('a node that takes the place of a C daemon in a replayed packet capture', () => {
   for (const [name, tokenTimeoutMs, hosts, sent] of CAPTURES_3) {
     for (const [i, equal] of sent.entries()) {
-      it(`sends the same packets as node ${i + 1} in the capture ${name}`, () => {
+      it(`sends the same packets as recorded node ${i + 1} did (capture file "${name}")`, () => {
         const comparison = playRecordedPeers({
           capture: loadCapture(name),
           createWire: () => createGeneration3({ littleEndian: true }),
@@ -157,7 +157,7 @@ describe('a node that replaces a C node in a packet capture', () => {
 
   for (const [name, sent, nodeIds] of LEGACY_CAPTURES) {
     for (const [i, equal] of sent.entries()) {
-      it(`sends the same packets as node ${i + 1} in the capture ${name}`, () => {
+      it(`sends the same packets as recorded node ${i + 1} did (capture file "${name}")`, () => {
         const generation = name.startsWith('legacy14') ? '1.4' : '2.4'
         const address = Buffer.of(10, 78, 0, i + 1)
         const nodeId = nodeIds?.[i] ?? generatedNodeId(generation, address)

@@ -39,7 +39,7 @@ describe('the host that a server advertises to clients', () => {
     ['the address that the ring uses', '::', 'n1 10.0.0.1', '10.0.0.1', '10.0.0.1'],
     ['not an address of another IP version', '0.0.0.0', 'fd00::1', 'fd00::1', undefined],
     [
-      'a certified name that resolves only to this host',
+      'a name from its certificate that resolves only to this host',
       '0.0.0.0',
       '10.0.0.1',
       'gone all.example n2.example front.example',
@@ -52,7 +52,13 @@ describe('the host that a server advertises to clients', () => {
       '*.nodes.example',
       'host1.nodes.example',
     ],
-    ['a certified address of another interface', '0.0.0.0', '10.0.0.1', '10.1.0.1', '10.1.0.1'],
+    [
+      'the address of another interface if its certificate lists that address',
+      '0.0.0.0',
+      '10.0.0.1',
+      '10.1.0.1',
+      '10.1.0.1',
+    ],
     ['omitted if the certificate names only a load balancer', '0.0.0.0', '10.0.0.1', 'all.example', undefined],
   ] as const) {
     it(`is ${what}`, async () =>

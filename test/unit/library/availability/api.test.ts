@@ -89,7 +89,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     await ask(cluster.close())
   })
 
-  it('does not report a node as settled before its own agent has joined', async t => {
+  it("does not report a node as settled (done starting up) before the node's agent has joined", async t => {
     const { cluster, ask } = oneNode()
     t.after(() => ask(cluster.close()))
     let finishProbe = () => {}
@@ -105,7 +105,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     assert.ok((await ask(availability.manager())).state!.nodes.get('safAmfNode=n1')!.owner)
   })
 
-  it('accepts settings of feature level 5 in a new cluster, and refuses them below that level', async t => {
+  it("accepts a component's user setting in a new cluster, and refuses it in an older one (below feature level 5)", async t => {
     const { cluster, ask } = oneNode()
     const model = 'service = s {\nnodes = n1\ncomponent = c {\nrun = /bin/true\nuser = nobody\n}\n}'
     const availability = await ask(cluster.availability({ model }))
@@ -114,7 +114,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     await assert.rejects(ask(availability.replaceModel(model)), /a configuration with user is not available until/)
   })
 
-  it('refuses the newer monitor settings below feature level 6, and names the setting', async t => {
+  it('refuses the newer monitor settings by name in an older cluster (below feature level 6)', async t => {
     const { cluster, ask } = oneNode()
     const model = (line: string) =>
       `service = s {\nnodes = n1\ncomponent = c {\nrun = /a\nmonitor = /b\nuser = nobody\n${line}\n}\n}`

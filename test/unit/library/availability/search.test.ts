@@ -7,7 +7,7 @@ import { PARTS, scenariosOf } from '../../../support/availability/search/plan.js
 
 describe('the state-space search of failover', () => {
   for (const text of PARTS.quick)
-    it(`finds no safety or availability violation (scenario id: ${text})`, () => expectClean(text))
+    it(`finds no safety or availability violation in the scenarios selected by "${text}"`, () => expectClean(text))
 
   it('refuses an unknown fault', () =>
     assert.throws(() => scenariosOf('redis/none/crush'), /'crush' is none of: crash/))

@@ -57,7 +57,7 @@ describe('a backup file', () => {
     assert.deepEqual(fs.readdirSync(folder), ['backup'])
   })
 
-  it('fails before pausing the cluster if its path is not writable', async t => {
+  it('is checked for writability before the backup pauses the cluster', async t => {
     const { folder } = await withBackup(t)
     const take = () => assert.fail('the cluster was paused')
     await assert.rejects(

@@ -8,7 +8,7 @@ import { backupStoppedNode, startNode } from '../../../../src/index.js'
 import { newStateFolder } from '../../../support/library/loopback.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
-it("an offline backup has a crashed node's last write, changes no file, and refuses a running or damaged node", async t => {
+it("an offline backup includes a crashed node's last write, changes no file, and refuses a running or damaged node", async t => {
   const folder = newStateFolder('corosync-stopped-')
   const [path, live, stateDir] = [join(folder, 'backup'), join(folder, 'live'), join(folder, 'crashed')]
   fs.mkdirSync(live)

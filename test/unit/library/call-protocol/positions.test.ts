@@ -28,7 +28,7 @@ describe('the replication log position that a client has seen', () => {
     for (const writes of [[0], [2, 2], [2, 2, 9], [9]]) assert.ok(lacksPosition(logOf(writes), seen), `${writes}`)
   })
 
-  it('does not count as lost in a log that extends it, in an unrelated state, or if it includes no write', () => {
+  it('does not count as lost if the log extends it, the log is unrelated, or the position covers no write', () => {
     for (const writes of [
       [2, 3],
       [2, 4, 1],

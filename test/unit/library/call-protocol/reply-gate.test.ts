@@ -5,7 +5,7 @@ import { VirtualClock } from '../../../../src/testing/virtual-clock.js'
 
 const MIB = 2 ** 20
 
-it('a large reply waits until the previous one is read, or its client disconnects or is deemed slow', async () => {
+it('the server holds back a large reply until the previous one is read, or its reader disconnects or is too slow', async () => {
   const clock = new VirtualClock()
   const gate = new ReplyGate(MIB, { now: () => clock.nowMs, after: clock.after.bind(clock) })
   const sockets: { writableLength: number }[] = []

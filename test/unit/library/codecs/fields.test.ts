@@ -23,7 +23,7 @@ describe('the field encoding of library messages', () => {
     )
   })
 
-  it('decodes strings on both sides of the limits of its fast path for short ASCII text', () => {
+  it('decodes ASCII and non-ASCII strings around the length limit of its fast path', () => {
     const texts = ['ab', 'cd', '', '\0', '\x7f', '\x80', 'x'.repeat(32), 'x'.repeat(33)]
     const fields = new FieldWriter()
     fields.list(texts, text => fields.text(text))

@@ -47,7 +47,7 @@ describe('a snapshot that is decoded incrementally', () => {
 })
 
 describe('a snapshot that is read incrementally', () => {
-  it('is split into chunks of bounded size, and releases its parts only once', () => {
+  it('is split into chunks of bounded size, and releases its resources only once if it is closed twice', () => {
     let releases = 0
     const view = viewOf(
       new Uint8Array(STEP_BYTES + 1),

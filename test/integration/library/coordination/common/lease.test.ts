@@ -30,7 +30,7 @@ async function contended(nodes: ClockedNodes, holder: Cluster = nodes.cluster(1)
 }
 
 describe('the holder of a lock', { timeout: 240_000 }, () => {
-  it('is notified of the loss before the next grant when its daemon is frozen, and its calls fail', async t => {
+  it('is notified that it lost the lock before another client gets it, if its daemon is frozen', async t => {
     const nodes = await ClockedNodes.start(t)
     const { lock, times } = await contended(nodes)
     nodes.freezeDaemon(1)
@@ -45,7 +45,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     await Promise.all([call, first])
   })
 
-  it('is notified of the loss before the next grant even if its event loop was blocked for most of the lease', async t => {
+  it('is notified that it lost the lock before another client gets it, even after a long event loop stall', async t => {
     const nodes = await ClockedNodes.start(t)
     const { times } = await contended(nodes)
     nodes.freezeDaemon(1)

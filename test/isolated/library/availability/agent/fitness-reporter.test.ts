@@ -13,7 +13,7 @@ import { eventually } from '../../../../support/processes/eventually.js'
 const FILE = 'service = web {\nnodes = n1\ncomponent = ip {\naddress = 192.0.2.100/24\n}\n}'
 
 describe("an agent's reporting of whether its node can run a service", () => {
-  it('reports that a floating address is free before the standby check has finished', async t => {
+  it('reports that a floating address is free without waiting for the standby_check command', async t => {
     guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000)
     const side = new ManagerSide(FILE.replace('n1', 'n1\nstandby_check = /bin/true'), {}, V0_2_LEVEL).start()
     const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }

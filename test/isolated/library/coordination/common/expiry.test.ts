@@ -31,14 +31,14 @@ describe('an item with a TTL', () => {
     assert.deepEqual(pass(10_000), ['20 at 20', '30 at 70', '150 at 150', '3000 at 3000'])
   })
 
-  it('expires later on a server that leaves the first attempt to other servers', t => {
+  it('expires after an extra delay on a server that lets other servers try to expire it first', t => {
     const { overdue, pass } = watch(t)
     overdue.add({ ttlMs: 20, renewals: 0 }, 200)
     overdue.add({ ttlMs: 100, renewals: 0 }, 0)
     assert.deepEqual(pass(1000), ['100 at 100', '20 at 220'])
   })
 
-  it('restarts its TTL at the first check after a renewal', t => {
+  it('has its TTL restarted at the first expiry check after a renewal', t => {
     const { overdue, pass } = watch(t)
     const item = { ttlMs: 5000, renewals: 0 }
     overdue.add(item, 0)

@@ -76,11 +76,11 @@ describe('the adaptive flow control window', () => {
     assert.ok(new Sender().rotate(100, { messages: 30 }) < 110)
   })
 
-  it('does not grow on a link that the configured window already saturates', () => {
+  it('does not grow if the configured window size already saturates the link', () => {
     assert.equal(new Sender().rotate(100, { frameMs: SLOW_MS }), MIN)
   })
 
-  it('falls to the configured size when the link becomes slow, and recovers without a pause', () => {
+  it('falls to the configured size when the link becomes slow, and grows again without a waiting period', () => {
     const sender = atMax()
     assert.equal(sender.rotate(4, { frameMs: SLOW_MS }), MIN)
     assert.equal(sender.rotate(15), MAX)
@@ -119,7 +119,7 @@ describe('the adaptive flow control window', () => {
     })
   }
 
-  it('recovers after the shortest pause if packets were lost at the configured size too', () => {
+  it('grows again after the minimum waiting period if packets were also lost at the configured size', () => {
     const sender = atMax()
     assert.equal(sender.rotate(5, LOST_TOKEN), MIN)
     sender.idle(PAUSE_MIN_MS)
@@ -134,7 +134,7 @@ function compare(nodes: number, portOf: (nodeId: number) => Port, ...flood: Para
   return { c, ours, text: JSON.stringify({ c, ours }) }
 }
 
-describe('the adaptive window under full load on a slow switch port', () => {
+describe('the adaptive flow control window, under full load on slow switch ports,', () => {
   const layouts = [
     { name: 'one of three ports is slow', nodes: 3, slow: [2], flooders: 1, clientFrames: 1 },
     { name: 'all four ports are slow, and a client sends large messages', nodes: 4, flooders: 1, clientFrames: 40 },
@@ -143,7 +143,7 @@ describe('the adaptive window under full load on a slow switch port', () => {
   for (const mbit of [10, 100]) {
     for (const queueBytes of [40_000, 2_000_000]) {
       for (const { name, nodes, slow, flooders, clientFrames } of layouts) {
-        it(`performs no worse than C nodes: ${mbit} Mbit/s, queue of ${queueBytes} bytes, ${name}`, () => {
+        it(`performs no worse than C daemons if ${name} (${mbit} Mbit/s, ${queueBytes}-byte port buffer)`, () => {
           const portOf = (node: number) =>
             slow === undefined || slow.includes(node) ? { mbit, queueBytes } : FAST_PORT
           const { c, ours, text } = compare(nodes, portOf, 8000 / mbit, flooders, clientFrames)
@@ -169,7 +169,7 @@ describe('the adaptive window under full load on a slow switch port', () => {
   })
 })
 
-describe('the adaptive window under full load on links with spare capacity', () => {
+describe('the adaptive flow control window, under full load on links with spare capacity,', () => {
   it('gives several times the throughput of C nodes on a LAN', () => {
     const { c, ours, text } = compare(3, () => FAST_PORT, 20)
     assert.ok(ours.frames > 3 * c.frames, text)
@@ -183,7 +183,7 @@ describe('the adaptive window under full load on links with spare capacity', () 
 })
 
 describe('a membership change during a flood of large frames on slow links', () => {
-  it('completes, although a rotation with full token visits would outlast the token timeout', () => {
+  it('completes, although a rotation in which every node sent its maximum would outlast the token timeout', () => {
     const ring = new SlowPorts([MAX, MAX, MAX], () => ({ mbit: 5, queueBytes: 50_000_000 }), 64_000)
     const { network } = ring
     const rings = () => [...network.members.values()].map(({ ring }) => `${ring.state} ${ring.members.length}`)

@@ -85,7 +85,7 @@ function assertBelow(value: number, limit: number) {
 
 describe('a ring member that loses 30 % of its packets', () => {
   for (const nodes of [3, 5]) {
-    it(`hardly delays a sender, at any position in a ring of ${nodes}`, () => {
+    it(`hardly delays the messages of a sender, at any position in a ring of ${nodes} nodes`, () => {
       for (let victim = 1; victim <= nodes; victim++) {
         const fixture = new Fixture({ nodes })
         const writer = victim === 2 ? 1 : 2
@@ -120,7 +120,7 @@ describe('a ring member that loses 30 % of its packets', () => {
   })
 })
 
-describe('a lost token, with early retransmission,', () => {
+describe('with early retransmission enabled, a lost token', () => {
   it('is reported once by every member', () => {
     const fixture = new Fixture()
     fixture.lose(orfToken, 3)
@@ -140,7 +140,7 @@ describe('a lost token, with early retransmission,', () => {
     }
   })
 
-  it('is retransmitted in any of the rotations before the idle ring holds the token', () => {
+  it('is retransmitted if the loss occurs in any of the last rotations before the ring goes idle', () => {
     for (let skip = 2; skip < 8; skip++) {
       for (const [target, writer] of [
         [1, 2],
@@ -174,7 +174,7 @@ describe('a lost token, with early retransmission,', () => {
     assertBelow(fixture.write(1), healthyMs + 4 * 60 + 2)
   })
 
-  it('is retransmitted within token_retransmit at the latest', () => {
+  it('is retransmitted no later than the token_retransmit timeout', () => {
     const fixture = new Fixture({ tokenRetransmitMs: 8, holdMs: 5 })
     fixture.lose(orfToken, 3)
     assertBelow(fixture.write(1), 12)
@@ -206,7 +206,7 @@ describe('a lost Totem control packet', () => {
   })
 })
 
-describe('a lost multicast, with early retransmission,', () => {
+describe('with early retransmission enabled, a lost multicast', () => {
   it('is requested after a short timeout, before miss_count_const is reached', () => {
     const fixture = new Fixture({ missCountConst: 200 })
     fixture.lose(mcast, 3)
@@ -237,7 +237,7 @@ describe('a lost multicast, with early retransmission,', () => {
   })
 })
 
-describe('early token retransmissions', () => {
+describe('early retransmissions of a token that may be lost', () => {
   it('add no packet and no wake-up to an idle ring', () => {
     const [early, configured] = [true, false].map(repeatsEarly => {
       const { network, traffic } = new Fixture({ repeatsEarly })
@@ -286,7 +286,7 @@ describe('early token retransmissions', () => {
   })
 })
 
-describe('the timeout for early retransmission', () => {
+describe('the timeout for the early retransmission of lost Totem packets', () => {
   it('adapts to slow rotations only if they persist', () => {
     const timeout = new RepeatTimeout()
     const estimates = [10, ...Array(24).fill(100)].map(ms => {
@@ -296,7 +296,7 @@ describe('the timeout for early retransmission', () => {
     assert.deepEqual([estimates[12], estimates[24]], [30, 300])
   })
 
-  it('is shorter for a minute after a loss', () => {
+  it('is shorter for one minute after a packet loss', () => {
     const timeout = new RepeatTimeout()
     timeout.noteLoss(0)
     assert.deepEqual(

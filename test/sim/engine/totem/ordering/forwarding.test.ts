@@ -74,9 +74,9 @@ describe('a ring that forwards bulk traffic from node to node', () => {
   })
 })
 
-describe('a trial of node-to-node forwarding through a relay that loses frames', () => {
+describe('a trial of node-to-node forwarding', () => {
   for (const relay of [2, 3]) {
-    it(`costs less than a rotation, and is not repeated soon (node ${relay})`, () => {
+    it(`costs less than a rotation, and is not repeated soon, if relay node ${relay} loses frames`, () => {
       const options = { netMtu: 64_000, portOf: () => ({ uplinkMbit: 20 }) }
       const rotationMs = (3 * maxMessages * options.netMtu) / (20 * 125)
       const ring = new ForwardingRing(options)
@@ -91,7 +91,7 @@ describe('a trial of node-to-node forwarding through a relay that loses frames',
   }
 })
 
-describe('a member that receives forwarded frames', () => {
+describe('a ring member that receives frames through node-to-node forwarding', () => {
   /** A frame of node 1 as node 4 receives it, with the first sequence number of the current ring. */
   function inject(ring: ForwardingRing, text: string, part = {}) {
     const wire = createGeneration3()
@@ -173,8 +173,9 @@ describe('a ring falls back from node-to-node forwarding to direct sends', () =>
 describe('a ring never uses node-to-node forwarding', () => {
   const cases = {
     'with two members': () => new ForwardingRing({ nodes: 2 }),
-    'if delay limits its throughput': () => new ForwardingRing({ portOf: () => ({ uplinkMbit: 100, delayMs: 30 }) }),
-    'beside a member that neither offers nor vetoes it': () => {
+    'if delay limits its throughput more than bandwidth does': () =>
+      new ForwardingRing({ portOf: () => ({ uplinkMbit: 100, delayMs: 30 }) }),
+    'if a member neither offers nor vetoes forwarding': () => {
       const ring = new ForwardingRing({ changesOf: nodeId => ({ forwardsBulk: nodeId !== 3 }) })
       ring.reload(3, true)
       return ring
@@ -201,7 +202,7 @@ describe('the capabilities advertised in a commit token', () => {
     return [isForwardingAgreed(token), agreedWindow(token)]
   }
 
-  it('enable forwarding only if no member is a C node or an older release, and preserve the window size', () => {
+  it('enable node-to-node forwarding only if no member is a C daemon or an older release', () => {
     const all = ['current', 'current', 'current']
     assert.deepEqual(agreed(all), [true, 300])
     for (const place of all.keys()) {

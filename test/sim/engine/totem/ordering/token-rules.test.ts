@@ -71,7 +71,7 @@ describe('the first token of a ring', () => {
     )
   })
 
-  it('makes the second member install the ring first, at its fourth visit, and the representative last', () => {
+  it('makes the second member install the ring first, at its fourth token visit, and the representative last', () => {
     const network = new RingNetwork()
     const traffic = new Traffic(network)
     const members = [1, 2, 3].map(id => network.start(id))
@@ -92,7 +92,7 @@ describe('the first token of a ring', () => {
     assert.equal(visits, 4)
   })
 
-  it('lets a member send no new message during the visit in which it installs the ring', () => {
+  it('lets no member send a new message during the token visit in which that member installs the ring', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     for (let i = 0; i < 5; i++) members[1]!.send(`m${i}`)
@@ -136,7 +136,7 @@ describe('a multicast that one ring member has missed', () => {
     assert.equal(members[2]!.ring.stats.mcast_retx, 1)
   })
 
-  it('never grows the retransmit list beyond thirty entries', () => {
+  it("never makes the token's retransmit list exceed thirty entries", () => {
     const { network, members } = form([1, 2, 3])
     let deaf = true
     const traffic = new Traffic(network, (_from, to, bytes) => !(deaf && to === 2 && bytes[3] === MCAST))
@@ -170,8 +170,8 @@ describe('a multicast that one ring member has missed', () => {
   })
 })
 
-describe('the fail_recv_const check', () => {
-  it('makes even the representative report that it receives nothing, and resume its role later', () => {
+describe('the fail_recv_const limit on token rotations without receiving a message', () => {
+  it('applies to the representative too, which becomes representative again once it receives messages', () => {
     const { network, members } = form([1, 2, 3], { failRecvConst: 60 })
     let deaf = true
     network.pass = (from, to, bytes) => !(deaf && to === 1 && from !== 1 && bytes[3] === MCAST && bytes[4] === 2)
@@ -247,7 +247,7 @@ describe('the fail_recv_const check', () => {
 })
 
 describe('the token of an idle ring', () => {
-  it('is held by the representative alone, after more than thirty visits without a change', () => {
+  it('is held by the representative alone, after more than thirty token visits without a new message', () => {
     const { network, members } = form([1, 2, 3])
     const traffic = new Traffic(network)
     members[0]!.send('x')
@@ -300,7 +300,7 @@ describe('the token of an idle ring', () => {
     assert.equal(traffic.holdCancels.length > 0, true)
   })
 
-  it('is considered held by the other members one visit before the representative holds it', () => {
+  it('is considered held by the other members one token visit before the representative holds it', () => {
     for (const [visits, calls] of [
       [31, 0],
       [32, 1],
@@ -316,7 +316,7 @@ describe('the token of an idle ring', () => {
     }
   })
 
-  it('is not held if a message is sent in the visit that would hold it', () => {
+  it('is not held if a message is sent during the token visit in which the hold would begin', () => {
     for (const [id, held] of [
       [0, 32],
       [1, 31],
@@ -440,7 +440,7 @@ describe('a lost Totem token', () => {
     }
   })
 
-  it('causes a warning before the timeout', () => {
+  it('causes a warning before the token timeout expires', () => {
     const { network, members } = form([1, 2])
     const before = members[0]!.events.length
     new Traffic(network, (_from, _to, bytes) => bytes[3] !== 0)

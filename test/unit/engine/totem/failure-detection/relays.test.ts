@@ -59,12 +59,12 @@ describe('a node behind a firewall that rejects direct probes', () => {
   })
 })
 
-describe('the selection of relay nodes for failure probes', () => {
+describe('the set of nodes that a node asks to relay its liveness probes', () => {
   it('is empty in a ring of two', () => {
     assert.deepEqual(new Relays().choose([]), [])
   })
 
-  it('always includes a node that is known to send probes, until that node leaves the ring', () => {
+  it('always includes a member that is known to support probes, until that member leaves the ring', () => {
     const relays = new Relays()
     relays.probed(4)
     const choices = () => [0, 1].map(() => relays.choose([3, 4, 5]))

@@ -19,14 +19,14 @@ function joinOf3(failedList: number[]): Join {
   return { ...createJoin(), nodeId: 3, systemFrom: 3, procList: [1, 2, 3], failedList }
 }
 
-describe('a node that was excluded when the ring formed', () => {
+describe('a node that was excluded when the current ring formed', () => {
   it('is readmitted by a member that had excluded it for being silent', () => {
     const absent = without3({ kind: 'silent' })
     assert.ok(absent.admits(3, MEMBERS, 0))
     assert.ok(absent.admitsJoin(joinOf3([]), MEMBERS, 0))
   })
 
-  it('is ignored by other members while the member that reported its failure is in the ring', () => {
+  it('has its joins ignored as long as the member that reported its failure is in the ring', () => {
     const absent = without3({ kind: 'told', by: 2 })
     assert.ok(!absent.admits(3, MEMBERS, 0))
     assert.ok(!absent.admitsJoin(joinOf3([]), MEMBERS, 0))
@@ -35,7 +35,7 @@ describe('a node that was excluded when the ring formed', () => {
     assert.ok(byAnother.admitsJoin(joinOf3([]), MEMBERS, 0))
   })
 
-  it('is readmitted only through its own join message if it had listed a member as failed', () => {
+  it('must send a join message itself to be readmitted if it had listed a member as failed', () => {
     const absent = without3({ kind: 'refuses', whom: [1] })
     assert.ok(!absent.admits(3, MEMBERS, 0))
     assert.ok(absent.admitsJoin(joinOf3([]), MEMBERS, 0))
@@ -60,7 +60,7 @@ describe('a node that was excluded when the ring formed', () => {
     }
   })
 
-  it('gets a targeted merge detect message if it had listed a member as failed, unlike a silent node', () => {
+  it('is sent a merge detect message if it had listed a member as failed, but not if it was merely silent', () => {
     const absent = new Absent()
     absent.formed(
       new Map<number, Grounds>([
@@ -77,7 +77,7 @@ describe('a node that was excluded when the ring formed', () => {
     assert.ok(absent.admitsJoin({ ...createJoin(), systemFrom: 9, failedList: [1] }, MEMBERS, 0))
   })
 
-  it('is answered with increasing backoff if it keeps sending merge requests to another member', () => {
+  it('is answered with increasing backoff if it keeps trying to merge through another member', () => {
     const refuses = { kind: 'refuses', whom: [1], carried: true } as const
     const absent = without3(refuses)
     const asked = (whom: number, now: number) => absent.isAsked(3, whom, 1, MEMBERS, now)

@@ -26,32 +26,32 @@ function membersAfterCut(daemon: number, failsAfterMs = Number.POSITIVE_INFINITY
   return [deaf.ring.members, third.ring.members]
 }
 
-describe('a C daemon whose packets do not reach one of our nodes', () => {
+describe("when a C daemon's packets do not reach one corosync-ts node,", () => {
   const WITHOUT_C = [2, 3]
 
-  it('is excluded from the ring, although it has the lower node id', () => {
+  it('the C daemon is excluded from the ring, although it has the lower node id', () => {
     assert.deepEqual(membersAfterCut(1), [WITHOUT_C, WITHOUT_C])
   })
 
-  it('is still excluded if it lists that node as failed only just before that node lists it', () => {
+  it('the C daemon is excluded even if it declares that node failed slightly earlier than the reverse', () => {
     assert.deepEqual(membersAfterCut(1, FAST.consensusMs - FAST.joinMs), [WITHOUT_C, WITHOUT_C])
   })
 
-  it('gets that node excluded if it repeatedly lists it as failed before being listed itself', () => {
+  it('that node is excluded if the C daemon is the first to declare it failed, and does so repeatedly', () => {
     const [deaf] = membersAfterCut(1, FAST.consensusMs - 3 * FAST.joinMs)
     assert.deepEqual(deaf, [2])
   })
 
-  it('stays in the ring if the link fails in both directions, although it has the higher node id', () => {
+  it('the C daemon stays in the ring if the link fails in both directions, despite its higher node id', () => {
     const [mutual] = membersAfterCut(3, Number.POSITIVE_INFINITY, true)
     const [oneWay] = membersAfterCut(3)
     assert.deepEqual({ mutual, oneWay }, { mutual: [1], oneWay: [1, 2] })
   })
 })
 
-describe('a C daemon whose packets do not reach two of our nodes', () => {
+describe('a C daemon whose packets do not reach two corosync-ts nodes (1 and 2)', () => {
   for (const listed of [[1, 2], [2]]) {
-    it(`is excluded, although it is the first to repeatedly list ${listed.join(' and ')} as failed`, () => {
+    it(`is excluded, even if it is the first to repeatedly declare node ${listed.join(' and node ')} failed`, () => {
       const { network, members } = form([...ALL, 4])
       const ringSeq = members[0]!.ring.ring.seq
       network.pass = from => from !== 4
@@ -93,11 +93,11 @@ describe('when two nodes declare each other failed, a third node', () => {
     return traffic.joins.findLast(join => join.from === 1)?.message.failedList
   }
 
-  it('sides with the first, even if its join message arrived during COMMIT', () => {
+  it('believes the node that made its claim first, even if that join message arrived during COMMIT', () => {
     assert.deepEqual(failedAtThirdNode(ALL, 1), [2])
   })
 
-  it('sides with the second if the first has stopped repeating its claim', () => {
+  it('believes the later claim if the earlier claim is no longer repeated', () => {
     assert.deepEqual(failedAtThirdNode(ALL, 4 * FAST.joinMs), [3])
   })
 
@@ -106,7 +106,7 @@ describe('when two nodes declare each other failed, a third node', () => {
   })
 })
 
-describe('a C daemon outside the ring that lists its members as failed at every merge attempt', () => {
+describe("a C daemon outside the ring that declares the ring's members failed at every merge attempt", () => {
   const ROUND_MS = FAST.tokenTimeoutMs + FAST.consensusMs
 
   /** Returns the rounds before the ring answers. */
@@ -128,7 +128,7 @@ describe('a C daemon outside the ring that lists its members as failed at every 
     return Array.from({ length: 6 }, () => attempt(ring, ids))
   }
 
-  it('is answered at once at first, and then with a backoff of 2, 4 and at most 8 rounds', () => {
+  it('is answered immediately the first time, and then with a backoff of 2, 4 and at most 8 rounds', () => {
     assert.deepEqual(pausesOf([1, 2]), [0, 0, 2, 4, 8, 8])
   })
 
@@ -136,7 +136,7 @@ describe('a C daemon outside the ring that lists its members as failed at every 
     assert.deepEqual(pausesOf([1]), [0, 0, 0, 0, 0, 0])
   })
 
-  it('does not pass its backoff on to a corosync-ts node that replaces it', () => {
+  it('causes no merge backoff for a corosync-ts node that replaces it', () => {
     const ring = form([1, 2])
     pausesOf([1, 2], ring)
     assert.equal(attempt(ring, [1, 2], { notes: EMPTY_NOTES }), 0)

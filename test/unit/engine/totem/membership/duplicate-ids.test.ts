@@ -21,7 +21,7 @@ it('a node that has changed its address is not admitted until the ring has remov
   assert.deepEqual([nodeIn(1, [1, 3]).refuses(12), lists(1, 3, 12)], [false, false])
 })
 
-it('a node that has had peers reports a duplicate node id but keeps running, as it may have the only current state', () => {
+it('an established node reports a duplicate node id but keeps running, as it may have the only current state', () => {
   const events: string[] = []
   const ids = nodeIn(2, [1, 2], events)
   ids.mergeDetectCame({ systemFrom: 12, targetNodeId: 2 } as never, 'twin')

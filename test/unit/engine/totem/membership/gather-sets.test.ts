@@ -72,7 +72,7 @@ describe('the recorded reason why a node is in the Totem failed list', () => {
     assert.deepEqual([...sets.grounds], [[4, { kind: 'told', by: 2 }]])
   })
 
-  it('is "refuses" if the node lists this node or another member as failed', () => {
+  it('is "refuses" if that node lists the local node or another member as failed', () => {
     const sets = gatheringAfter()
     sets.absorb(join(4, MEMBERS, [1]), MEMBERS, false)
     assert.deepEqual([...sets.grounds], [[4, { kind: 'refuses', whom: [1] }]])
@@ -85,7 +85,7 @@ describe('the recorded reason why a node is in the Totem failed list', () => {
     assert.deepEqual([...others.grounds], [[3, { kind: 'refuses', whom: [2] }]])
   })
 
-  it('is "refuses" if the node sends joins but does not answer ours', () => {
+  it('is "refuses" if that node sends join messages but does not react to the local node\'s joins', () => {
     const sets = gatheringAfter()
     for (const sender of [2, 3]) sets.absorb(join(sender, MEMBERS, []), MEMBERS, false)
     sets.didNotAnswer(3)
@@ -94,7 +94,7 @@ describe('the recorded reason why a node is in the Totem failed list', () => {
     assert.deepEqual([...sets.grounds], [[4, { kind: 'refuses', whom: [1] }]])
   })
 
-  it('is "silent" if it comes from an old join message, which does not show who listed the node first', () => {
+  it('is "silent" if the failure was learned from an outdated join message', () => {
     const sets = gatheringAfter()
     sets.absorb(join(2, MEMBERS, [4], 4), MEMBERS, false)
     sets.absorb(join(3, MEMBERS, [1], 4), MEMBERS, false)
@@ -152,7 +152,7 @@ describe('two nodes that list each other as failed', () => {
 })
 
 describe('a join message that lists this node as failed', () => {
-  it('is ignored for a while if it comes from a non-member, but not if it comes from a member', () => {
+  it('is ignored for a while if a non-member sent it, but not if a member sent it', () => {
     const sets = gathering()
     assert.equal(sets.absorb(join(3, [1, 2, 3], [1]), OLD_MEMBERS, true), 'nothing')
     assert.deepEqual([...sets.failed], [])
@@ -180,7 +180,7 @@ describe('two nodes whose combined membership sets do not fit into one join mess
     assert.equal(sets.proc.size, 203)
   })
 
-  it('do not both reset their sets', () => {
+  it('do not both fall back to the membership of their old rings', () => {
     const mine = [1, 2, 3, ...nonMembers(1000, 300)]
     const theirs = [1, 2, 3, ...nonMembers(2000, 300)]
     const sets = naming(300)
@@ -190,7 +190,7 @@ describe('two nodes whose combined membership sets do not fit into one join mess
     assert.ok(other.startAgainFor(join(1, mine, []), [3]))
   })
 
-  it('reset their sets at most once per consensus round', () => {
+  it('reset their membership sets at most once per consensus round', () => {
     const sets = naming(300)
     const fewer = join(3, [1, 2, 3, ...nonMembers(2000, 200)], [])
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
@@ -200,7 +200,7 @@ describe('two nodes whose combined membership sets do not fit into one join mess
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
   })
 
-  it('stay apart if the sets would not fit even after a reset', () => {
+  it('stay in separate rings if even their old memberships together would not fit', () => {
     const full = nonMembers(1000, PROCESSOR_COUNT_MAX - 1)
     const sets = naming(PROCESSOR_COUNT_MAX)
     assert.ok(!sets.startAgainFor(join(3, full, []), OLD_MEMBERS))
@@ -208,7 +208,7 @@ describe('two nodes whose combined membership sets do not fit into one join mess
 })
 
 describe('a member that restarts after it has reported another node as failed', () => {
-  it('no longer counts as the reporter of that failure', () => {
+  it('is no longer recorded as the node that reported the failure', () => {
     const sets = new GatherSets(1, (a, b) => a - b)
     sets.installed([1, 2, 3], 8)
     const from2 = { ...createJoin(), nodeId: 2, systemFrom: 2 }

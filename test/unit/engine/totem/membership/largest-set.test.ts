@@ -7,7 +7,7 @@ import { fc } from '../../../../support/properties.js'
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
 
 describe('the search for the largest fully connected set of nodes', () => {
-  it('keeps the preferred one of two nodes that cannot reach each other', () => {
+  it('keeps the higher-priority node if two nodes cannot reach each other', () => {
     assert.deepEqual(largestSet([1, 2, 3], [{ from: 1, to: 2 }]), [1, 3])
     assert.deepEqual(largestSet([2, 1, 3], [{ from: 1, to: 2 }]), [2, 3])
   })
@@ -56,14 +56,14 @@ describe('the search for the largest fully connected set of nodes', () => {
   })
 })
 
-describe('the ring neighbours that a node probes', () => {
-  it('extend in each direction up to the nearest member that sends probes itself', () => {
+describe('the list of ring neighbours to which a node sends liveness probes', () => {
+  it('extends in each direction up to the nearest member that also sends probes', () => {
     const watches = (member: number) => [1, 4, 5].includes(member)
     assert.deepEqual(neighboursOf(1, upTo(6), watches), [2, 3, 4, 6, 5])
     assert.deepEqual(neighboursOf(5, upTo(6), watches), [6, 1, 4])
   })
 
-  it('include each member at most once', () => {
+  it('includes each member at most once', () => {
     const [all, none] = [() => true, () => false]
     assert.deepEqual(neighboursOf(2, upTo(4), none), [3, 4, 1])
     assert.deepEqual(neighboursOf(1, [1, 2], all), [2])

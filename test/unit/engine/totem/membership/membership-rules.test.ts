@@ -287,7 +287,7 @@ describe('a Totem node whose process was paused', () => {
     return { member, bytes, now, detected }
   }
 
-  it('ignores one join message if it had stale input to discard', () => {
+  it('ignores the first join message afterwards if it had to discard stale packets', () => {
     const { member, bytes, now, detected } = afterPause(pause, 3)
     assert.ok(detected?.kind === 'pauseDetected' && detected.discarded === 3 && detected.gapMs > pause - 1)
     assert.equal(member.ring.state, 'operational')
@@ -295,7 +295,7 @@ describe('a Totem node whose process was paused', () => {
     assert.equal(member.ring.state, 'gather')
   })
 
-  it('acts on a join message if it had no stale input to discard', () => {
+  it('processes the next join message if it had no stale packets to discard', () => {
     const { member, detected } = afterPause(pause, 0)
     assert.ok(detected !== undefined)
     assert.equal(member.ring.state, 'gather')
@@ -336,7 +336,7 @@ describe('a node in an idle ring', () => {
 })
 
 describe('messages queued around a membership change', () => {
-  it('wait until the new ring is synchronised', () => {
+  it('are sent only after service synchronisation on the new ring has finished', () => {
     const { network, members } = form([1, 2])
     // Nothing acknowledges the end of the transitional phase by itself.
     const acks: (() => void)[] = []

@@ -96,7 +96,7 @@ describe('the flow control window of a ring', () => {
 })
 
 describe('the window sizes advertised in a commit token', () => {
-  it('leave the field at zero, as a C node does, if no member advertises one', () => {
+  it('are encoded as zero, as by a C daemon, if no member advertises a size', () => {
     const token = createCommitToken()
     offerWindow(token, 0)
     assert.equal(token.retransFlag, 0)

@@ -26,7 +26,7 @@ function assertFast(ring: FastPathRing, id: number, text: string): void {
   assert.deepEqual([delivery, ring.until(() => ring.isSafe(id, text)), ring.untilSafe(text)], [2, 2, 1])
 }
 
-describe('a fast path message on an idle ring', () => {
+describe('a message sent on an idle ring through the low-latency fast path', () => {
   it('is delivered to its sender after two network delays, and is safe after four, at any ring size', () => {
     for (const size of [2, 3, 5, 9]) {
       const ring = new FastPathRing(size)
@@ -35,7 +35,7 @@ describe('a fast path message on an idle ring', () => {
     }
   })
 
-  it('is just as fast across sequence number wraparound', () => {
+  it('keeps its low latency across sequence number wraparound', () => {
     const ring = new FastPathRing(3, {}, 0xfffffffd)
     for (let i = 0; i < 6; i++) assertFast(ring, 1 + (i % 3), `m${i}`)
   })
@@ -99,7 +99,7 @@ describe('a fast path message on an idle ring', () => {
     assert.equal(ring.untilSafe('b'), 2)
   })
 
-  it('waits for a regular token visit if it is too large to send on a borrowed token', () => {
+  it('waits for a regular token visit if it is too large for the fast path', () => {
     const ring = new FastPathRing(3, { netMtu: 65_000 })
     ring.node(2).ring.requestToken(LOAN_BYTES_MAX)
     assert.deepEqual([ring.count('tokenRequest'), ring.count('tokenHoldCancel')], [1, 0])
@@ -108,7 +108,7 @@ describe('a fast path message on an idle ring', () => {
   })
 })
 
-describe('a fast path loan of the idle token to a sender', () => {
+describe('the right to send without the token, which the representative of an idle ring lends to a member,', () => {
   /** Node 4 of five has numbered `a`, and no other node has it. */
   function ringWithOpenLoan(): FastPathRing {
     const ring = new FastPathRing(5)
@@ -119,7 +119,7 @@ describe('a fast path loan of the idle token to a sender', () => {
     return ring
   }
 
-  it('is requested in advance during a series of messages, until a loan goes unused', () => {
+  it('is requested in advance during a series of messages, until it goes unused once', () => {
     for (const id of [1, 3]) {
       const ring = new FastPathRing(5)
       const delays = Array.from({ length: SERIES_LOANS + 3 }, (_, i) => {
@@ -204,7 +204,7 @@ describe('a fast path loan of the idle token to a sender', () => {
     assert.deepEqual(ring.delivered(3), ['a', 'b'])
   })
 
-  it('lets a partitioned representative deliver nothing, and a partitioned pair at most one batch', () => {
+  it('lets a partitioned representative deliver no message, and a partitioned pair at most one batch', () => {
     for (const side of [[1], [1, 2]]) {
       const ring = new FastPathRing(4)
       ring.lose(({ from, to }) => side.includes(from) !== side.includes(to))
@@ -231,7 +231,7 @@ describe('a fast path loan of the idle token to a sender', () => {
   })
 })
 
-describe('an acknowledgement round on the fast path', () => {
+describe("a round of direct acknowledgements on Totem's low-latency fast path", () => {
   it('completes after two network delays, once all members have answered that same round', () => {
     const ring = new FastPathRing(5)
     const first = ring.node(3).ring.startRound()
@@ -282,8 +282,8 @@ describe('an acknowledgement round on the fast path', () => {
   })
 })
 
-describe('a fast path packet', () => {
-  it('reaches the other members as a direct message, up to the size limit', () => {
+describe("a packet of Totem's low-latency fast path", () => {
+  it('can carry an unordered message directly to the other members, up to a size limit', () => {
     const ring = new FastPathRing(3)
     const text = 'x'.repeat(DIRECT_BYTES_MAX)
     ring.node(2).ring.sendDirect(Buffer.from(`-${text}`), 1, text.length)
@@ -312,8 +312,8 @@ describe('a fast path packet', () => {
   })
 })
 
-describe('the Totem fast path', () => {
-  it('turns off, without a new ring, while any member disables it or token parking', () => {
+describe("Totem's low-latency fast path for idle rings", () => {
+  it('turns off, without a new ring, while any member disables the fast path or the holding of idle tokens', () => {
     const ring = new FastPathRing(4)
     const { seq } = ring.node(1).ring.ring
     for (const id of ring.ids)
@@ -365,11 +365,11 @@ describe('the Totem fast path', () => {
     assert.ok(!isOn(ring).includes(false))
   })
 
-  it('stays on at a high frame rate if direct messages save as many frames', () => {
+  it('stays on at a high frame rate if its unordered direct messages save as many frames as it adds', () => {
     assert.ok(!isOn(sendQuickly(true)).includes(false))
   })
 
-  it('turns off for a client that sends in a tight loop, unless the ring is so large that it is faster', () => {
+  it('turns off for a client that sends in a tight loop, except in large rings, where the fast path is faster', () => {
     const isOnAfterLoop = (size: number, pauseMs: number) => {
       const ring = new FastPathRing(size)
       for (let i = 0; i <= LOOP_LOANS + 1; i++) {
@@ -404,7 +404,7 @@ describe('the Totem fast path', () => {
     assert.deepEqual([ring.node(3).ring.state, ring.node(3).ring.ring.seq], ['operational', seq])
   })
 
-  it('does not park the token if a message delivered in the same visit triggers a token request', () => {
+  it('does not park the token if a message delivered during that token visit requests the token again', () => {
     const ring = new FastPathRing(3)
     ring.until(() => ring.count('orfToken') > 0)
     const { story, ring: representative } = ring.node(1)
@@ -416,7 +416,7 @@ describe('the Totem fast path', () => {
     assert.ok(!ring.node(2).events.some(({ kind }) => kind === 'tokenRecovered'))
   })
 
-  it('does not park the token while a member needs another visit', () => {
+  it('does not hold the token at the representative while a member needs another visit of the token', () => {
     const ring = new FastPathRing(3)
     assertFast(ring, 2, 'a')
     let visits = 0

@@ -33,7 +33,7 @@ describe('the number of messages that a node may send per token visit', () => {
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW }), 0), 0)
   })
 
-  it('is not limited by an overrun window, because the unsigned difference wraps around', () => {
+  it("is not reduced when the token's fcc exceeds the window, because the unsigned subtraction wraps around", () => {
     assert.equal(flowAfter(0, 0).allowance(token({ fcc: WINDOW + 1 }), 0), MAX)
   })
 
@@ -129,7 +129,7 @@ describe('a negotiated flow control window', () => {
     assert.equal(using(WINDOW).allowance(token({ fcc: 297 }), 5), 3)
   })
 
-  it('lets a light sender next to a heavy one send no less than the configured window would', () => {
+  it('allows a node with little traffic at least as many messages as the configured window would', () => {
     for (const backlog of [1, 10, 45, 60, 200, 1000]) {
       const allowed = [new FlowControl(LIMITS), using(WINDOW), using(300)].map(flow => {
         const passing = token({ fcc: MAX, backlog: 2800 })
@@ -141,7 +141,7 @@ describe('a negotiated flow control window', () => {
     }
   })
 
-  it('is ignored if its size is too small for any node to have advertised it', () => {
+  it('is ignored if it is smaller than any size that a node can advertise', () => {
     const flow = new FlowControl(offering)
     flow.begin(offering, 3, 3)
     assert.equal(flow.allowance(token({}), 0), MAX)
@@ -157,7 +157,7 @@ describe('the sequence number limit that protects the sort queue', () => {
     assert.equal(flow.limitToWindow(MAX, 100, token({ seq: 100 + room + 1 })), 0)
   })
 
-  it('is reached earlier by a node that may send more messages per visit', () => {
+  it('is reached earlier by a node that may send more messages per token visit', () => {
     assert.equal(flow.limitToWindow(1, 100, token({ seq: 100 + room + MAX - 1 })), 1)
     assert.equal(flow.limitToWindow(1, 100, token({ seq: 100 + room + MAX })), 0)
   })

@@ -29,7 +29,7 @@ class Ring {
   }
 }
 
-describe('the controller that chooses between node-to-node forwarding and direct sends', () => {
+describe('the choice between forwarding frames from node to node and sending them directly to all', () => {
   it('starts a forwarding trial at 20 KiB per token visit, and stays within max_messages', () => {
     const ring = new Ring().until('trial')
     assert.equal(ring.control.limit * netMtu, 20 << 10)
@@ -43,7 +43,7 @@ describe('the controller that chooses between node-to-node forwarding and direct
     assert.equal(ring.rotate().control.limit, Math.floor((0.75 * tokenRetransmitMs) / 10))
   })
 
-  it('treats a rotation longer than the retransmit timeout as a loss, and halves its later send limit', () => {
+  it('halves the send limit after a rotation that exceeds the retransmit timeout, as after a packet loss', () => {
     const ring = new Ring().until('forwarding').rotate()
     ring.forwardedMs = 11
     assert.deepEqual(ring.rotate().verdicts, ['faster', 'loss'])

@@ -43,19 +43,19 @@ function recounting(cNodes: readonly number[], lostToken?: number, missesJoins =
   return traffic.tokens.filter(({ message }) => (message.retransFlag & RECOUNT_FLAG) !== 0).map(({ from }) => from)
 }
 
-describe('the extra token pass that resets the RECOVERY counters of C daemons', () => {
+describe('the extra token rotation that resets the RECOVERY counters of C daemons', () => {
   for (const [cNodes, senders] of [
     [[1, 3], '2,3,1'],
     [[1, 2], '3,1,2'],
     [[2, 3], '1,2,3'],
     [[1], '2,3,1'],
   ] as const) {
-    it(`visits each member once after an interrupted RECOVERY, with C nodes ${cNodes}`, () => {
+    it(`visits each member once after an interrupted RECOVERY (C daemon on node ${cNodes.join(' and node ')})`, () => {
       for (const lostToken of [1, 5, 9]) assert.equal(String(recounting(cNodes, lostToken)), senders)
     })
   }
 
-  it('does not depend on the join messages of the second attempt', () => {
+  it('does not depend on the join messages of the second attempt to form the ring', () => {
     assert.deepEqual(recounting([1, 3], 9, true), [2, 3, 1])
   })
 

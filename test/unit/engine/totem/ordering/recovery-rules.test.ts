@@ -21,7 +21,7 @@ describe('a join message during COMMIT or RECOVERY', () => {
     ['commit', COMMIT_TOKEN, 'joinInCommit'],
     ['recovery', TOKEN, 'joinInRecovery'],
   ] as const) {
-    it(`aborts ${state} only if it comes from a member of the forming ring and is not stale`, () => {
+    it(`aborts ${state.toUpperCase()} only if it comes from a member of the forming ring and is not stale`, () => {
       const { network, members } = form([1, 2, 3])
       const member = members[1]!
       new Traffic(network, (from, _to, bytes) => !(from === 2 && bytes[3] === lost))
@@ -66,9 +66,9 @@ describe('a node that has reached consensus but gets no commit token', () => {
   })
 })
 
-describe('a C node with redundant rings, one of which has failed for it,', () => {
+describe('a C daemon that has lost one of its two redundant rings', () => {
   for (const behind of [2, 3]) {
-    it(`gets tokens from node ${behind - 1} with sequence numbers that it accepts, in time`, () => {
+    it(`still receives tokens from node ${behind - 1} in time, with sequence numbers that it accepts`, () => {
       const { network, members } = form([1, 2, 3])
       // For a token whose number is not above the last one, the node waits for a second copy, which never comes (spec:
       // legacy 13.5).
@@ -92,7 +92,7 @@ describe('a C node with redundant rings, one of which has failed for it,', () =>
 })
 
 describe('the first token of a ring', () => {
-  it('has a sequence number that all nodes accept, however many rings were lost in RECOVERY', () => {
+  it('has a sequence number that all nodes accept, however many earlier attempts failed in RECOVERY', () => {
     const { network, members } = form([1, 2, 3])
     const { stats } = members[0]!.ring
     const traffic = new Traffic(network, (_from, to, bytes) => to !== 3 || bytes[3] !== TOKEN)

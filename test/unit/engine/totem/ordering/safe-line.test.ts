@@ -106,7 +106,7 @@ describe('a Totem message', () => {
 })
 
 describe('a message that was not yet safe when the membership changed', () => {
-  it('is not marked safe by the change, and later messages continue from its position', () => {
+  it('is not marked safe by the membership change, but becomes safe together with the next message', () => {
     const { network, members } = form([1, 2, 3])
     deafen(network)
     members[0]!.send('m')
@@ -123,7 +123,7 @@ describe('a message that was not yet safe when the membership changed', () => {
   })
 })
 
-describe('an idle ring that holds its token after few rotations', () => {
+describe('an idle ring that is configured to hold its token early', () => {
   function sendWithLoss(awaitsSafe: boolean) {
     const { network, members } = form([1, 2, 3], { seqnoUnchangedConst: 1 })
     for (const member of members) member.awaitsSafe = awaitsSafe

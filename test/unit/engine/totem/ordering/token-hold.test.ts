@@ -39,7 +39,7 @@ function idleRing(withoutParking = 0) {
   return { network, node, traffic, losses, write }
 }
 
-describe('token parking on an idle ring', () => {
+describe('token parking (holding the token of an idle ring early)', () => {
   it('stops the token at the representative in the fourth rotation', () => {
     const { traffic, write } = idleRing()
     for (const id of [1, 3, 2, 2, 3, 1]) {
@@ -48,7 +48,7 @@ describe('token parking on an idle ring', () => {
     }
   })
 
-  it('delivers no message on a partitioned node before the membership changes', () => {
+  it('lets a partitioned node deliver no message before the membership changes', () => {
     for (const id of IDS) {
       const { network, node, write } = idleRing()
       write(id)
@@ -82,7 +82,7 @@ describe('token parking on an idle ring', () => {
     }
   })
 
-  it('passes the token on if a message is submitted during the visit that would hold it', () => {
+  it('passes the token on if a message is submitted just as the token would be held', () => {
     const { network, node } = idleRing()
     const { safe } = node(2)
     let visits = 0

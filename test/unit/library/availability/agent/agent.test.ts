@@ -44,7 +44,7 @@ describe('the availability manager on three nodes', { timeout: 240_000 }, () => 
     rmSync(FOLDER, { recursive: true })
   })
 
-  it('keeps one instance running through each kind of failure', async () => {
+  it('keeps one instance of a service running through each kind of failure', async () => {
     const cpg = new FakeCpg()
     const clusters = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster, Cluster]
     cpg.reconfigure([[1, 2, 3]])

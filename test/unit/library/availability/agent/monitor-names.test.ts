@@ -46,8 +46,8 @@ function reporterOf(
   })
 }
 
-describe("a monitor that uses a host name of the service's floating address", () => {
-  it('stops being used for probes, and its stray copy reports are dropped, without a restart', () => {
+describe('a monitor command that contacts the service by the host name of its floating address', () => {
+  it('is no longer used to look for stray copies, and its earlier findings are dropped without a restart', () => {
     const side = started()
     const standby = side.component('c', 2)
     side.submit(2, { do: 'copies', observed: { [standby]: { state: 'running', evidence: 'its monitor succeeds' } } })
@@ -60,7 +60,7 @@ describe("a monitor that uses a host name of the service's floating address", ()
     assert.deepEqual(previewModel(side.context, side.context.state.model, true).updated, [])
   })
 
-  it('keeps a confirmed stray copy, which it found while no node was active', () => {
+  it('still counts as evidence of a stray copy of the service that it found while no node was active', () => {
     const side = started()
     const report = (observed: ReportedObservation) =>
       side.submit(2, { do: 'copies', observed: { [side.component('c', 2)]: observed } })
@@ -74,7 +74,7 @@ describe("a monitor that uses a host name of the service's floating address", ()
     assert.deepEqual([side.obey(), probedNodes(side)], [['n1 instantiate c'], []])
   })
 
-  it('keeps being used for probes while it contradicts a stop, and the name is reported again later', async () => {
+  it('is still used to look for stray copies as long as it shows that a failed stop left the service running', async () => {
     const [side, clock] = [started(), manualClock()]
     Object.assign(side, { doubt: 'running', fails: () => true })
     side.crash('c', 1)
@@ -95,7 +95,7 @@ describe("a monitor that uses a host name of the service's floating address", ()
     assert.deepEqual(probedNodes(side), [])
   })
 
-  it('stays excluded from probes after a configuration load without DNS results, even in maintenance mode', () => {
+  it('stays excluded from stray copy checks after a configuration load without DNS results', () => {
     const side = started()
     side.submit(1, { do: 'replace', model: readModel(file()), lookups: FOUND })
     const model = readModel(file('monitor_interval = 7'))
@@ -105,14 +105,14 @@ describe("a monitor that uses a host name of the service's floating address", ()
     assert.deepEqual(probedNodes(side), [])
   })
 
-  it('is still used for probes on a node where the name resolves to another address', () => {
+  it('is still used to look for stray copies on a node where the name resolves to another address', () => {
     const side = started()
     side.submit(2, { do: 'resolved', lookups: [{ name: 'db.test', addresses: ['127.0.0.1'], node: 'n2' }] })
     side.submit(1, { do: 'resolved', lookups: FOUND })
     assert.deepEqual(probedNodes(side), [2])
   })
 
-  it('is still used for probes with probe = yes or monitor_stopped_codes', () => {
+  it('is still used to look for stray copies if probe = yes or monitor_stopped_codes is set', () => {
     for (const [keys, warning] of [
       ['probe = yes', /^$/],
       ['monitor_stopped_codes = 3', /remove the codes/],
@@ -124,7 +124,7 @@ describe("a monitor that uses a host name of the service's floating address", ()
     }
   })
 
-  it('is still used for probes below feature level 7, which stores no DNS results', () => {
+  it('is still used to look for stray copies in an older cluster (below feature level 7)', () => {
     for (const level of [V0_2_LEVEL, V0_3_LEVEL]) {
       const side = started(file(), level)
       side.submit(1, { do: 'replace', model: readModel(file()), lookups: FOUND })
@@ -135,7 +135,7 @@ describe("a monitor that uses a host name of the service's floating address", ()
 })
 
 describe('the DNS lookups of host names in monitor commands', () => {
-  it('are skipped if their result would not affect probing', () => {
+  it('are skipped if their result would not affect the checks for stray copies of a service', () => {
     for (const text of [file('probe = no'), file('', 'run = /a')]) assert.deepEqual(monitorNamesOf(readModel(text)), [])
   })
 
@@ -146,7 +146,7 @@ describe('the DNS lookups of host names in monitor commands', () => {
     assert.deepEqual(await lookups, [])
   })
 
-  it('are logged once by an agent if their result disables probing', async () => {
+  it('are logged once if their result disables the checks for stray copies of a service', async () => {
     const [side, clock] = [started(), manualClock()]
     const lines: string[] = []
     const warn = (line: string): void => void lines.push(line)
@@ -155,7 +155,7 @@ describe('the DNS lookups of host names in monitor commands', () => {
     assert.match(lines.join('\n'), /^the monitor of component c uses db\.test, .* the default is probe = no.*$/)
   })
 
-  it('run for a stored model after an upgrade, survive a DNS outage, and are repeated after a load', async () => {
+  it('run for the stored model after an upgrade, survive a DNS outage, and are repeated after a configuration load', async () => {
     const [side, clock] = [started(file(), V0_3_LEVEL), manualClock()]
     let addresses: readonly string[] = []
     const reporter = reporterOf(side, clock, () => addresses)

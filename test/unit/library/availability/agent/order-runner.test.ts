@@ -13,8 +13,8 @@ import { ManagerSide } from '../../../../support/availability/manager-side.js'
 const COMPONENTS = ['disk', 'a'].map(name => `component = ${name} {\nstart = /${name}\nstop = /s\nmonitor = /m\n}\n`)
 const SERVICE = `service = s {\nnodes = n1 n2\n${COMPONENTS.join('')}}\n`
 
-describe('a stop command that is blocked again by a dependent component while it is running', () => {
-  it('is executed only once', async () => {
+describe('the stop command of a component', () => {
+  it('runs only once, even if a dependent component blocks and unblocks the stop while it runs', async () => {
     const side = new ManagerSide(SERVICE, {}, FEATURE_LEVEL).start()
     Object.assign(side, { doubt: 'inconclusive', fails: () => true })
     side.crash('a', 1)

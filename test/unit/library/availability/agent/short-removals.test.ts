@@ -68,7 +68,7 @@ describe('an agent whose node is removed from the ring for being slow', { timeou
     assert.ok(agent.manager.hasJoined(service.self))
   })
 
-  it('reports that it is blocked because it is excluded, not because the other nodes are down', async t => {
+  it('reports exclusion from the ring, not a failure of the other nodes, as the reason why it is blocked', async t => {
     const { cpg, until, service, cluster } = await removedAgent(t)
     const keptOut = [{ nodeId: 1, cause: 'unknown', waitMs: 4000 }]
     t.mock.method(cluster.replicaStats, 'get', async (key: string) =>

@@ -78,7 +78,7 @@ describe('a node with a fence agent', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
-  it('is not fenced below the feature level of fencing, where lease expiry allows the takeover', () => {
+  it('is not fenced in an older cluster without fencing support, where lease expiry allows the takeover', () => {
     const side = new ManagerSide(FENCED, { quorum: 'split' }, BASE_LEVEL).start()
     side.lose(1)
     assert.throws(() => claim(side), /unknown command: fence/)
@@ -156,7 +156,7 @@ describe('failover between two nodes that can both be quorate', () => {
     )
   })
 
-  it('does not restart a service stopped by a lock or by failures, as the peer may have taken over', () => {
+  it('does not restart a service that was locked or has failed, as the peer may have taken it over', () => {
     const lock = (side: ManagerSide) => {
       for (const operation of ['lock', 'unlock'] as const) {
         side.submit(1, { do: 'administer', operation, name: N1 })
@@ -206,7 +206,7 @@ describe('failover between two nodes that can both be quorate', () => {
     assert.deepEqual([graceOf(SERVICE, 'follow'), graceOf(`accept_split_brain = true\n${SERVICE}`, 'split')], [0, 0])
   })
 
-  it('starts nothing while a voter is absent, until the model lists it and it is confirmed down', () => {
+  it('starts no service while a voting node is absent, until that node is in the model and confirmed down', () => {
     const alone = SERVICE.replace(' n2', '')
     const side = new ManagerSide(alone, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
     const explain = () => `${explainAmf(side.manager.state!, 'safSi=s,safApp=s')}`
@@ -221,7 +221,7 @@ describe('failover between two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), ['n1 instantiate a'])
   })
 
-  it('starts a service once a voter outside the model has told the current agent that it runs nothing', () => {
+  it('starts a service once a voting node outside the model has reported that it runs no components', () => {
     const side = new ManagerSide(SERVICE.replace(' n2', ''), { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
     const ordersAfter = (guard: string) => {
       side.submit(2, { do: 'idle', guard })
@@ -241,7 +241,7 @@ describe('failover between two nodes that can both be quorate', () => {
     assert.match(`${explainAmf(second.manager.state!, 'safSi=s,safApp=s')}`, /not in force yet: node n1 is lost/)
   })
 
-  it('names the other service whose stop a configuration load waits for', () => {
+  it('explains that a configuration load is waiting for another service to stop, and names that service', () => {
     const both = `${SERVICE}\n${SERVICE.replace('= s ', '= t ').replace('n1 n2', 'n2 n1')}`
     const side = new ManagerSide(both, { quorum: 'split' }, FEATURE_LEVEL).start()
     side.submit(1, { do: 'replace', model: readModel(both.replaceAll('= a ', '= b ')) })
@@ -252,7 +252,7 @@ describe('failover between two nodes that can both be quorate', () => {
     assert.doesNotMatch(text, /s-n1 is stopping/)
   })
 
-  it('needs a new confirm-down before it restarts a service after a restart of the agent', () => {
+  it('needs the peer to be confirmed down again before a restarted agent restarts a service', () => {
     for (const isConfirmed of [false, true]) {
       const side = new ManagerSide(SERVICE, { quorum: 'split', guard: 'first' }, FEATURE_LEVEL).start()
       side.lose(2)
@@ -331,7 +331,7 @@ describe('failover between two nodes that can both be quorate', () => {
 })
 
 describe('an availability client from before fencing was introduced', () => {
-  it('gets no event that it does not know, and does not apply a confirm-down on its own', () => {
+  it('is sent no event types that it does not know, and does not apply a confirm-down command by itself', () => {
     const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
     side.lose(1)
     side.expire(`lost ${N1}`)

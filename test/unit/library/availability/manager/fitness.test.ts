@@ -42,8 +42,8 @@ function worldWith(...fitNodes: readonly number[]): AmfWorld {
   return world
 }
 
-describe("a service unit's fitness to become active", () => {
-  it('must be reported before the preferred unit starts', () => {
+describe('the eligibility of a service unit to become active', () => {
+  it('must be reported before the preferred unit is started', () => {
     const world = worldWith(3, 2)
     assert.equal(world.activeUnits('web'), '')
     report(world, 1, { isChecking: true })
@@ -52,7 +52,7 @@ describe("a service unit's fitness to become active", () => {
     assert.equal(world.activeUnits('web'), 'web-n1')
   })
 
-  it('makes the service move from a node without a network carrier, skipping an unfit standby', () => {
+  it('makes the service move from a node whose network link is down, skipping an ineligible standby', () => {
     const world = worldWith(1, 2, 3)
     report(world, 2, { check: 'it lags' })
     world.log.length = 0
@@ -119,7 +119,7 @@ stop = /bin/sh -c :
   })
 })
 
-describe('the amf.conf settings address and standby_check', () => {
+describe('the amf.conf settings "address" and "standby_check"', () => {
   it('work in the long SA Forum format and in model objects', () => {
     const components = [
       { name: 'address', address: '192.0.2.100/24', interface: 'eth1' },
@@ -160,7 +160,7 @@ describe('the amf.conf settings address and standby_check', () => {
     }
   })
 
-  it('find no matching subnet on the loopback interface, or in the floating address being replaced', () => {
+  it('cause a warning if only loopback or the floating address being replaced is in the matching subnet', () => {
     const interfaces = fixedInterfaces(MODEL, [
       { name: 'eth0', family: 4, address: '192.0.2.100', prefix: 24 },
       { name: 'lo', family: 4, address: '192.0.2.1', prefix: 24 },

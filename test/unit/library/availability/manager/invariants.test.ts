@@ -43,7 +43,7 @@ describe('the invariant checks of the availability manager', () => {
     assert.deepEqual(allowed(), ['instantiate true', 'instantiate true'])
   })
 
-  it('refuse a start that the replicated state does not record', () => {
+  it('refuse to start a component unless the replicated state records that start', () => {
     const { violations, allowed } = damaged(active => Object.assign(active, { mayBeActive: false }))
     assert.deepEqual(allowed(), ['instantiate false', 'instantiate true'])
     assert.match(violations.join(), /is ordered to start without active work/)

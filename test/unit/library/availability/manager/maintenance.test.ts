@@ -45,7 +45,7 @@ function maintained(quorum?: QuorumRule): AmfWorld {
 }
 
 describe('the maintenance mode of a service', () => {
-  it('restores a deleted floating address only after the standby has reported', () => {
+  it('restores a deleted floating address only after the standby has reported that it does not hold it', () => {
     const world = new AmfWorld(readModel(SERVICE.replace('run = /bin/web', 'address = 192.0.2.1/24')), V0_2_LEVEL)
     world.join()
     for (const node of world.nodes) world.say(node, { do: 'fitness', unit: `safSu=web-${node},${GROUP}` })
@@ -57,7 +57,7 @@ describe('the maintenance mode of a service', () => {
     assert.equal(mayRestore(), true)
   })
 
-  it('is an unknown command below feature level 5', () => {
+  it('is rejected as an unknown command in an older cluster (below feature level 5)', () => {
     assert.throws(() => turn(new AmfWorld(readModel(FILE), V0_1_LEVEL), true), /unknown command/)
   })
 
@@ -115,7 +115,7 @@ describe('the maintenance mode of a service', () => {
     ['majority', 'leave'],
     ['split', 'killAgent'],
   ] as const) {
-    it(`fences a node only if it is still missing after the mode ends (quorum: ${quorum}, cause: ${loss})`, () => {
+    it(`fences a node ${loss === 'leave' ? 'that has left' : 'whose agent was killed'} only if it is still missing after maintenance ends`, () => {
       const world = maintained(quorum)
       world[loss]('n1')
       world.run(2 * PROBE_WAIT_MS)
@@ -153,7 +153,7 @@ describe('the maintenance mode of a service', () => {
   }
 
   for (const loss of ['leave', 'killAgent'] as const) {
-    it(`gives a node time to return before fencing while "maintenance off" waits for another node (cause: ${loss})`, () => {
+    it(`gives a node ${loss === 'leave' ? 'that has left' : 'whose agent was killed'} time to return before fencing it, while "maintenance off" waits for another node`, () => {
       const world = maintained()
       world.leave('n2')
       turn(world, false)
@@ -166,7 +166,7 @@ describe('the maintenance mode of a service', () => {
   }
 
   for (const quorum of ['majority', 'follow', 'split'] as const) {
-    it(`can be resumed after a premature "maintenance off", which cancels the pending fencing (quorum: ${quorum})`, () => {
+    it(`can be resumed after a premature "maintenance off", which cancels the pending fencing (${{ majority: 'majority quorum', follow: 'following votequorum', split: 'both partitions may be quorate' }[quorum]})`, () => {
       const world = maintained(quorum)
       const other = SERVICE.replaceAll('web', 'db').replace('n1 n2', 'n2')
       world.submit({ do: 'replace', model: readModel(FILE + other) })
@@ -199,7 +199,7 @@ describe('the maintenance mode of a service', () => {
     assert.equal(awaitsAbsentNode(world.manager.state!, GROUP), false)
   })
 
-  it("keeps the replicated copies of the components' run records until the final probe", () => {
+  it('keeps the replicated records of running components until the final check at the end of maintenance', () => {
     const world = started()
     const mode = () => world.manager.state!.maintenance!.get(GROUP)!
     turn(world, true)
@@ -210,7 +210,7 @@ describe('the maintenance mode of a service', () => {
     assert.deepEqual(mode().records, { c: 'copy' })
   })
 
-  it('restarts nothing at its end while a stray copy cannot be stopped', () => {
+  it('restarts nothing when it ends while a stray copy of the service cannot be stopped', () => {
     const world = maintained()
     world.runningOn('n1').clear()
     world.outcomeOf = ({ component }) => (component.includes('web-n2') ? 'fails' : undefined)
@@ -239,7 +239,7 @@ describe('a node that is stopping stray components after the cluster lost its st
   })
 
   for (const end of ['join', 'confirm-down']) {
-    it(`blocks the service beyond the startup timeout, until a ${end} for that node`, () => {
+    it(`blocks the service beyond the startup timeout, until the node ${end === 'join' ? 'joins' : 'is confirmed down'}`, () => {
       const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
       world.submit({ do: 'strays', node: 'n2', components: [`safComp=c,safSu=web-n2,${GROUP}`] })
       world.join('n1')
@@ -296,7 +296,7 @@ describe('a floating address that is added by hand on a standby', () => {
   })
 })
 
-describe('a node that may have a stray copy of a component', () => {
+describe('a node that may run a stray copy of a component', () => {
   const copies = [`safComp=c,safSu=web-n3,${GROUP}`]
   function reported(level = V0_2_LEVEL): AmfWorld {
     const world = new AmfWorld(
@@ -327,7 +327,7 @@ describe('a node that may have a stray copy of a component', () => {
     })
   }
 
-  it('is named, with a remedy, whenever "maintenance off" waits for it', () => {
+  it('is named, with a remedy, whenever the end of maintenance mode waits for it', () => {
     const { state, catalog } = reported().manager
     for (const dn of [catalog!.clusterDn, 'safApp=web', GROUP])
       assert.match(explainAmf(state!, dn)!.join(' '), /n3 may have a copy.*Stop the copy by hand/)
@@ -340,7 +340,7 @@ describe('a node that may have a stray copy of a component', () => {
     assert.match(explained(world), /is active on unit web-n1/)
   })
 
-  it('blocks nothing after its lease has expired, or below feature level 5', () => {
+  it('blocks no takeover after its lease has expired, or in an older cluster (below feature level 5)', () => {
     for (const level of [V0_1_LEVEL, V0_2_LEVEL]) {
       const world = reported(level)
       world.cutOff('n1', ...(level === V0_2_LEVEL ? ['n3'] : []))

@@ -33,12 +33,12 @@ function news(world: AmfWorld): readonly string[] {
 }
 
 describe('the availability manager', () => {
-  it('AMF-5: assigns the active unit before the standby', () => {
+  it('assigns the active unit before the standby (AMF-5)', () => {
     const world = started({ ...PAIR, work: ['w', 'v'] })
     assert.deepEqual(news(world).slice(2), ['u1/c p active', 'u1/c p active', 'u2/c p standby', 'u2/c p standby'])
   })
 
-  it('AMF-7: stops retrying a unit that does not start', () => {
+  it('stops retrying a service unit that does not start (AMF-7)', () => {
     const attempts = [
       'saAmfCompNumMaxInstantiateWithoutDelay=2',
       'saAmfCompNumMaxInstantiateWithDelay=1',
@@ -57,7 +57,7 @@ describe('the availability manager', () => {
     assert.equal(world.standbyUnits('w'), 'u1')
   })
 
-  it('AMF-8: restarts the component, then the unit, then lets another unit take over', () => {
+  it('escalates repeated failures from a component restart to a unit restart to a failover (AMF-8)', () => {
     const world = started({
       ...PAIR,
       group: `${PAIR.group}\nsaAmfSGCompRestartMax=2\nsaAmfSGSuRestartMax=3\nsaAmfSGCompRestartProb=100000`,
@@ -74,7 +74,7 @@ describe('the availability manager', () => {
     assert.equal(world.standbyUnits('w'), 'u1')
   })
 
-  it('AMF-11: waits until a lost node has stopped its services', () => {
+  it('delays a takeover until a lost node has stopped its services (AMF-11)', () => {
     const world = started(PAIR)
     world.cutOff('n1')
     world.run(4.5 * SECOND_MS)
@@ -83,7 +83,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u2')
   })
 
-  it('AMF-12: makes a returning node the standby, without failback', () => {
+  it('makes a returning node the standby, without failback (AMF-12)', () => {
     const world = started(PAIR)
     world.cutOff('n1')
     world.run(6 * SECOND_MS)
@@ -97,7 +97,7 @@ describe('the availability manager', () => {
     assert.deepEqual([world.activeUnits('w'), world.standbyUnits('w')], ['u1', 'u2'])
   })
 
-  it('AMF-13: lets a standby that covers several units take over from the one that fails', () => {
+  it('lets a standby that covers several units take over from the one that fails (AMF-13)', () => {
     const group = 'saAmfSGRedundancyModel=nplusm\nsaAmfSGNumPrefActiveSUs=2\nsaAmfSGMaxActiveSIsperSUs=2'
     const world = started({ group, units: ['n1', 'n2', 'n3'], work: ['w1', 'w2', 'w3', 'w4'] })
     news(world)
@@ -116,7 +116,7 @@ describe('the availability manager', () => {
     assert.deepEqual(own, ['u3/c p none', 'u3/c p none', 'u3/c p active', 'u3/c p active'])
   })
 
-  it('AMF-14: moves assignments off a locked unit, and lets a unit that is shut down finish its work', () => {
+  it('moves assignments off a locked unit, and lets a unit that is shut down finish its work (AMF-14)', () => {
     const world = started(PAIR)
     news(world)
     const unit = unitName('u1')
@@ -142,7 +142,7 @@ describe('the availability manager', () => {
     assert.equal(administer(world, 'unlock', unitName('u9')), 'not_exist')
   })
 
-  it('AMF-15: swaps the roles of two units', () => {
+  it('swaps the active and standby roles of two units (AMF-15)', () => {
     const world = started(PAIR)
     news(world)
     assert.equal(administer(world, 'swap', 'safSi=w,safApp=a'), undefined)
@@ -150,7 +150,7 @@ describe('the availability manager', () => {
     assert.deepEqual(news(world), ['u1/c p quiesced', 'u2/c p active', 'u1/c p standby'])
   })
 
-  it('makes the old unit standby in a swap only after the new unit is active, even if that unit is slow', () => {
+  it('makes the old unit standby in a role swap only after the new unit is active, however slow that is', () => {
     const world = new AmfWorld(amfModel(PAIR))
     const isSlow = (order: AmfOrder) => order.kind === 'assign' && order.component === component('u2')
     world.durationOf = order => (isSlow(order) ? SECOND_MS : 20)
@@ -162,7 +162,7 @@ describe('the availability manager', () => {
     assert.deepEqual(news(world), ['u1/c p quiesced', 'u2/c p standby', 'u2/c p active', 'u1/c p standby'])
   })
 
-  it('AMF-16: suspends an instance whose dependency is missing beyond the tolerance time', () => {
+  it('suspends a service instance whose dependency is missing beyond the tolerance time (AMF-16)', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=noredundancy',
       units: ['n1', 'n2'],
@@ -182,7 +182,7 @@ describe('the availability manager', () => {
     assert.notEqual(world.activeUnits('w'), '')
   })
 
-  it('AMF-17: replaces a failed unit in a group with several active units', () => {
+  it('replaces a failed unit in a service group with several active units (AMF-17)', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=nwayactive\nsaAmfSGAutoRepair=false',
       units: ['n1', 'n2', 'n3'],
@@ -295,7 +295,7 @@ describe('the availability manager', () => {
     assert.equal(world.activeUnits('w'), 'u1')
   })
 
-  it('reuses the unit of an instance with a missing dependency for another instance', () => {
+  it('reassigns a service unit to another instance if its own instance lacks a dependency', () => {
     const world = started({
       group: 'saAmfSGRedundancyModel=noredundancy',
       units: ['n1', 'n2'],

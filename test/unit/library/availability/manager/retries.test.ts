@@ -30,7 +30,7 @@ function retry(side: ManagerSide) {
   return side.obey()
 }
 
-describe('after the cleanup of a component has failed', () => {
+describe('after the cleanup of a component has failed,', () => {
   it('its start is retried on the same node without new events, and the service stays there on success', () => {
     const side = inDoubt()
     const { length } = side.manager.state!.events
@@ -41,14 +41,14 @@ describe('after the cleanup of a component has failed', () => {
     assert.ok(side.context.isActive(INSTANCE))
   })
 
-  it('a new agent first starts the components that precede it', () => {
+  it('a new agent first starts the components that come earlier in the start order', () => {
     const side = inDoubt()
     side.lose(1)
     side.join(1, { failed: [{ component: side.component('a', 1), reason: 'exit code 1' }] })
     assert.deepEqual([...side.obey(), ...retry(side)], ['n1 instantiate disk', ...FAILED_ATTEMPT])
   })
 
-  it('a node that joins with two failed cleanups starts both components', () => {
+  it('a node that rejoins with two such components starts both of them', () => {
     const side = inDoubt()
     side.fails = order => order.includes('cleanup')
     side.lose(1)
@@ -59,7 +59,7 @@ describe('after the cleanup of a component has failed', () => {
     assert.ok(side.context.isActive(INSTANCE))
   })
 
-  it('a container engine that has exited restarts, although the commands of its container hang', () => {
+  it('a container engine that has exited is restarted, although the commands of its container hang', () => {
     const side = inDoubt(SERVICE.replace('start = /disk\nstop = /s', 'run = /engine'))
     side.doubt = 'no_evidence'
     retry(side)
@@ -67,7 +67,7 @@ describe('after the cleanup of a component has failed', () => {
     assert.deepEqual(side.obey(), ['n1 cleanup disk', 'n1 instantiate disk'])
   })
 
-  it('the engine of a running container restarts after an exit or a rejoin, and only the cleanup is retried', () => {
+  it('the container engine is restarted if it exits, but a container that still runs is not started again', () => {
     const side = inDoubt(SERVICE.replace('n3\n', '$&component = engine {\nrun = /engine\n}\n'))
     side.doubt = 'running'
     retry(side)
@@ -91,7 +91,7 @@ describe('after the cleanup of a component has failed', () => {
     assert.doesNotMatch(text, /becoming active/)
   })
 
-  it('the explanation names a preceding component that fails to start', () => {
+  it("the service's explanation names an earlier component in the start order that fails to start", () => {
     const side = inDoubt()
     side.fails = order => /^n1 (cleanup a|instantiate disk)$/.test(order)
     side.lose(1)
@@ -113,13 +113,13 @@ describe('after the cleanup of a component has failed', () => {
     assert.equal(side.timer('cleanup')!.ms, 2000)
   })
 
-  it('no start is retried at feature level 6, before a watchdog reset, or while the workload still runs', () => {
+  it('its start is not retried while it still runs, before a watchdog reset, or in an older cluster', () => {
     const running = Object.assign(inDoubt(), { doubt: 'running' })
     for (const side of [inDoubt(SERVICE, V0_3_LEVEL), inDoubt(SERVICE, FEATURE_LEVEL, { hasWatchdog: true }), running])
       assert.deepEqual(retry(side), CLEANUP)
   })
 
-  it('no start is retried once an administrator has requested a stop', () => {
+  it('its start is not retried once an administrator has requested a stop', () => {
     for (const command of [
       { do: 'administer', operation: 'lock', name: UNIT },
       { do: 'administer', operation: 'shutdown', name: INSTANCE },
@@ -132,14 +132,14 @@ describe('after the cleanup of a component has failed', () => {
     }
   })
 
-  it('starts are retried on a node with a fence agent only once fencing has failed', () => {
+  it('its start is retried on a node with a fence agent only after fencing has failed', () => {
     const side = inDoubt(`${SERVICE}node = n1 {\nfence = fence_x\n}\n`)
     assert.deepEqual(retry(side), CLEANUP)
     side.submit(2, { do: 'fenced', number: side.submit(2, { do: 'fence', node: 'n1' }).claim!, isDone: false })
     assert.ok([...side.obey(), ...retry(side)].includes('n1 instantiate a'))
   })
 
-  it('a repair waits for a start in progress, and needs the unit locked if the start command succeeded', () => {
+  it('the repair command waits for a start in progress, and requires a locked unit if that start succeeded', () => {
     const side = inDoubt()
     const repair = () => side.submit(1, { do: 'administer', operation: 'repaired', name: UNIT })
     const fail = (fields: object) =>
@@ -219,7 +219,7 @@ describe('a failed cleanup in a service group with two service instances', () =>
   })
 })
 
-describe('a component whose processes node n1 has successfully tracked', () => {
+describe('a component whose processes could be tracked on node n1', () => {
   function tracked(level: number = FEATURE_LEVEL) {
     const side = new ManagerSide(SERVICE, {}, level).start()
     side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'tracked' } })
@@ -228,7 +228,7 @@ describe('a component whose processes node n1 has successfully tracked', () => {
   const onStandby = (side: ManagerSide) =>
     leavesProcesses(side.context, side.manager.catalog!.components.get(side.component('a', 2))!)
 
-  it('counts as trackable on n2 too from feature level 7 on, until its start command changes', () => {
+  it('is assumed to be trackable on node n2 too until its start command changes, except in older clusters', () => {
     assert.equal(onStandby(tracked(V0_3_LEVEL)), undefined)
     for (const [path, expected] of [
       ['/disk', true],
@@ -241,7 +241,7 @@ describe('a component whose processes node n1 has successfully tracked', () => {
     }
   })
 
-  it('has a manual restart on n1 named as the reason why a cleanup on n2 is inconclusive', () => {
+  it('has an inconclusive cleanup on node n2 attributed to a manual restart that was seen on n1', () => {
     const side = tracked()
     side.submit(1, { do: 'copies', tracking: { [side.component('a', 1)]: 'escaped' } })
     side.doubt = 'never_up'

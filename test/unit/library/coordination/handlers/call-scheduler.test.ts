@@ -68,7 +68,7 @@ describe('an overloaded coordination service', () => {
 })
 
 describe('a server that is short of memory', () => {
-  it('stops reading from clients that exceed their send window, unless they use locks or the service stalls', async () => {
+  it('stops reading from clients that send too much, unless they use locks or the service is stalled', async () => {
     const { context, connect, pass } = setUp()
     memoryOf({ context }).set(256 << 20)
     const clients = [connect('a', 3000), connect('b', 1000), connect('c', 64)]
@@ -118,7 +118,7 @@ describe('a client whose heartbeat is late', () => {
   }
 })
 
-it('the server starts channel publications in order, as earlier ones are delivered', async () => {
+it('the server starts to publish queued channel messages in order, as earlier messages are delivered', async () => {
   const queue = new PublicationQueue()
   const started: (() => void)[] = []
   const all = [PUBLISHING_BYTES_MAX, 1, PUBLISHING_BYTES_MAX, 1].map(bytes =>
@@ -136,7 +136,7 @@ it('the server starts channel publications in order, as earlier ones are deliver
   assert.equal(started.length, 3)
 })
 
-it('the server notifies a client whose request waits for memory when requests ahead of it make progress', async () => {
+it('the server sends progress notices to a client whose request is queued for memory, as earlier requests finish', async () => {
   const { context, pass } = setUp()
   const events: string[] = []
   const clients = [0, 1, 2].map(id => ({

@@ -278,7 +278,7 @@ describe('a client that puts a heavy load on the server', { timeout: 120_000 }, 
     assert.ok(mock.calls.some(call => call.arguments[1] > bytes))
   })
 
-  it("has its large listing built only after another client's, even if that listing fails", async () => {
+  it("has its large listing built only after another client's listing has finished or failed", async () => {
     const context = new ClusterContext()
     const steps: string[] = []
     const scan = (name: string) =>
@@ -306,7 +306,7 @@ describe('a client that puts a heavy load on the server', { timeout: 120_000 }, 
     assert.equal(enter.mock.callCount(), 1)
   })
 
-  it('may buffer one listing in addition to its unread events, but not two', () => {
+  it('may have one unread listing buffered in addition to its unread events, but not two', () => {
     const share = shareOf(new ClusterContext())
     share.charge({ overflow() {} }, CONNECTION_UNREAD_BYTES_MAX / 2)
     assert.ok(share.hasRoomFor(1))

@@ -82,7 +82,7 @@ function standby(t: TestContext, setup: Setup = {}) {
   }
 }
 
-describe('the agent of a standby node', { timeout: 240_000, concurrency: true }, () => {
+describe('the availability agent of a standby node', { timeout: 240_000, concurrency: true }, () => {
   before(() => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
     guardOf(SYSTEM_HOST).guardUntil('probes', hostClock() + 600_000)
@@ -96,7 +96,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     [0, 'its stop command'],
     [1, 'SIGTERM'],
   ] as const) {
-    it(`uses ${first} to stop a server that its monitor never finds, after the start exited with ${code}`, async t => {
+    it(`uses ${first} to stop a server that never passes its monitor, if the start command exited with ${code}`, async t => {
       const server = `(trap 'echo >saved; exit' TERM; touch up; while :; do sleep 0.05; done) >/dev/null 2>&1`
       const start = `${server} & until [ -e up ]; do sleep 0.02; done; exit ${code}`
       const { node, dn, count } = standby(t, { start, monitor: 'false', stop: '[ -e saved ] || echo >stopped-first' })
@@ -113,7 +113,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
       ['gone', level === FEATURE_LEVEL ? 'its monitor fails while no node is active' : 'its monitor fails'],
       ['stoppable', 'a retry succeeds'],
     ] as const) {
-      it(`reports a stray copy whose stop has failed until ${end}, at feature level ${level}`, async t => {
+      it(`keeps reporting a stray copy of a component whose stop has failed until ${end}, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
         const { node, probe, observed, hasCopy, touch, lock } = standby(t, { level, stop: 'mv stoppable gone' })
         assert.deepEqual([await probe(), node.unstopped, node.mayRunOthersThan([])], [[], [], false])
         await eventually(hasCopy)
@@ -127,7 +127,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
       })
     }
 
-    it(`reports a stray copy until its monitor fails, even after a successful stop, at feature level ${level}`, async t => {
+    it(`reports a stray copy of a component until its monitor fails, even after a successful stop, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
       const { node, probe, hasCopy, touch, count } = standby(t, { level, stop: 'true' })
       const probing = probe()
       await eventually(() => count('monitors') >= 4)
@@ -137,7 +137,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
       await eventually(() => !hasCopy())
     })
 
-    it(`reports its probe of a new configuration only once it is complete, at feature level ${level}`, async t => {
+    it(`reports its check for stray components under a new configuration only once it is complete, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
       const { side, node, probe, observed } = standby(t, { level, monitor: 'false' })
       side.join(2, { probed: 'older' })
       await probe()
@@ -148,7 +148,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     })
   }
 
-  it('does not trust a monitor whose success may come from reaching the active node', async t => {
+  it('does not trust a monitor command that may succeed merely by reaching the service on the active node', async t => {
     const alone = (text: string): string => text.replace(DISK, '')
     assert.deepEqual(await standby(t, { level: V0_2_LEVEL }).probe(), [])
     assert.deepEqual(await standby(t, { edit: alone }).probe(), [])
@@ -159,7 +159,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     assert.match(`${await probe()}`, /stop': exit code 1$/)
   })
 
-  it('reports a stray copy until three consecutive monitor failures, not counting inconclusive results', async t => {
+  it('reports a stray copy of a component until its monitor has conclusively failed three times in a row', async t => {
     // The run that follows a stop is not counted.
     const monitor = 'rm stops && exit; echo >>probes; case $(wc -l <probes) in 1) ;; 4) kill -9 $$;; *) exit 1;; esac'
     const { probe, hasCopy, count } = standby(t, { monitor, level: V0_2_LEVEL })
@@ -168,7 +168,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     assert.equal(count('probes'), 7)
   })
 
-  it('still reports a stray copy after inconclusive probes, even when the active component has stopped', async t => {
+  it('keeps reporting a stray copy of a component while its checks are inconclusive, even if no node is active', async t => {
     const { probe, lock, observed, count } = standby(t, { monitor: THEN_UNCLEAR })
     await probe()
     await probe()
@@ -187,13 +187,13 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     ],
     ['has probe = no', /monitor_interval/, 'probe = no\n$&'],
   ] as const) {
-    it(`does not probe for stray copies with a monitor that ${what}`, async t => {
+    it(`does not look for stray copies of a component whose monitor ${what}`, async t => {
       const { probe, hasCopy, count } = standby(t, { edit: text => text.replace(pattern, replacement) })
       assert.deepEqual([await probe(), hasCopy(), count('monitors'), count('stops')], [[], false, 0, 0])
     })
   }
 
-  it('forgets a stray copy once probe = no is configured, even while it is stopping that copy', async t => {
+  it('forgets a stray copy of a component once probe = no is configured, even while it is stopping that copy', async t => {
     const stop = 'until [ -e go ]; do sleep 0.05; done; false'
     const { side, node, text, probe, hasCopy, touch, count } = standby(t, { stop })
     const probing = probe()
@@ -206,7 +206,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     assert.equal(hasCopy(), false)
   })
 
-  it('stops a stray copy found by a periodic plain monitor only after the active component has stopped', async t => {
+  it('stops a stray copy of a component that a periodic check found only after the active copy has stopped', async t => {
     const { probe, lock, hasCopy, touch, count } = standby(t, { monitor: 'test -e copy', stop: 'rm copy' })
     await probe()
     touch('copy')
@@ -219,7 +219,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     assert.equal(count('stops'), 1)
   })
 
-  it('needs a "stopped" exit code to clear a stray copy that an earlier agent found since the last boot', async t => {
+  it('clears a stray copy of a component that an earlier agent found only on a "stopped" monitor exit code', async t => {
     for (const bootId of [SYSTEM_HOST.bootId, 'earlier']) {
       const edit = (text: string): string => text.replace('monitor_interval', 'monitor_stopped_codes = 3\n$&')
       const { side, node, dn, probe } = standby(t, { monitor: 'false', edit })
@@ -229,7 +229,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     }
   })
 
-  it('reports no stale probe result for a floating address once a new probe is due', async t => {
+  it('discards its last check of a floating address once a new check is due', async t => {
     const { side, node } = standby(t, {
       edit: text => text.replace(DISK, 'component = ip {\naddress = 192.0.2.1/24\n}'),
     })
@@ -243,7 +243,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     [V0_2_LEVEL, { isRetry: true }, {}],
     [FEATURE_LEVEL, {}, { isRepair: true }],
   ] as const) {
-    it(`accepts a failed stop and monitor of a component it started only for a repair, at feature level ${level}`, async t => {
+    it(`treats a component whose stop and monitor both fail as stopped only on a repair command, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
       const { node, dn, touch } = standby(t, { level })
       const order = { component: dn, kind: 'cleanup', work: [] } as const
       await node.perform({ ...order, number: 1, kind: 'instantiate' })
@@ -254,7 +254,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     })
   }
 
-  it('reports a confirmed stray copy until a repair if both its stop and its monitor fail', async t => {
+  it('reports a stray copy of a component whose stop and monitor both fail until an administrator repairs it', async t => {
     const { side, node, probe, lock, observed, hasCopy, touch } = standby(t)
     lock()
     await probe()
@@ -267,7 +267,7 @@ describe('the agent of a standby node', { timeout: 240_000, concurrency: true },
     await eventually(() => !hasCopy())
   })
 
-  it('ignores an inconclusive periodic probe', async t => {
+  it('ignores an inconclusive periodic check for stray copies of a component', async t => {
     const { probe, hasCopy, count } = standby(t, { monitor: `${THEN_UNCLEAR}; false` })
     await probe()
     await eventually(() => count('monitors') >= 4)

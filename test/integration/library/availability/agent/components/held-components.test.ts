@@ -50,14 +50,14 @@ function leftBehind(monitor: string, isAddress = false, works = false) {
   return { dn, units, cleanups, held, hold }
 }
 
-describe('a component that an earlier agent left in maintenance mode', { timeout: 240_000 }, () => {
+describe('a component that a previous availability agent left in maintenance mode', { timeout: 240_000 }, () => {
   before(() => guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000))
   after(() => {
     guardOf(SYSTEM_HOST).guardUntil('lease', undefined)
     rmSync(FOLDER, { recursive: true })
   })
 
-  it('counts as possibly running after a failed adoption and stop, unless its monitor has a "stopped" code', async () => {
+  it('counts as possibly running if it can be neither taken over nor stopped, unless its monitor says "stopped"', async () => {
     const outcomes = []
     for (const monitor of [UNCLEAR, 'monitor = /bin/false', 'monitor = /bin/false\nmonitor_stopped_codes = 1', '']) {
       const { dn, units, cleanups, held } = leftBehind(monitor)
@@ -89,7 +89,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     }
   })
 
-  it('is not adopted after a manual restart, and a failed stop then counts even if its monitor fails', async () => {
+  it('is not taken over by the new agent after a manual restart, and a failure of its stop is not ignored', async () => {
     for (const works of [false, true]) {
       const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
       const { cleanup } = cleanups.heldRecords()[0]!
@@ -104,7 +104,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     }
   })
 
-  it('has its run record restored after a deletion, but only while its process runs', async t => {
+  it('has its deleted on-disk record restored, but only while its process runs', async t => {
     const { dn, cleanups, held } = leftBehind('')
     const child = spawn('/bin/sleep', ['1000'], { detached: true, stdio: 'ignore' })
     t.after(() => child.kill())
@@ -125,7 +125,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     assert.deepEqual(held.names, [])
   })
 
-  it('keeps its stop command in a restored run record', () => {
+  it('keeps its stop command when its on-disk record is restored', () => {
     const { dn, cleanups, held } = leftBehind('', true)
     const { cleanup } = cleanups.heldRecords()[0]!
     const command = { path: '/bin/true', arguments: [], environment: {}, timeoutMs: 1 }
@@ -136,7 +136,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     assert.deepEqual(cleanups.heldRecords()[0]?.cleanup.command, command)
   })
 
-  it('can be checked by its monitor without being adopted', async () => {
+  it('can be checked by its monitor before the new agent takes it over', async () => {
     for (const works of [true, false]) {
       const { dn, held, units } = leftBehind(`monitor = /bin/${works}`)
       assert.deepEqual([await held.inspect(units), held.names], [works ? [dn] : [], [dn]])
@@ -156,7 +156,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     await Promise.all([true, false].map(adopt))
   })
 
-  it('is not confirmed until its node has reported a floating address that was moved there', async () => {
+  it('stays unconfirmed until its node has reported that a floating address was moved to it', async () => {
     const { held, units } = leftBehind('monitor = /bin/true')
     Object.assign(units[0]!.components[0]!.component, { address: { ip: '192.0.2.1' } })
     const confirm = (isKnown: boolean) =>
@@ -165,7 +165,7 @@ describe('a component that an earlier agent left in maintenance mode', { timeout
     await confirm(true)
   })
 
-  it('is confirmed only once its floating address no longer expires', async () => {
+  it('is confirmed to be in maintenance mode only once its floating address no longer expires', async () => {
     const present = leftBehind('monitor = /bin/true', true)
     assert.deepEqual([await present.held.hold(present.units), present.hold.mock.callCount()], [[present.dn], 1])
     const gone = leftBehind('monitor = /bin/false', true)

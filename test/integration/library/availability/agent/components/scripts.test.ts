@@ -81,7 +81,7 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
 describe('a component with start and stop scripts', { timeout: 240_000 }, () => {
   const ADDRESS = { instantiate: 'touch address', terminate: 'echo >> stops; test ! -e stuck && rm address' }
 
-  it('gets a new monitor without a restart, and is stopped with its old stop script when that changes', async t => {
+  it('is not restarted when its monitor changes, and is stopped with the old stop script when that script changes', async t => {
     const { is, until, has, lines, edit } = fixture(t, { ...ADDRESS, monitor: 'test -e address' })
     await is('instantiated')
     await edit('test -e', 'touch monitored; test -e')
@@ -157,7 +157,7 @@ describe('a component with start and stop scripts', { timeout: 240_000 }, () => 
     assert.equal(lines('twice'), 0)
   })
 
-  it('is stopped before the first start if its monitor finds it running, and only then', async t => {
+  it('is stopped before its first start only if its monitor finds it already running', async t => {
     for (const isThere of [true, false]) {
       const scripts = { ...ADDRESS, instantiate: 'test ! -e address && touch address', monitor: 'test -e address' }
       const { folder, is, lines, log } = fixture(t, scripts)

@@ -55,8 +55,10 @@ function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefine
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('a container component that restarts in place after its container engine', { timeout: 240_000 }, () => {
-  it('is still cleaned up before the engine', async () => {
+describe('a container that is restarted on the same node after a restart of its container engine', {
+  timeout: 240_000,
+}, () => {
+  it('is still stopped before the engine during a cleanup', async () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'restarts')
     const stops = join(FOLDER, 'stop-order')
     const block = (name: string) =>
@@ -90,7 +92,7 @@ describe('a component that is a foreground process', { timeout: 240_000 }, () =>
   })
 })
 
-describe('the component cleanups that the guard process runs', { timeout: 240_000 }, () => {
+describe("the component cleanups that the availability agent's guard process runs", { timeout: 240_000 }, () => {
   it('run once, in reverse start order', async () => {
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('address', stopWith('echo address >> order'))
@@ -100,7 +102,7 @@ describe('the component cleanups that the guard process runs', { timeout: 240_00
     assert.equal(readFileSync(join(FOLDER, 'order'), 'latin1'), 'server\naddress\n')
   })
 
-  it('ignore a failed stop command only if no start was attempted', async () => {
+  it('ignore a failed stop command only if the component was never started', async () => {
     for (const [path, isExcused] of [
       ['/bin/false', false],
       ['/missing', true],
@@ -160,7 +162,7 @@ describe('the component cleanups that the guard process runs', { timeout: 240_00
     assert.equal(readFileSync(join(FOLDER, 'begun'), 'latin1'), '\n')
   })
 
-  it('repeat a hung stop command after a frozen process is killed', async t => {
+  it('repeat a hung stop command after a frozen process of the component is killed', async t => {
     const pid = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!.pid
     const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || { touch hung; sleep 1000; }`)
     const timers = t.mock.method(globalThis, 'setTimeout')
@@ -180,7 +182,7 @@ describe('the component cleanups that the guard process runs', { timeout: 240_00
     assert.match((await run(stopWith('', { command })))!, /spawn E2BIG$/)
   })
 
-  it('keep the run record after a failure, until an administrator deletes it', async () => {
+  it("keep the component's on-disk record after a failed stop, until an administrator deletes it", async () => {
     const file = join(FOLDER, 'failed.json')
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     cleanups.keep('c', stopWith('exit 1', { file }))
@@ -234,7 +236,7 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
     assert.deepEqual(excused, [7])
   })
 
-  it('lets a failed stop be ignored if the probe and the start both reported a setup error', async () => {
+  it('lets a failed stop be ignored if the initial check and the start both reported a setup error', async () => {
     const excused = await excusedCodes(async (cleanups, component) => {
       const starts = new ComponentStarts(SYSTEM_HOST, cleanups)
       await probe(cleanups, component, starts)
@@ -258,7 +260,7 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
     ['systemd = db', [1, 7], 'stopped'],
     ['systemd = db\nmonitor_timeout = 1', [1], 'unclear'],
   ] as const) {
-    it(`yields "${verdict}" after the exit codes ${codes} with the settings ${JSON.stringify(lines)}`, async () => {
+    it(`reports "${verdict}" if it exits with ${codes.join(', then ')} (configured with "${lines.replace('\n', '; ')}")`, async () => {
       const left: number[] = [...codes]
       const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
       assert.equal(
@@ -284,7 +286,7 @@ describe('the on-disk records of running components', { timeout: 240_000 }, () =
     return file
   }
 
-  it('are taken over only from a dead guard process of this boot, and exclude reused process ids', async () => {
+  it('are reused only if their guard process died since the last boot, and never match a recycled process id', async () => {
     const family = guardProcessesOf(SYSTEM_HOST).spawnGroup(shell('exec sleep 1000')).family!
     const { pid } = family
     const startTime = readFileSync(`/proc/${pid}/stat`, 'latin1').split(' ')[21]
@@ -312,7 +314,7 @@ describe('the on-disk records of running components', { timeout: 240_000 }, () =
     assert.match(warnings.join('\n'), /^ignoring \S+n1\+4\.json, which cannot be read: .*$/)
   })
 
-  it('let the next agent ignore a failed stop only if an earlier stop succeeded', async () => {
+  it('let the next agent ignore a failed stop of a component only if an earlier stop of it succeeded', async () => {
     const cleanups = new GuardCleanups(SYSTEM_HOST)
     const cleanup = stopWith('rm address', { file: join(FOLDER, 'n3+1.json') })
     const repeat = () => run(readLeftovers(SYSTEM_HOST, FOLDER, 'n3+', assert.fail)[0]!.cleanup)
@@ -348,7 +350,7 @@ describe('the on-disk records of running components', { timeout: 240_000 }, () =
   })
 })
 
-describe("a component's run record that cannot be written to its usual folder", () => {
+describe('the on-disk record of a running component, if its usual folder is not writable,', () => {
   it('is kept in a fallback folder until the component has stopped', t => {
     const folder = join(FOLDER, 'no-folder')
     writeFileSync(folder, '')

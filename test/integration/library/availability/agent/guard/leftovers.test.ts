@@ -21,7 +21,7 @@ import { Child } from '../../../../../support/processes/child.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
 describe('components that a dead agent left running', { timeout: 240_000 }, () => {
-  it('are cleaned up after their frozen guard process is killed', async t => {
+  it("are cleaned up after that agent's frozen guard process is killed", async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-leftovers-'))
     const [address, run] = [join(folder, 'address'), join(folder, 'run')]
     process.env.COROSYNC_AMF_RUN_DIR = run
@@ -44,7 +44,7 @@ describe('components that a dead agent left running', { timeout: 240_000 }, () =
   })
 })
 
-describe('a voter that the availability model does not list', { timeout: 240_000 }, () => {
+describe('a voting node that the availability model does not list', { timeout: 240_000 }, () => {
   const cluster = { engine: 'daemon' } as never
   let folder: string
   beforeEach(() => {
@@ -99,13 +99,13 @@ describe('a voter that the availability model does not list', { timeout: 240_000
     return output.join()
   }
 
-  it('reports that it runs no component through its agent or its only replica, but not through a tool', async () => {
+  it('reports that it runs no component only from its agent or its sole replica, never from a command-line tool', async () => {
     assert.equal(await reportOf(true, [1, 2, 2]), 'idle')
     assert.equal(await reportOf(false, [1, 2]), 'idle')
     assert.equal(await reportOf(false, [1, 2, 2]), '')
   })
 
-  it("reads the run records in its agent's folder, even after a merge and a restart", async () => {
+  it("reads the records of running components in its agent's folder, even after a merge and a restart", async () => {
     const other = mkdtempSync(join(folder, 'other-'))
     writeFileSync(join(other, 'daemon+n2+1.json'), '')
     assert.match(await reportOf(true, [1, 2], join(other, 'daemon+n2+')), /a component may still run here/)
@@ -117,7 +117,7 @@ describe('a voter that the availability model does not list', { timeout: 240_000
     assert.equal(await reportOf(true, [1, 2]), 'idle')
   })
 
-  it('logs an invalid run record, and does not report that it runs no component', async () => {
+  it('logs an invalid record of a running component, and does not claim to run no components', async () => {
     for (const text of ['{"vers', '{"version":2}']) {
       writeFileSync(join(folder, 'daemon+n2+1.json'), text)
       assert.match(await reportOf(true, [1, 2]), /^Another node cannot start services.*1\.json is not a valid.*it\.$/)

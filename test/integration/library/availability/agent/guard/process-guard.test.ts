@@ -39,7 +39,7 @@ async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   return { owner, started, guard }
 }
 
-describe('the guard process of an agent', { timeout: 240_000 }, () => {
+describe('the guard process that supervises an availability agent', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
   it("kills the agent's child processes if the agent is frozen past its lease", async () => {

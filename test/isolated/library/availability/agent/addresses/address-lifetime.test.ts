@@ -41,7 +41,7 @@ describe('the kernel lifetime of a floating IP address', () => {
     }
   })
 
-  it('is not refreshed late, because a process that stalls after reading the clock is killed', {
+  it('is not refreshed too late, because a refresh process that stalls after reading the clock is killed', {
     skip: unless('linux'),
   }, async () => {
     const module = new URL('../../../../../../src/base/sys/kill-timer.js', import.meta.url)

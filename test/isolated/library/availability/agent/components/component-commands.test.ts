@@ -114,7 +114,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 1$/)
   })
 
-  it('does not fail when a helper of its script exits, if it has a monitor', async () => {
+  it('does not fail when a helper process of its start script exits, if it has a monitor', async () => {
     const commands = { Instantiate: 'sleep 1000 & echo $! > $PIDFILE', Terminate: 'exit 0' }
     const start = (name: string, monitor = {}) =>
       new LocalProgram(SYSTEM_HOST, DN, componentWith({ ...commands, ...monitor }), () => ends.push(name)).instantiate([
@@ -162,7 +162,7 @@ describe('a non-SA-aware component', { timeout: 240_000 }, () => {
     assert.equal(isAlive(pid), false)
   })
 
-  it('does not mention SIGKILL in the error of a failed stop if no process is left to kill', async () => {
+  it('is reported without a mention of SIGKILL if its stop fails and no process is left to kill', async () => {
     await assert.rejects(
       local(componentWith({ Instantiate: 'exit 0', Terminate: 'exit 1' })).terminate(),
       /exit code 1$/,
@@ -309,7 +309,7 @@ describe('the periodic monitor of a component', { timeout: 240_000 }, () => {
 })
 
 describe('an SA-aware component whose callbacks fail', { timeout: 240_000 }, () => {
-  it('mentions SIGKILL in the error only if the callback was to terminate or to release an assignment', async t => {
+  it('gets an error that mentions SIGKILL only if the callback was for termination or assignment removal', async t => {
     const registry = new ComponentRegistry(SYSTEM_HOST, () => {})
     t.mock.method(registry, 'expect', () => read('aware'))
     const program = new AwareProgram(

@@ -41,13 +41,13 @@ describe('an availability agent with fencing configured', { timeout: 240_000 }, 
   })
 })
 
-describe('an agent in one of two quorate partitions', { timeout: 240_000 }, () => {
+describe('an availability agent in one of two quorate partitions', { timeout: 240_000 }, () => {
   const pairWith = (fence: string, keys = '') => {
     const text = `service = s {\nnodes = n1 n2\ncomponent = a {\nrun = /a\n}\n}\nnode = n1 {\nfence = ${fence}\n}\n${keys}`
     return new ManagerSide(text, { quorum: 'split' }, FEATURE_LEVEL).start()
   }
 
-  it('keeps its fencing schedule after a restart, and does not fence if its turn ends before it can start', async () => {
+  it('keeps its fencing schedule after a restart, and does not fence once its time slot has ended', async () => {
     const [side, clock] = [pairWith('/nonexistent'), manualClock()]
     const host = { ...SYSTEM_HOST, ...clock, timeOfDayMs: () => 1e12 + clock.uptimeMs() }
     const claims: number[] = []
@@ -88,7 +88,7 @@ describe('an agent in one of two quorate partitions', { timeout: 240_000 }, () =
     assert.match(submit.mock.calls[1]!.arguments[0].reason, /the node has returned/)
   })
 
-  it('kills the child processes of a fencing attempt that fails or outlasts its turn', async t => {
+  it('kills the child processes of a fencing attempt that fails or outlasts its time slot', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-fencer-'))
     const keepAlive = setInterval(() => {}, 1000)
     t.after(() => {

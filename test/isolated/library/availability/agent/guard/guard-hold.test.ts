@@ -12,8 +12,8 @@ import { hostClock } from '../../../../../../src/library/availability/agent/proc
 import { STATES } from '../../../../../support/availability/component-states.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
-describe('a guard process whose lease expires', { timeout: 240_000 }, () => {
-  it('stops the components for which it has not confirmed maintenance mode', async t => {
+describe("an availability agent's guard process whose lease expires", { timeout: 240_000 }, () => {
+  it('stops all components except those that it has confirmed to be in maintenance mode', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
     const keys = ['held', 'late', 'unrecorded']
     const groups = keys.map(key => {
@@ -46,8 +46,8 @@ describe('a guard process whose lease expires', { timeout: 240_000 }, () => {
   })
 })
 
-describe('a guard process that is killed', { timeout: 240_000 }, () => {
-  it('leaves a component in maintenance mode able to write its output', async t => {
+describe('killing the guard process of an availability agent', { timeout: 240_000 }, () => {
+  it('does not prevent a component in maintenance mode from writing its output', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
     const key = 'writer'
     guardOf(SYSTEM_HOST).keepCleanup(key, {

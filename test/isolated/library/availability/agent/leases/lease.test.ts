@@ -49,7 +49,7 @@ function stalledLease(t: TestContext) {
 }
 
 describe('a node lease whose heartbeats are blocked by stalled disks', () => {
-  it('lasts while it is renewed in memory, each time for the last committed lease duration', async t => {
+  it('lasts while it is renewed in memory, each time by the most recently committed lease duration', async t => {
     const { owner, run } = stalledLease(t)
     assert.equal(await run(40), 'stalled')
     owner.times = () => leaseTimesOf(20_000, 0)
@@ -100,7 +100,7 @@ describe('the expiry timer of a node lease that can be renewed in memory', () =>
     }
   })
 
-  it('ends the lease without a poll below feature level 5', () => {
+  it('ends the lease without polling the replicas in an older cluster (below feature level 5)', () => {
     assert.equal(joined(V0_1_LEVEL).hasLease(), false)
   })
 })

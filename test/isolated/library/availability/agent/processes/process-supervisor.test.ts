@@ -88,7 +88,7 @@ describe('cgroup-based process tracking', () => {
   mkdirSync(scope)
   writeFileSync(join(scope, 'cgroup.procs'), '')
 
-  it("is used only if the cgroup is the guard's own systemd scope", () => {
+  it("is used only if the cgroup is the guard process's own systemd scope", () => {
     const found = ['own', 'other', undefined].map(name => delegatedCgroup(SYSTEM_HOST, name, '0::/own.scope\n', FOLDER))
     assert.deepEqual(found, [scope, undefined, undefined])
     assert.equal(delegatedCgroup(SYSTEM_HOST, 'own', '1:name=systemd:/own.scope\n', FOLDER), undefined)
@@ -180,7 +180,7 @@ describe('the user setting of a component', { timeout: 240_000 }, () => {
     assert.deepEqual([await group.ended, group.output()], [0, 'nobody nobody /srv late'])
   })
 
-  it('must name an existing user, and the failure otherwise does not look like a "stopped" exit code', async () => {
+  it('fails for an unknown user, with an exit code that cannot be mistaken for "stopped"', async () => {
     const component = componentOf('run = /bin/true\nuser = no-such-user')
     await assert.rejects(
       checkUser(SYSTEM_HOST, component),

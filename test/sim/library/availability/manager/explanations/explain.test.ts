@@ -34,7 +34,7 @@ function told(world: AmfWorld, dn: string): readonly string[] {
   return explainAmf(world.manager.state!, dn, ms => `${Math.floor((ms % 60_000) / SECOND_MS)}`)!
 }
 
-describe("the availability manager's explanation", () => {
+describe("the availability manager's explanation of a service's state", () => {
   it('names the active and standby units', () => {
     const world = started({ ...PAIR, units: ['n1', 'n2', 'n3'], work: ['w', 'v'] })
     assert.deepEqual(told(world, instance('w')), [
@@ -98,7 +98,7 @@ describe("the availability manager's explanation", () => {
     assert.equal(told(world, component('u1'))[0], `Component c of u1 does not work: node n1 ${lost}`)
   })
 
-  it('shows how to unlock an entity at each level, from a unit up to the cluster', () => {
+  it('shows how to unlock a locked entity of any kind, from a service unit up to the cluster', () => {
     for (const [name, words] of [
       [unit('u1'), 'Unit u1 does not work: it is locked (since 1).'],
       ['safSg=g,safApp=a', 'Unit u1 does not work: group g is locked (since 1).'],
@@ -149,7 +149,7 @@ describe("the availability manager's explanation", () => {
     ])
   })
 
-  it('includes the error of a unit that fails too often', () => {
+  it('includes the error of a service unit that fails too often', () => {
     const world = started({ ...PAIR, group: `${PAIR.group}\nsaAmfSGAutoRepair = false` })
     const reason = 'exit code 3'
     world.submit({ do: 'error', component: component('u1'), recovery: 'component_failover', reason })
@@ -182,7 +182,7 @@ describe("the availability manager's explanation", () => {
     ])
   })
 
-  it('exists for every idle unit and unassigned instance in random histories', () => {
+  it('exists for every idle service unit and unassigned service instance in randomised runs', () => {
     for (let seed = TEST_SEED; seed < TEST_SEED + 4; seed++) {
       new AmfHistory(seed).run(world => {
         for (const { groups, instances } of overviewOfAmf(world.manager.state!).applications) {

@@ -28,8 +28,8 @@ function sentAt(turns: FenceTurns, returnMs: number, loginMs: number, waitMs = t
   assert.fail('no attempt succeeds')
 }
 
-describe('the alternating fencing turns of two quorate partitions', () => {
-  it('give each fence command fence_delay to take effect, unless it was sent in the very first turn', () => {
+describe('the alternating time slots in which two quorate partitions may fence each other', () => {
+  it('leave fence_delay for each fence command to take effect, except in the very first slot', () => {
     // The ranks of the sides that are listed first and second.
     const pairs = [
       [0, 1],

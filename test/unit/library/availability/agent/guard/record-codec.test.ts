@@ -7,8 +7,8 @@ import { STATES } from '../../../../../support/availability/component-states.js'
 
 const SETTINGS = { component: 'c', unit: 'u', isStopCommand: true }
 
-describe("a component's on-disk run record", () => {
-  it('from 0.3.0 keeps its meaning, and is rewritten with the same flags', () => {
+describe('the on-disk record of a running component', () => {
+  it('keeps its meaning and its flags if version 0.3.0 wrote it', () => {
     for (const [flags, expected] of [
       [{ state: 'starting', hasNotRun: true }, 'failed untracked start first start'],
       [{ state: 'running', isTracked: true }, 'failed tracked unverified service'],
@@ -25,7 +25,7 @@ describe("a component's on-disk run record", () => {
     }
   })
 
-  it('has its monitor kind inferred if it is from 0.2.0, and preserved if it is newer', () => {
+  it('has its type of monitor inferred if version 0.2.0 wrote it, and preserved if a newer version did', () => {
     const command = { path: '/monitor', arguments: [], environment: {}, timeoutMs: 1 }
     for (const [fields, kind] of [
       [{}, 'plain'],
@@ -38,7 +38,7 @@ describe("a component's on-disk run record", () => {
     }
   })
 
-  it('gives 0.3.0 no evidence of a stop if the workload has escaped process tracking', () => {
+  it("is read by version 0.3.0 as possibly running if the component's processes are no longer tracked", () => {
     const cleanup = {
       ...SETTINGS,
       state: { is: 'failed', run: { workload: 'escaped', last: 'stop', origin: 'service' } },

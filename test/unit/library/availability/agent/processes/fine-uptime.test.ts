@@ -41,7 +41,7 @@ describe('the lease clock on a host that reports its uptime in whole seconds', (
     }
   })
 
-  it('counts a host suspend immediately, and is exact again after the next tick, in every process', async () => {
+  it('accounts for a host suspend immediately, and is exact again once the uptime advances', async () => {
     for (const ms of [300, 1700, 600_456]) {
       const host = virtualHost()
       const old = new FineUptime(host)
@@ -55,7 +55,7 @@ describe('the lease clock on a host that reports its uptime in whole seconds', (
     }
   })
 
-  it('stops polling the uptime once it has seen it tick', async () => {
+  it('stops polling the uptime once it has seen the value advance', async () => {
     const host = virtualHost()
     new FineUptime(host).nowMs()
     await host.advance(3000)

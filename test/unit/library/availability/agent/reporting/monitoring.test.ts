@@ -40,7 +40,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-monitoring-'))
   after(() => rmSync(folder, { recursive: true }))
 
-  it('reads its settings from a file or an object, and needs feature level 5 for them', () => {
+  it('reads its settings from a file or an object, and does not support them in older clusters', () => {
     const model = readModel(`notify = /n a\n${FENCED.replace('= f\n', '= f\nfence_test_interval = 0\n')}`)
     const services = [{ name: 's', nodes: ['n1', 'n2'], components: [{ name: 'a', run: ['/a'] }] }]
     const nodes = [{ name: 'n1', fence: 'f', fenceTestIntervalMs: 0 }]
@@ -86,7 +86,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     assert.equal(read(), 'unknown')
   })
 
-  it('counts the units that have a stray copy or an unexpected floating address', () => {
+  it('counts the service units that run a stray copy of a component or hold an unexpected floating address', () => {
     const text = SERVICE.replace(
       'run = /a',
       'start = /a\nstop = /b\nmonitor = /c\n}\ncomponent = ip {\naddress = 10.0.0.9/24',
@@ -117,7 +117,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     assert.equal(copies(), '0,1')
   })
 
-  it('sends notifications from one node, and from the next node when the first is lost', () => {
+  it('sends notifications from a single node, and from another node when that node is lost', () => {
     const side = started(SERVICE)
     const notices = new Notices('n2')
     let now = 0
@@ -155,7 +155,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     assert.deepEqual([names.slice(0, 3), warnings.length], [['0', '2', '3'], 1])
   })
 
-  it('reports the output of a command, and kills one that hangs, with its children', async () => {
+  it('reports the output of an external command, and kills a hung command together with its children', async () => {
     const abort = new AbortController()
     const run = (script: string, timeoutMs = HOUR_MS) =>
       runSideCommand(

@@ -25,47 +25,51 @@ const MISSING = [126, 127, 'spawn /monitor ENOENT']
 const FAILURES = [...ORDINARY, 124, ...MISSING, 129, 137, 192, 'SIGKILL', 'spawn EAGAIN', undefined]
 
 const ROWS: readonly (readonly [string, Partial<StopFacts>, typeof FAILURES])[] = [
-  ['a failed stop', {}, []],
-  ['a start without a stop', { stop: 'none' }, []],
-  ['a successful stop (row 1)', { stop: 'succeeded' }, ORDINARY],
-  ['a successful stop with stopped codes (row 2)', { monitor: CODES, stop: 'succeeded' }, [7, 125]],
-  ['a failed stop with stopped codes (row 2)', { monitor: CODES }, [7, 125]],
-  ['tracked processes with stopped codes (row 2)', { monitor: CODES, workload: 'tracked' }, [7, 125]],
+  ['after a failed stop command', {}, []],
+  ['if the component was started and no stop command ran', { stop: 'none' }, []],
+  ['after a successful stop command', { stop: 'succeeded' }, ORDINARY],
+  ['after a successful stop with monitor_stopped_codes set', { monitor: CODES, stop: 'succeeded' }, [7, 125]],
+  ['after a failed stop with monitor_stopped_codes set', { monitor: CODES }, [7, 125]],
+  ['if its processes are tracked and monitor_stopped_codes is set', { monitor: CODES, workload: 'tracked' }, [7, 125]],
   [
-    'a signalled program with stopped codes (row 2)',
+    'after a stop by signal with monitor_stopped_codes set',
     { monitor: CODES, stop: 'signalled', workload: 'tracked' },
     [7, 125],
   ],
   [
-    'an escaped workload that was healthy (row 1)',
+    'after the stop of a healthy component that escaped process tracking',
     { stop: 'succeeded', workload: 'escaped', last: 'healthy stop' },
     ORDINARY,
   ],
-  ['an escaped workload that was unhealthy', { stop: 'succeeded', workload: 'escaped', last: 'stop' }, []],
   [
-    'an unhealthy escaped workload with probe = no',
+    'after the stop of an unhealthy component that escaped process tracking',
+    { stop: 'succeeded', workload: 'escaped', last: 'stop' },
+    [],
+  ],
+  [
+    'for an unhealthy component with probe = no that escaped process tracking',
     { monitor: UNPROBED, stop: 'succeeded', workload: 'escaped', last: 'stop' },
     [],
   ],
-  ['a standby (row 3)', { workload: 'absent', stop: 'none' }, [...ORDINARY, ...MISSING]],
-  ['tracked processes (row 4)', { workload: 'tracked' }, ORDINARY],
-  ['tracked processes with probe = no (row 4)', { monitor: UNPROBED, workload: 'tracked' }, ORDINARY],
-  ['a signalled program (row 4)', { stop: 'signalled', workload: 'tracked' }, ORDINARY],
-  ['a failed stop with probe = no', { monitor: UNPROBED }, []],
-  ['the successful stop of a resource agent', { monitor: AGENT, stop: 'succeeded' }, FAILURES],
+  ['on a standby node that never started it', { workload: 'absent', stop: 'none' }, [...ORDINARY, ...MISSING]],
+  ['after a failed stop if its processes are tracked', { workload: 'tracked' }, ORDINARY],
+  ['if its processes are tracked and probe = no is set', { monitor: UNPROBED, workload: 'tracked' }, ORDINARY],
+  ['after a stop by signal', { stop: 'signalled', workload: 'tracked' }, ORDINARY],
+  ['after a failed stop with probe = no set', { monitor: UNPROBED }, []],
+  ['after a successful stop by a resource agent', { monitor: AGENT, stop: 'succeeded' }, FAILURES],
   [
-    'the successful stop of a resource agent with an escaped workload',
+    'after a resource agent stops a component that escaped process tracking',
     { monitor: AGENT, stop: 'succeeded', workload: 'escaped' },
     [7],
   ],
-  ['the failed stop of a resource agent', { monitor: AGENT, workload: 'tracked' }, [7]],
-  ['the probe of a resource agent', { monitor: AGENT, workload: 'absent', stop: 'none' }, [7]],
-  ['a resource agent that was never started', { monitor: AGENT, workload: 'absent' }, [...ORDINARY, ...MISSING]],
+  ['after a failed stop by a resource agent', { monitor: AGENT, workload: 'tracked' }, [7]],
+  ['when a resource agent probes a standby node', { monitor: AGENT, workload: 'absent', stop: 'none' }, [7]],
+  ['for a resource agent that was never started', { monitor: AGENT, workload: 'absent' }, [...ORDINARY, ...MISSING]],
 ]
 
 describe('the evidence that a component has stopped', () => {
   for (const [name, change, stopped] of ROWS) {
-    it(`follows the table in the manual for ${name}`, () => {
+    it(`is derived from the monitor result as documented, ${name}`, () => {
       const facts = { ...FAILED_STOP, ...change }
       assert.equal(judgeWithoutMonitor(facts), undefined)
       assert.equal(judge(facts, 0).state, 'running')
@@ -74,7 +78,7 @@ describe('the evidence that a component has stopped', () => {
     })
   }
 
-  it('is the successful stop itself if there is no monitor, or with probe = no (row 5)', () => {
+  it('is a successful stop command alone if there is no monitor, or probe = no is set', () => {
     for (const monitor of [undefined, UNPROBED]) {
       for (const change of [{ stop: 'succeeded' }, { stop: 'signalled' }, { workload: 'absent' }] as const)
         assert.ok(judgeWithoutMonitor({ ...FAILED_STOP, monitor, ...change }))
@@ -88,7 +92,7 @@ describe('the evidence that a component has stopped', () => {
     assert.equal(judge({ ...FAILED_STOP, monitor, stop: 'succeeded' }, 190).state, 'running')
   })
 
-  it('is described with the result of the monitor', () => {
+  it('is described in a text that includes the result of the monitor', () => {
     assert.match(judge({ ...FAILED_STOP, stop: 'succeeded' }, 3).evidence, /stop has succeeded.*exits with 3/)
     assert.match(judge(FAILED_STOP, undefined).evidence, /timed out/)
   })

@@ -18,8 +18,8 @@ function loaded(facts = {}): ManagerSide {
   return side
 }
 
-describe('a component that a new configuration adds, at feature level 5,', () => {
-  it('starts only when the other nodes have probed for stray copies under that configuration', () => {
+describe('a component that a new configuration adds in an older cluster (feature level 5)', () => {
+  it('starts only after the other nodes have checked that they do not already run it', () => {
     const side = loaded()
     side.submit(2, { ...REPORT, ...OLD })
     side.join(2)
@@ -29,7 +29,7 @@ describe('a component that a new configuration adds, at feature level 5,', () =>
     assert.deepEqual(side.obey(), ['n1 instantiate b'])
   })
 
-  it('waits for a stray copy whose stop has failed', () => {
+  it('does not start while another node has a stray copy of it that failed to stop', () => {
     const side = loaded()
     side.join(2, { probed: REPORT.probed, failed: [{ component: side.component('b', 2), reason: 'it hangs' }] })
     side.submit(2, REPORT)
@@ -40,7 +40,7 @@ describe('a component that a new configuration adds, at feature level 5,', () =>
     assert.deepEqual(side.obey(), ['n1 instantiate b'])
   })
 
-  it('waits for a stray copy that survives its stop, unless the monitor succeeds on both nodes', () => {
+  it('does not start while a stray copy of it survives a stop, unless the monitor succeeds on both nodes', () => {
     for (const isOnBoth of [false, true]) {
       const side = loaded()
       const report = (node: number, lingering = [side.component('b', node)]) =>
@@ -56,7 +56,7 @@ describe('a component that a new configuration adds, at feature level 5,', () =>
     }
   })
 
-  it("keeps waiting for a stray copy that survived its stop after the copy's node is lost", () => {
+  it('does not start if a node whose stray copy of it survived a stop is lost', () => {
     const side = loaded()
     side.submit(2, { ...REPORT, lingering: [side.component('b', 2)] })
     side.lose(2)
@@ -67,7 +67,7 @@ describe('a component that a new configuration adds, at feature level 5,', () =>
     assert.deepEqual(side.obey(), ['n1 instantiate b'])
   })
 
-  it('needs a new probe after its service was locked and unlocked', () => {
+  it('needs a new check for stray copies after its service was locked and unlocked', () => {
     const side = loaded()
     for (const node of [1, 2]) side.submit(node, REPORT)
     for (const operation of ['lock', 'unlock'] as const) {
@@ -80,7 +80,7 @@ describe('a component that a new configuration adds, at feature level 5,', () =>
     assert.deepEqual(side.obey(), ['n1 instantiate a', 'n1 instantiate b'])
   })
 
-  it("waits for the probe of a lost node only until that node's lease expires", () => {
+  it("waits for a lost node's check for stray copies only until that node's lease expires", () => {
     for (const side of [loaded(), loaded({ quorum: 'split' })]) {
       side.lose(2)
       side.expire('lost safAmfNode=n2')

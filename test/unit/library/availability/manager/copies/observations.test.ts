@@ -118,7 +118,7 @@ describe('a stray copy of a component on a standby node', () => {
   })
 
   for (const observation of [RUNNING, UNKNOWN]) {
-    it(`blocks a takeover while it is ${observation.state}, and gets no node fenced`, () => {
+    it(`blocks a takeover while its state is "${observation.state}", but gets no node fenced`, () => {
       const side = started(FENCED)
       report(side, observation)
       assert.deepEqual([side.obey(), failOver(side), needsFence(side.context, N3)], [[], [], false])
@@ -169,11 +169,11 @@ describe('a stray copy of a component on a standby node', () => {
 
 describe('an absent node that had a stray copy of a component', () => {
   const ends: Record<string, (side: ManagerSide) => unknown> = {
-    'confirm-down': side => side.submit(2, { do: 'confirm-down', node: 'n3' }),
-    'its return': side => side.join(3, { observed: { [COPY]: STOPPED } }),
+    'an administrator confirms that it is down': side => side.submit(2, { do: 'confirm-down', node: 'n3' }),
+    'it returns and reports the copy as stopped': side => side.join(3, { observed: { [COPY]: STOPPED } }),
   }
   for (const [name, end] of Object.entries(ends)) {
-    it(`blocks a takeover even after its lease and watchdog timeout, until ${name}`, () => {
+    it(`blocks a takeover, even after its lease and watchdog have timed out, until ${name}`, () => {
       for (const hasWatchdog of [false, true]) {
         const side = started(SERVICE, FEATURE_LEVEL, { hasWatchdog })
         report(side, RUNNING)
@@ -210,7 +210,7 @@ describe('an absent node that had a stray copy of a component', () => {
     assert.deepEqual([failOver(side), needsFence(side.context, N3), side.timer('strays')], [TAKEOVER, false, undefined])
   })
 
-  it('also blocks a takeover if the copy is a floating address', () => {
+  it('also blocks a takeover if the stray component is a floating address', () => {
     const side = started(ADDRESS)
     reportAddress(side, true)
     outlastLease(side)
@@ -235,7 +235,7 @@ describe('a crashed component whose stop and monitor both fail', () => {
     return side
   }
 
-  it('restarts on the same node, but not below feature level 6', () => {
+  it('restarts on the same node, except in an older cluster (below feature level 6)', () => {
     const side = crashed(FENCED)
     assert.deepEqual([needsFence(side.context, N1), side.obey()], [false, ['n1 instantiate a']])
     assert.deepEqual(failOver(side), TAKEOVER)
@@ -258,7 +258,7 @@ describe('a crashed component whose stop and monitor both fail', () => {
   })
 })
 
-describe('the upgrade of the availability manager to feature level 6', () => {
+describe("the upgrade of the availability manager's state from the format of version 0.2.0", () => {
   type Step = (side: ManagerSide) => unknown
   const fields: Record<string, readonly [set: Step, clear: Step]> = {
     strays: [
@@ -285,7 +285,7 @@ describe('the upgrade of the availability manager to feature level 6', () => {
     isTaken: [side => reportAddress(side, true), side => reportAddress(side, false)],
   }
   for (const [field, [set, clear]] of Object.entries(fields)) {
-    it(`converts the old field ${field} into a stray copy, which blocks a takeover until it is ruled out`, () => {
+    it(`converts the old field "${field}" into a record of a possibly running component, which blocks a takeover`, () => {
       const side = started(field === 'isTaken' ? ADDRESS : SERVICE, V0_2_LEVEL)
       const hasField = (): boolean =>
         new RegExp(`"${field}":(true|\\["saf)`).test(`${Buffer.from(side.manager.snapshot())}`)
@@ -300,9 +300,9 @@ describe('the upgrade of the availability manager to feature level 6', () => {
   }
 })
 
-describe('an agent of version 0.2.0 at feature level 6', () => {
+describe('an availability agent of version 0.2.0 in a newer cluster (feature level 6)', () => {
   for (const field of ['copies', 'lingering']) {
-    it(`blocks a takeover while it reports a component in the field ${field}`, () => {
+    it(`blocks a takeover while it reports a stray copy of a component in the old field "${field}"`, () => {
       const side = started()
       reportOlder(side, { [field]: [COPY] })
       assert.deepEqual(failOver(side), [])
@@ -311,7 +311,7 @@ describe('an agent of version 0.2.0 at feature level 6', () => {
     })
   }
 
-  it('clears a stray copy that survived its stop only by reporting a new probe', () => {
+  it('clears a stray copy of a component that survived its stop only by reporting a new check', () => {
     const side = started()
     reportOlder(side, { lingering: [COPY] })
     side.submit(3, { do: 'copies', copies: [] })
@@ -324,7 +324,7 @@ describe('an agent of version 0.2.0 at feature level 6', () => {
     assert.deepEqual(failOver(side), TAKEOVER)
   })
 
-  it('gets its stray copies and pending probes in the older snapshot fields', () => {
+  it('receives snapshots that list stray component copies and pending checks in the old fields', () => {
     const side = started()
     side.join(3, { probed: 'older', copies: [COPY] })
     const older = new AmfManager()
@@ -341,7 +341,7 @@ describe('a planned move or restart of a service', () => {
     { do: 'administer', operation: 'restart', name: unitOn(1) },
   ] as const
 
-  it('is refused while a lost node may have a stray copy, because the service could not start again', () => {
+  it('is refused while a lost node may run a stray copy of it, because the service could not start again', () => {
     const side = started()
     report(side, RUNNING)
     outlastLease(side)
@@ -360,7 +360,7 @@ describe('a planned move or restart of a service', () => {
     }
   })
 
-  it('is refused while a lost node may be quorate, except for a restart in place or below feature level 6', () => {
+  it('is refused while a lost node may be quorate, except for a restart on the same node or in an older cluster', () => {
     for (const level of [FEATURE_LEVEL, V0_2_LEVEL]) {
       const side = started(SERVICE, level, { quorum: 'split' })
       outlastLease(side)
@@ -416,7 +416,7 @@ describe('a planned move or restart of a service', () => {
     }
   })
 
-  it('stops nothing until a node that has just joined has finished its probe', () => {
+  it('stops nothing until a node that has just joined has checked for stray copies of the service', () => {
     for (const observed of [undefined, { [COPY]: UNKNOWN }, { [COPY]: RUNNING }]) {
       const side = started()
       side.join(3, { probed: 'older', observed })
@@ -476,7 +476,7 @@ describe('the output of corosync-amf explain', () => {
     assert.match(side.explain(INSTANCE), /corosync-amf maintenance off s$/m)
   })
 
-  it('describes how to bypass a standby whose commands hang, and announces its fencing once it has left', () => {
+  it('describes how to bypass a standby whose commands hang, and warns that it will be fenced after it leaves', () => {
     const side = started(FENCED)
     report(side, UNKNOWN)
     assert.match(explained(side), /If its commands hang, stop corosync .* corosync-amf confirm-down n3/)
@@ -488,7 +488,7 @@ describe('the output of corosync-amf explain', () => {
   })
 })
 
-describe("the availability manager's evidence about a stray copy", () => {
+describe('the stored evidence that a standby runs a stray copy of a component', () => {
   const DOWN = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
   const REPORTED = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
   const textOf = (manager: AmfManager) => Buffer.from(manager.snapshot()).toString()
@@ -512,18 +512,18 @@ describe("the availability manager's evidence about a stray copy", () => {
     return manager
   }
 
-  it('is stored only as text at feature level 6', () => {
+  it('consists only of a text in an older cluster (feature level 6)', () => {
     const stored = storedOf(withEvidence(6).manager)
     assert.equal(JSON.stringify([stored.get(COPY), stored.get(OTHER)]), JSON.stringify([DOWN, REPORTED]))
   })
 
-  it('is stored as a code and as text at feature level 7', () => {
+  it('consists of a reason code and a text in a current cluster (feature level 7)', () => {
     const stored = storedOf(withEvidence(7).manager)
     assert.deepEqual(stored.get(COPY), { ...DOWN, code: 'node_down' })
     assert.deepEqual(stored.get(OTHER), { ...REPORTED, code: 'reported_copy' })
   })
 
-  it('is the same after a replay and after a snapshot taken before or after the upgrade to level 7', () => {
+  it('is the same after a log replay as after loading a snapshot from before or after a cluster upgrade', () => {
     const { manager } = withEvidence(6)
     const loaded = [restored(manager.snapshot(), 6), restored(manager.snapshot(), 7)]
     assert.equal(textOf(loaded[0]!), textOf(manager))
@@ -534,12 +534,12 @@ describe("the availability manager's evidence about a stray copy", () => {
     }
   })
 
-  it('keeps its stored code, whatever its text says', () => {
+  it('keeps its reason code, whatever its text says', () => {
     const text = textOf(withEvidence(7).manager).replace(DOWN.evidence, 'it is down')
     assert.equal(restored(Buffer.from(text), 7).state!.observations!.get(COPY)!.code, 'node_down')
   })
 
-  it("does not take its code from an agent's report, since version 0.3.0 would ignore that code", () => {
+  it("ignores the reason code in an agent's report, since version 0.3.0 would ignore that code too", () => {
     const side = started(SERVICE, 6)
     report(side, { ...UNKNOWN, code: 'reported_copy' })
     assert.deepEqual(side.manager.state!.observations!.get(COPY), UNKNOWN)
@@ -551,7 +551,7 @@ describe('a component stop that fails while its processes still run', () => {
     [6, undefined],
     [7, true],
   ] as const) {
-    it(`gets ${isKillDue ? 'a' : 'no'} pending-SIGKILL flag in the event history at feature level ${level}`, () => {
+    it(`gets ${isKillDue ? 'a' : 'no'} "SIGKILL follows" flag in the event history of ${isKillDue ? 'a current' : 'an older'} cluster`, () => {
       const side = started(SERVICE, level)
       side.submit(1, { do: 'administer', operation: 'lock', name: unitOn(1) })
       const [{ number }] = side.manager.ordersOf({ nodeId: 1, pid: 1 }) as [never]

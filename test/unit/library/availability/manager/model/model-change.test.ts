@@ -40,18 +40,18 @@ function swap(side: ManagerSide, to: string): AmfAnswer {
 
 describe('loading a new availability model', () => {
   for (const [change, text, orders] of [
-    ['changed timeouts', service({ ...ABC, a: 'monitor_interval = 7\nstop_timeout = 8\nstart_timeout = 9' }), ''],
+    ['to the timeouts', service({ ...ABC, a: 'monitor_interval = 7\nstop_timeout = 8\nstart_timeout = 9' }), ''],
     ['an added health check', service({ ...ABC, a: 'monitor = /bin/true' }), ''],
-    ['another standby', service(ABC, 'n3 n1 n2'), ''],
+    ['an added standby', service(ABC, 'n3 n1 n2'), ''],
     ['a removed standby', service(ABC, 'n2'), ''],
     ['a component added at the end', service({ ...ABC, d: '' }), 'n2 +d'],
     ['a component added in the middle', service({ a: '', b: '', d: '', c: '' }), 'n2 -c; n2 +d; n2 +c'],
     ['a changed component', service({ ...ABC, b: CHANGED }), 'n2 -c; n2 -b; n2 +b; n2 +c'],
     ['a removed component', service({ a: '', c: '' }), 'n2 -c; n2 -b; n2 +c'],
-    ['reordered components', service({ b: '', a: '', c: '' }), 'n2 -c; n2 -b; n2 -a; n2 +b; n2 +a; n2 +c'],
+    ['a new order of the components', service({ b: '', a: '', c: '' }), 'n2 -c; n2 -b; n2 -a; n2 +b; n2 +a; n2 +c'],
     ['a removed active node', service(ABC, 'n1').concat('node = n2 {\n}'), 'n2 -c; n2 -b; n2 -a; n1 +a; n1 +b; n1 +c'],
   ] as const) {
-    it(`stops only the components that it must, as its preview predicts, for ${change}`, () => {
+    it(`stops only the necessary components, as its preview predicts, if the change is ${change}`, () => {
       const side = started()
       swap(side, 'n2')
       side.obey()
@@ -67,7 +67,7 @@ describe('loading a new availability model', () => {
   }
 
   for (const change of [' status', '\nprobe = no', '\nmonitor_stopped_codes = 3', '\nmonitor_failures = 2']) {
-    it(`applies '${change.trim()}' to a monitor without a restart, even while a cleanup fails`, () => {
+    it(`applies ${change === ' status' ? 'a new command argument' : change.trim()} to a component's monitor without a restart, even while a cleanup fails`, () => {
       const text = (more: string) => service({ a: `monitor = /c${more}` }).replace(/ocf.*/, 'start = /a\nstop = /b')
       const side = started(text(''))
       assert.deepEqual([load(side, text(change)), load(side, text(''))], ['', ''])
@@ -96,7 +96,7 @@ describe('loading a new availability model', () => {
     assert.deepEqual([world.activeUnits('w'), world.standbyUnits('w')], ['u2', 'u1'])
   })
 
-  it('restarts components in place while a lost node may be active, but stops none that could not restart', () => {
+  it('restarts changed components while a lost node may be active, but stops none that could not start again', () => {
     const side = started(service({ a: '' }), 'split')
     side.lose(2)
     side.expire('lost safAmfNode=n2')
@@ -153,16 +153,16 @@ describe('loading a new availability model', () => {
   })
 })
 
-describe("a node's amf.conf, compared with the stored model after a stop of all nodes,", () => {
+describe("when all nodes restart and a node's amf.conf differs from the stored model, the file", () => {
   const fileOf = (name: string): string => service({ a: '' }, 'n1 n2', name)
   for (const [story, steps, winner] of [
-    ['loses to a model that was loaded later', 'load b, stop, start a, stop, start a', 'b'],
-    ['wins if it was edited while the nodes were down', 'load b, stop, start c', 'c'],
-    ['wins if it was edited before the stop', 'load b, edit c, stop, start c', 'c'],
-    ['loses if it was edited before the load', 'edit c, load b, stop, start c', 'b'],
-    ['loses if it is a late copy of a replaced file', 'load b, load c, stop, start b', 'c'],
-    ['wins if it was edited to roll back the loaded model', 'load b, edit b, stop, start a', 'a'],
-    ['loses if its node has missed the load', 'leave, load b, stop, start c', 'b'],
+    ['is ignored if the stored model was loaded later', 'load b, stop, start a, stop, start a', 'b'],
+    ['is used if it was edited while the nodes were down', 'load b, stop, start c', 'c'],
+    ['is used if it was edited after the last load, before the nodes stopped', 'load b, edit c, stop, start c', 'c'],
+    ['is ignored if it was edited before the stored model was loaded', 'edit c, load b, stop, start c', 'b'],
+    ['is ignored if it equals an earlier model that has since been replaced', 'load b, load c, stop, start b', 'c'],
+    ['is used if it was edited to roll back the loaded model', 'load b, edit b, stop, start a', 'a'],
+    ['is ignored if its node was down when the stored model was loaded', 'leave, load b, stop, start c', 'b'],
   ] as const) {
     it(story, () => {
       const side = started(fileOf('a'))
@@ -180,7 +180,7 @@ describe("a node's amf.conf, compared with the stored model after a stop of all 
     })
   }
 
-  it('is not tracked below feature level 5', () => {
+  it('is not tracked for edits in an older cluster (below feature level 5)', () => {
     const side = new ManagerSide(fileOf('a'), {}, V0_1_LEVEL).start()
     side.submit(2, { do: 'load', model: readModel(fileOf('a')), kind: 'file' })
     side.submit(2, { do: 'replace', model: readModel(fileOf('b')) })
@@ -189,8 +189,8 @@ describe("a node's amf.conf, compared with the stored model after a stop of all 
   })
 })
 
-describe('a swap of a service to a named target', () => {
-  it('can move it to a spare unit, and stops nothing if the target is refused', () => {
+describe('an administrative move (swap) of a service to a named target', () => {
+  it('can move the service to a spare unit, and stops nothing if the target is refused', () => {
     const side = started(service({ a: '' }, 'n1 n2 n3'), 'follow')
     assert.equal(swap(side, 'n1').refusal, 'no_op')
     assert.match(swap(side, 'n4').reason!, /must name one of its units/)

@@ -14,13 +14,13 @@ const file = (code: number) =>
 describe('a model with a monitor_stopped_codes value above 123', () => {
   const model = readModel(file(125))
 
-  it('needs feature level 7', () => {
+  it('needs a fully upgraded cluster (feature level 7)', () => {
     assert.deepEqual(newerKeysOf(model, V0_3_LEVEL), ['monitor_stopped_codes above 123'])
     assert.deepEqual(newerKeysOf(model, FEATURE_LEVEL), [])
     assert.deepEqual(newerKeysOf(readModel(file(123)), V0_3_LEVEL), [])
   })
 
-  it('is refused at feature level 6, with the same message as in version 0.3.0', () => {
+  it('is refused in an older cluster (feature level 6), with the same message as in version 0.3.0', () => {
     assert.equal(new ManagerSide(file(125), {}, V0_3_LEVEL).manager.state, undefined)
     const replace = (level: number) => new ManagerSide(file(123), {}, level).submit(1, { do: 'replace', model })
     assert.deepEqual(replace(V0_3_LEVEL), { isDone: false, reason: 'monitorStoppedCodes of component c is [125]' })
