@@ -50,7 +50,7 @@ let watch = await map.watch()
 watch = await resume(watch.revision)`,
 }
 
-it('code written for 0.2.0 and 0.3.0 that implements, annotates or disposes of Tracking objects still compiles', t => {
+it('application code written for 0.2.0 and 0.3.0 that uses the exported Tracking type still compiles', t => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-programs-'))
   t.after(() => rmSync(folder, { recursive: true }))
   mkdirSync(join(folder, 'node_modules'))

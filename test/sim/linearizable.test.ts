@@ -67,7 +67,7 @@ describe('the linearizability checker, for a register', () => {
     assert.equal(verify([1, 1, 3, swap(null, 'a'), 'set'], [2, 2, 4, swap(null, 'b'), 'set']), 1)
   })
 
-  it('rejects a return to a value that was overwritten', () => {
+  it('rejects a history in which an overwritten value reappears', () => {
     const history: Row[] = [
       [1, 1, 2, put('a'), 'put'],
       [1, 3, 6, put('b'), 'put'],
@@ -139,7 +139,7 @@ describe('the search of the linearizability checker', () => {
     assert.ok(found.linearizable > 500 && found.violated > 500, JSON.stringify(found))
   })
 
-  it('leaves a history with too many concurrent commands undecided', () => {
+  it('gives no verdict on a history with too many concurrent commands', () => {
     const open = (count: number) => Array.from({ length: count }, (_, i): Row => [i, i, 1000 + i, put(`${i}`), 'put'])
     assert.equal(verify(...open(MAX_OPEN_OPERATIONS)), 'linearizable')
     assert.equal(verify(...open(MAX_OPEN_OPERATIONS + 1)), 'undecided')
@@ -151,7 +151,7 @@ describe('the search of the linearizability checker', () => {
     assert.equal(verify(...waiting), 'linearizable')
   })
 
-  it('tries the expected order first', () => {
+  it('tries the expected order of commands first', () => {
     const count = 40
     const pushes = Array.from({ length: count }, (_, i): Row => [i, i, NEVER, push(`${i}`)])
     const pops = Array.from({ length: count }, (_, i): Row => [99, 100 + 2 * i, 101 + 2 * i, pop, `${count - 1 - i}`])
@@ -161,7 +161,7 @@ describe('the search of the linearizability checker', () => {
     assert.equal(checkLinearizable(told).kind, 'linearizable')
   })
 
-  it('leaves a history undecided if it has too many possible orders', () => {
+  it('gives no verdict on a history with too many possible command orders', () => {
     const open = Array.from({ length: 40 }, (_, i): Row => [i, i, NEVER, push(`${i}`)])
     assert.equal(verify(...open, [50, 50, 51, pop, 'an item that nobody pushed']), 'undecided')
   })

@@ -7,7 +7,7 @@ const DATAGRAMS_OF_WRITE_MAX = 30
 
 describe('a single coordination call on the fast path of an idle ring', () => {
   for (const nodes of [3, 5, 9]) {
-    it(`takes the same small number of network delays from each of ${nodes} nodes`, async () => {
+    it(`takes the same small number of network hops from any node of a ${nodes}-node cluster`, async () => {
       const { costs, datagramsOfWrite } = await countMessageDelays(nodes)
       for (const call of CALLS) {
         const delays = costs[call].map(cost => cost.delays)

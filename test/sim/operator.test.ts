@@ -18,8 +18,8 @@ const STORAGE_HISTORIES = 6
 /** The seeds of past faults need ordered reports to repeat their histories. */
 const ORDERED = { usesDirectReports: false }
 
-describe('replicas under the actions of a simulated operator', () => {
-  it('lose writes only in the permitted cases, and recover automatically', () => {
+describe('replicas in a simulation of operator actions and faults', () => {
+  it('lose writes only where their guarantees allow it, and recover automatically', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.operator)
     for (const seed of SEEDS) assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
     const sights = [
@@ -57,19 +57,19 @@ describe('replicas under the actions of a simulated operator', () => {
       assert.equal((await runOnSickDisks(seed)).fault, undefined)
   })
 
-  it('let the node with the healthy disk keep its vote, even when its report is late', async () => {
+  it('let the node with the healthy disk keep its vote, even if it reports its status late', async () => {
     assert.equal((await runOnSickDisks(10_958)).fault, undefined)
   })
 
-  it('report exactly the lost writes after rare takeover sequences', () => {
+  it('report exactly which writes were lost after rare sequences of failovers', () => {
     for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed, { plan: ORDERED }).fault, undefined)
   })
 
-  it('report a lost write when both sides of a partition have started equal terms', () => {
+  it('report a lost write when both sides of a partition have started terms with the same number', () => {
     assert.equal(runOperatorHistory(5773, { plan: { setup: 'both sides', ...ORDERED } }).fault, undefined)
   })
 
-  it('recover when the ring breaks during a takeover or a departure', async () => {
+  it('recover when the ring breaks during a failover, or while a replica leaves', async () => {
     for (const seed of [58_157, 83_856]) assert.equal((await runOnStorage(seed, { plan: ORDERED })).fault, undefined)
   })
 

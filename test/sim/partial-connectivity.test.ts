@@ -66,7 +66,7 @@ for (const [name, network] of [
       }
     })
 
-    it('drops the one node that receives from few others, and not the nodes that it cannot hear', () => {
+    it('drops a node that receives from few peers, rather than the peers that it cannot hear', () => {
       const seen = watch(
         { nodes: 5, ...network },
         [2, 3, 5].map(from => [from, 1]),
@@ -87,7 +87,7 @@ for (const [name, network] of [
       assert.deepEqual(largestRing(seen), [2, 3, 4])
     })
 
-    it('readmits the dropped node when the other node of the disconnected pair is gone', () => {
+    it('readmits a dropped node once the peer that it could not reach is gone', () => {
       const dies: ScheduledFault = { atMs: 4 * ROUND_MS, fault: { kind: 'crash', host: 1, forMs: 1e6 } }
       assert.deepEqual(watch({ nodes: 4, ...network }, both(2, 3), [dies]).rings.get(3), [1, 3, 4])
     })
@@ -114,7 +114,7 @@ describe('a node whose cable is reconnected just before the consensus timeout', 
 })
 
 describe('a knet link that flaps', () => {
-  it('stops disrupting the other nodes after the second outage, whether or not that exceeds the timeouts', () => {
+  it('stops disrupting the other nodes after its second outage, even if outages exceed the timeouts', () => {
     for (const forMs of [5000, 9000]) {
       const everyMs = forMs + 1500
       const flaps = Array.from(

@@ -24,11 +24,11 @@ describe('the primary component under dynamic voting', () => {
     assert(searchAttempts(3, 4).cases > 1000)
   })
 
-  it('loses no write in a sample of all fault sequences', () => {
+  it('loses no write under a sample of the possible fault sequences', () => {
     for (let i = 0; i < SEQUENCES.length; i += 463) runSequence(SEQUENCES[i]!, i)
   })
 
-  it('loses no write after a change of port, whatever happens to the state directories', async () => {
+  it('loses no write after a change of port number, whatever happens to the state directories', async () => {
     const shrunk = ['partition 12|34', 'partition 1|234']
     await runFolderSequence(['port 123'], 1)
     await runFolderSequence(['unreadable 123'], 1)
@@ -40,7 +40,7 @@ describe('the primary component under dynamic voting', () => {
     for (let seed = 0; seed < 10; seed++) runFirstStart(seed)
   })
 
-  it('keeps the older of two histories, no matter when their replicas join', () => {
+  it('keeps the older of two histories that were created separately, no matter when their replicas join', () => {
     for (const seed of [1, 2, 3, 6, 36, 47, 110, 351, 547, 1120]) runEmptiedStart(seed)
     for (const seed of [106, 123, 197]) runLateMerge(seed)
   })
@@ -83,14 +83,14 @@ describe('the primary component under dynamic voting', () => {
     assert.equal(cluster.partition('12345').serving(), '12345')
   })
 
-  it('does not reuse the decision from the previous ring', () => {
+  it("accepts no writes in a new ring on the basis of the previous ring's vote", () => {
     const cluster = started('123')
     cluster.stalledGroups = [0]
     cluster.isChecked = false
     assert.equal(cluster.partition('12|3').serving(), '')
   })
 
-  it('does not count a node with a new disk, which never outranks a part of the existing cluster', () => {
+  it('does not count the vote of a node with a new disk', () => {
     const cluster = started('123')
     assert.equal(cluster.partition('12|3').serving(), '12')
     cluster.replaceDisks(2).partition('1|2|3').settle()
@@ -114,7 +114,7 @@ describe('the primary component under dynamic voting', () => {
     assert.equal(cluster.serving(8), '123')
   })
 
-  it('continues after a forced recovery, which a returning node accepts', () => {
+  it('resumes after a forced recovery, and a node that returns later accepts the recovered state', () => {
     const cluster = started('123').kill(1).kill(2).partition('3').settle()
     for (const { replica } of cluster.nodes.get(3)!.logs) assert(replica.forceRecovery())
     assert.equal(cluster.serving(), '3')
@@ -142,7 +142,7 @@ describe('the primary component under dynamic voting', () => {
     assert.equal(cluster.settle(4).kill(4).partition().serving(4), '123')
   })
 
-  it('takes effect when the feature level is raised, even in the middle of a term', () => {
+  it('is enforced as soon as an upgrade enables it (by raising the feature level), even within a term', () => {
     const cluster = started('123', { maxLevel: V0_2_LEVEL })
     cluster.isChecked = false
     assert.equal(cluster.partition('12|3').serving(), '12|3')
@@ -164,7 +164,7 @@ describe('the primary component under dynamic voting', () => {
     }
   })
 
-  it('keeps its writes when an idle node that has the setting turned off returns', () => {
+  it('keeps its writes when an idle node that has dynamic voting turned off returns', () => {
     const cluster = new PrimaryCluster('3', { hasKey: false }).settle().start(1).start(2).partition('123').settle(4)
     const log = cluster.partition('12|3').settle(4).nodes.get(1)!.logs[0]!
     log.replica.submit(Buffer.from('kept'), () => {}, assert.ifError)

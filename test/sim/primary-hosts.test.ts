@@ -56,7 +56,7 @@ function merged(cluster: PrimaryCluster): string {
   return wordsOf(cluster)
 }
 
-describe('a merge of separately created primary components', () => {
+describe('a merge of two separately created clusters (primary components)', () => {
   it('prefers three old, idle nodes to a new, busy one', () => {
     assert.equal(merged(addNew(oldCluster('234'), '1')), 'old')
   })
@@ -69,7 +69,7 @@ describe('a merge of separately created primary components', () => {
     assert.equal(merged(addNew(oldCluster('123', 1, false), '4', 1)), 'new')
   })
 
-  it('counts the running time before a power cut towards the age of a primary', () => {
+  it('counts the uptime before a power cut when it decides which cluster is older', () => {
     const cluster = oldCluster('23')
     cluster
       .kill(2)
@@ -82,14 +82,14 @@ describe('a merge of separately created primary components', () => {
     assert.match(merged(cluster.start(2).start(3)), /^old$/)
   })
 
-  it('waits for a quorum of the older primary, and erases nothing', () => {
+  it('waits for a quorum of the older cluster, and erases nothing meanwhile', () => {
     const cluster = addNew(oldCluster('123').kill(1).kill(2), '4')
     assert.equal(cluster.partition('34').serving(4), '')
     assert.deepEqual(cluster.nodes.get(4)!.voting.missing, [1, 2])
     assert.equal(merged(cluster.start(1)), 'old')
   })
 
-  it('replaces the logs of the losing side even if they join, or restart, before those of the winner', () => {
+  it("replaces the losing side's logs even if its replicas start before those of the winner", () => {
     const cluster = addNew(oldCluster('23'), '1')
     cluster.kill(2).kill(3).start(2, true, [0]).start(3, true, [0]).partition('123').settle(4)
     assert.equal(write(cluster, 1, 'newer'), 0)
@@ -107,14 +107,14 @@ describe('a merge of separately created primary components', () => {
     assert.deepEqual(cluster.nodes.get(1)!.logs[0]!.replica.established, [])
   })
 
-  it('keeps the log of the winner when the two logs meet before the nodes have voted', () => {
+  it("keeps the winning side's log even if the two logs meet before the nodes have voted", () => {
     const cluster = addNew(oldCluster('23'), '1')
     cluster.kill(2).kill(3).start(2, true, []).start(3, true, []).partition('123').settle(4)
     cluster.join(2, [1, 2]).join(3, [1, 2]).settle(8).join(2, [0]).join(3, [0])
     assert.equal(merged(cluster), 'old')
   })
 
-  it('refuses a forced recovery on a node whose data it would replace', () => {
+  it('refuses a forced recovery on a node of the losing side, whose data it would replace', () => {
     const cluster = addNew(oldCluster('123').kill(1).kill(2), '45').partition('345').settle(4)
     for (const { replica } of cluster.nodes.get(4)!.logs) replica.forceRecovery()
     assert.equal(cluster.serving(4), '')
@@ -126,7 +126,7 @@ describe('a merge of separately created primary components', () => {
     assert.equal(merged(cluster.kill(3)), 'new')
   })
 
-  it('sends no data to an empty losing node until that node has stored the decision', () => {
+  it('sends no data to an empty losing node until that node has stored which side won', () => {
     const cluster = addNew(oldCluster('3', 1, false), '12')
     const disks = cluster.disks.get(3)!
     disks.fault = 'hung'
@@ -137,7 +137,7 @@ describe('a merge of separately created primary components', () => {
     assert.equal(merged(cluster.restart(3)), 'new newer')
   })
 
-  it('prefers an upgraded log to a longer one whose node lost the merge under release 0.3.0', () => {
+  it('replaces the log of a node that had already lost the merge under release 0.3.0', () => {
     for (const isLate of [false, true]) {
       const cluster = oldCluster('23')
       cluster.maxLevel = V0_3_LEVEL
@@ -154,7 +154,7 @@ describe('a merge of separately created primary components', () => {
     }
   })
 
-  it('marks a log as belonging to the winner only once that log is stored', () => {
+  it("marks a log as belonging to the winner only once the winner's data is on that disk", () => {
     const cluster = addNew(oldCluster('23'), '1')
     const disks = cluster.disks.get(1)!
     const before = [...disks.labels]
@@ -164,8 +164,8 @@ describe('a merge of separately created primary components', () => {
   })
 })
 
-describe('under dynamic voting, disks that are moved or cloned to new addresses', () => {
-  it('can vote once a primary component has recorded them', () => {
+describe('under dynamic voting, nodes whose disks were moved or cloned to new addresses', () => {
+  it('can vote once a primary component has recorded their new addresses', () => {
     const cluster = oldCluster('123').move([[3, 5]])
     assert.equal(cluster.partition('1|25').settle(4).nodes.get(2)!.voting.isPrimary(), false)
     assert.equal(merged(cluster), 'old')
@@ -182,7 +182,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     }
   })
 
-  it('can vote again at the old address if no primary component has admitted them elsewhere', () => {
+  it('can vote again at their old addresses if no primary component has accepted the new ones', () => {
     const cluster = oldCluster('123')
       .kill(1)
       .move([[3, 5]])
@@ -207,7 +207,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.deepEqual(cluster.nodes.get(3)!.logs[0]!.replica.blockingReason?.nodes, [1, 2])
   })
 
-  it('report the absent member whose node id one of them has taken', () => {
+  it("report which member is missing, even if one of them now has that member's node id", () => {
     const cluster = oldCluster('12')
       .stop(2)
       .settle(4)
@@ -218,11 +218,11 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.match(cluster.nodes.get(1)!.logs[0]!.replica.blockingReason!.text, /the host that was node 1,/)
   })
 
-  it('can vote if they are still in their own host, even if one of them alone is a quorum', () => {
+  it('can vote if only the address has changed, not the hardware, even if one node alone is a quorum', () => {
     for (const nodes of ['1', '12']) assert.equal(merged(oldCluster(nodes).move([[1, 5]])), 'old')
   })
 
-  it('do not replace an original that can be the primary alone, until a forced recovery', () => {
+  it('do not replace an original node that can be the primary alone, until a forced recovery', () => {
     assert.equal(oldCluster('1').clone(1, 5).start(5).partition('1|5').serving(4), '1')
     const cluster = oldCluster('12').partition('12').clone(1, 5).partition('12').settle(4)
     assert.equal(cluster.start(5).partition('1|25').serving(4), '1')
@@ -231,7 +231,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.equal(merged(cluster.settle(4)), 'old')
   })
 
-  it('do not count as moved a second time while their MAC address is unknown', () => {
+  it('are not mistaken for having moved again while their MAC address is unknown', () => {
     const cluster = oldCluster('12').clone(1, 5).partition('12').settle(4).partition('1|2').settle(4)
     const disks = cluster.disks.get(2)!
     const { hardware } = disks
@@ -248,7 +248,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.equal(cluster.settle(4).nodes.get(4)!.voting.isPrimary(), false)
   })
 
-  it('can vote once a late network interface shows that they are in their own host', () => {
+  it('can vote once a network interface that comes up late shows that the hardware is unchanged', () => {
     const cluster = oldCluster('1')
     const disks = cluster.disks.get(1)!
     const { hardware } = disks
@@ -264,7 +264,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.equal(merged(cluster), 'old')
   })
 
-  it('are recorded after a voter change that began before they moved', () => {
+  it('have their new addresses recorded even if a voter change began before they moved', () => {
     for (const seed of [2019, 4810]) runHostChanges(seed)
   })
 
@@ -279,7 +279,7 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.equal(cluster.nodes.get(2)!.logs[0]!.replica.blockingReason?.nodes.includes(1), true)
   })
 
-  it('do not replace an original that they have shared a ring with', () => {
+  it('do not replace an original that they were cloned from and have shared a ring with', () => {
     const cluster = withSameHardware(oldCluster('1').clone(1, 5)).start(5)
     assert.equal(merged(cluster), 'old')
     assert.equal(cluster.stop(5).start(5).partition('1|5').serving(4), '1')
@@ -287,14 +287,14 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
     assert.equal(cluster.partition('1|25').serving(4), '1')
   })
 
-  it('lose the merge with the original, if they formed a primary component on their own', () => {
+  it('lose a merge with the original cluster if they formed a primary component on their own', () => {
     const cluster = withSameHardware(oldCluster('1').clone(1, 5)).start(2).partition('12').settle().age(MINUTE_MS)
     write(cluster, 1, 'old2')
     assert.equal(write(cluster.start(5).partition('12|5').settle(), 5, 'new', 40), 80)
     assert.equal(merged(cluster), 'old old2')
   })
 
-  it('keep their state when a node that the primary component had left behind returns', () => {
+  it('keep their state when a stale node, which the primary component had left behind, returns', () => {
     const cluster = oldCluster('123').partition('12|3').settle()
     const { details } = cluster.disks.get(3)!
     cluster.disks.get(3)!.details = { ...details, profile: { ...details.profile!, ageMs: 2 * MINUTE_MS } }
@@ -310,6 +310,6 @@ describe('under dynamic voting, disks that are moved or cloned to new addresses'
   })
 })
 
-it('a primary component stays safe and available in a sample of random host changes', () => {
+it('the primary component stays safe and available when hosts are randomly added, cloned or moved', () => {
   for (let seed = 0; seed < 10; seed++) runHostChanges(seed)
 })

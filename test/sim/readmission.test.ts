@@ -33,7 +33,7 @@ describe('the readmission of a failed node to the ring', () => {
     )
   })
 
-  it('forgets earlier failures once the node has been a member for a minute', () => {
+  it('is no longer delayed by earlier failures once the node has been a member for a minute', () => {
     const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 2, 80_000), 95_000)
     assertBetween(timesOf(seen, 'joined', 3)[1], 90_000, 90_400)
   })
@@ -53,7 +53,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('brings back all nodes of its partition together, whichever of them qualifies first', () => {
+  it('brings back all nodes of its partition in one step, even if their links recover at different times', () => {
     for (let seed = 1; seed <= 4; seed++)
       for (const late of [1, 4]) {
         const cuts = [partition([0, 2, 3], [1, 4], 11_500), partition([0, 2, 3], [late], 12_800)]
@@ -64,7 +64,7 @@ describe('the readmission of a failed node to the ring', () => {
       }
   })
 
-  it('lets the node keep quorum after a pause, as a C daemon does, unless readmission is delayed', () => {
+  it('lets a paused node keep quorum, as with the C daemon, unless remove_slow_nodes is on', () => {
     const seen = watch({ nodes: 3, links: 1 }, [pause(2, 12_000)], 14_500)
     assert.deepEqual([timesOf(seen, 'joined', 3).length, seen.lostQuorum], [1, []])
     const slow = watch({ nodes: 3, links: 1, totem: { removesSlowNodes: true } }, [pause(2, 12_000)], 12_400)
@@ -80,7 +80,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('stalls the ring only once if each restart comes after the token timeout', () => {
+  it('stalls the ring only once if the node keeps restarting, each time after the token timeout', () => {
     for (const host of [1, 2]) {
       const seen = watch({ nodes: 3, links: 1 }, repeat(powerOff(host, 4500), 3, 5500), 17_000)
       assert.deepEqual(timesOf(seen, 'joined', host + 1), [])
@@ -95,7 +95,7 @@ describe('the readmission of a failed node to the ring', () => {
     assertBetween(backMs(4500), 4500 + TOKEN_MS / 2, 7500)
   })
 
-  it('causes no other removal and no timeout if only some members remember the last failure', () => {
+  it("disturbs no other node even if only some members remember the node's last failure", () => {
     // Only a few seeds have a member in COMMIT when the other one rejects the node.
     for (let seed = 1; seed <= 12; seed++)
       for (const downMs of [1000, 4500]) {
@@ -115,12 +115,12 @@ describe('the readmission of a failed node to the ring', () => {
     assert.deepEqual([seen.lostQuorum, seen.rings.get(1), seen.changes], [[], [1, 2, 3, 4], 3])
   })
 
-  it('takes less than a second once its path to one peer is restored', () => {
+  it("takes less than a second after the node's broken path to a peer is restored", () => {
     for (const forMs of [10_000, 11_000])
       assertBetween(watch({ nodes: 3 }, [cut(1, 2, forMs)], 14_000).lastChangeMs, forMs, forMs + 800)
   })
 
-  it('takes less than three ping intervals once its path to one knet peer is restored', () => {
+  it("takes less than three knet ping intervals after the node's broken path to a peer is restored", () => {
     for (const seed of [4, 6]) {
       const forMs = 14_000 + seed * 310
       const seen = watch({ nodes: 3, links: 1, seed, gapMs: 300 }, [partition([1], [2], forMs)], 20_000)
@@ -128,7 +128,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('happens despite pauses that are too short to remove a member', () => {
+  it('still happens if the node has pauses that are too short to get a member removed', () => {
     const seen = watch({ nodes: 3, links: 1 }, [...OFFENDER, ...repeat(pause(2, 2000), 2, 8000, 54_000)], 66_000)
     assertBetween(timesOf(seen, 'joined', 3).at(-1), 57_000, 62_000)
   })
@@ -170,7 +170,7 @@ describe('the readmission of a failed node to the ring', () => {
     assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
   })
 
-  it('is withheld while it cannot reach one peer, so that it disrupts the ring no more than a crash', () => {
+  it('is withheld while the node cannot reach one peer, so that the ring suffers no more than from a crash', () => {
     for (const host of [0, 1, 2]) {
       const seen = watch({ nodes: 3, links: 1 }, [cut(host, (host + 1) % 3)], 25_000)
       assert.equal(seen.changes, 1)
@@ -178,14 +178,14 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it('is withheld from one node of each of two broken paths, which are removed in the same round', () => {
+  it('is withheld from both nodes if two broken paths get two nodes removed in the same round', () => {
     for (let seed = 1; seed <= 6; seed++) {
       const seen = watch({ nodes: 5, seed }, [cut(0, 1), cut(2, 3), cut(3, 2)], 12_000)
       assert.equal(seen.rings.get(5)?.length, 3, `seed ${seed}`)
     }
   })
 
-  it('does not stall the ring again after two nodes excluded for broken paths have merged', () => {
+  it('does not stall the ring again after two nodes with broken paths have formed a ring of their own', () => {
     for (const pauseAtMs of [10_400, 10_700]) {
       const faults = [cut(0, 1), cut(2, 3), cut(3, 2), at(pauseAtMs, pause(1, 150))]
       const rings = eventsOf(watch({ nodes: 5, gapMs: 1000 }, faults, 21_000), 'membershipFormed')
@@ -193,7 +193,7 @@ describe('the readmission of a failed node to the ring', () => {
     }
   })
 
-  it("does not delay the node's loss of quorum if it loses its peers one after the other", () => {
+  it("does not delay that node's own loss of quorum if it loses its peers one after the other", () => {
     const seen = watch({ nodes: 3 }, [cut(0, 1), cut(1, 0), at(6500, cut(2, 1)), at(6500, cut(1, 2))], 13_000)
     assert.equal(eventsOf(seen, 'yields')[0]?.nodeId, 2)
     const removedMs = timesOf(seen, 'left', 2)[0]!

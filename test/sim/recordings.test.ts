@@ -23,8 +23,8 @@ function passes(seed: number, traces: readonly Recording[]): void {
   assert.equal(violationsOf(verdicts).length, 0, `seed ${seed}: ${report(verdicts).join('\n')}`)
 }
 
-describe('recordings of simulated runs', () => {
-  it('pass the protocol checks, even if one or two nodes have no recording, as with the C daemon', () => {
+describe('protocol event recordings of simulated runs', () => {
+  it('pass the protocol checks even if one or two nodes, like C daemons, record nothing', () => {
     let delivered = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
       const scenario = generateScenario(seed, { nodes: [3, 6], faults: RECORDABLE })
@@ -82,7 +82,7 @@ function changed(node: SimNode, change: Partial<SimNode>): SimNode {
   })
 }
 
-describe('the check of recordings detects a broken node', () => {
+describe('the checker of protocol event recordings detects a faulty node', () => {
   it('that corrupts message bytes (B5)', () => {
     const [inRun, shown] = found({ engine: 'ring', faults: [] }, real => (config, services) => {
       const node = real(config, services)
@@ -108,7 +108,7 @@ describe('the check of recordings detects a broken node', () => {
     assert.ok(shown.includes('C3'), shown.join())
   })
 
-  it('that withholds packets from a node that moved with it to the next ring (D6 or D2)', () => {
+  it('that withholds messages from a peer that moves with it to the next ring (D6 or D2)', () => {
     const [inRun, shown] = found({ faults: ['loss', 'partition'] }, real => (config, services) => {
       const wire = createGeneration3()
       const { readToken } = wire

@@ -140,7 +140,7 @@ function foundWithCopies(age: number): string | undefined {
   }
 }
 
-describe('the simulator detects replicas', () => {
+describe("the simulator's checks detect faulty replicas", () => {
   it('when one of them misses messages (R1)', () => {
     const found = foundBroken(scenario => {
       const real = factoryFor(scenario)

@@ -51,7 +51,7 @@ function lost(ring: number, loss = 1): Fault & { readonly kind: 'link' } {
 }
 
 for (const mode of ['passive', 'active'] as const) {
-  describe(`one of two redundant rings (${mode})`, () => {
+  describe(`one of two redundant rings in ${mode} mode`, () => {
     it('can fail without a membership change, and every node marks it FAULTY and then recovered', () => {
       for (const ring of [0, 1]) {
         const { changes, verdicts } = underFaults(mode, [lost(ring)])
@@ -63,7 +63,7 @@ for (const mode of ['passive', 'active'] as const) {
       }
     })
 
-    it('can fail in one direction on one node', () => {
+    it('can fail in one direction on one node without a membership change', () => {
       for (const ends of [{ senders: [1] }, { receivers: [1] }]) {
         assert.equal(underFaults(mode, [{ ...lost(1), ...ends }]).changes, 0)
       }
@@ -73,12 +73,12 @@ for (const mode of ['passive', 'active'] as const) {
       assert.deepEqual(underFaults(mode, [lost(0, 0.03)]), { changes: 0, verdicts: [] })
     })
 
-    it('can fail after the other ring has recovered', () => {
+    it('can fail after the other ring has recovered, without a membership change', () => {
       assert.equal(underFaults(mode, [lost(0), lost(1), lost(0)], FAULT_MS + 1000).changes, 0)
     })
   })
 
-  describe(`both redundant rings (${mode})`, () => {
+  describe(`two redundant rings in ${mode} mode`, () => {
     it('partition the cluster when they fail together, and merge it when they recover', () => {
       assert.ok(underFaults(mode, [lost(0), lost(1)]).changes >= NODES)
     })
@@ -86,11 +86,11 @@ for (const mode of ['passive', 'active'] as const) {
 }
 
 describe('clusters on two redundant rings', () => {
-  it('keep their membership while one ring works, seeds 1 to 3', () => {
+  it('keep their membership as long as one ring works (seeds 1 to 3)', () => {
     runSeeds(1, 3, { transport: 'rings', nodes: [2, 6], faults: ['link'] })
   })
 
-  it('keep every protocol guarantee under all faults, seeds 1 to 6', () => {
+  it('keep every protocol guarantee under all kinds of faults (seeds 1 to 6)', () => {
     runSeeds(1, 6, { transport: 'rings', nodes: [2, 6] })
   })
 })

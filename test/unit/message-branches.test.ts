@@ -28,7 +28,7 @@ const EXCEPTIONS = [
 const isBranch = (line: string) => BRANCHES.some(pattern => pattern.test(line))
 
 describe('source lines that branch on the text of an error message', () => {
-  it('are detected by the source scan', () => {
+  it('are detected by the lint check that looks for them', () => {
     for (const line of [
       "if (error.message.startsWith('there is no call')) return",
       'return error.message === MARK_LOST',

@@ -24,15 +24,15 @@ function assertContains(all: ReadonlySet<string>, lines: ReadonlySet<string>, me
 }
 
 describe('the public API', () => {
-  it('still contains every recorded declaration', () => {
+  it('still contains every declaration in the checked-in API snapshot', () => {
     assertContains(declared, stored, `Removed or changed. If no user's code can break, delete these from ${LIST}:`)
   })
 
-  it('contains no declaration that is not recorded', () => {
+  it('contains no declaration that is missing from the checked-in API snapshot', () => {
     assertContains(stored, declared, 'New in the public API. Run: UPDATE_PUBLIC_API=1 npm run t -- public-api')
   })
 
-  it('has a file for every recorded executable', () => {
+  it('has a file for every executable in the checked-in API snapshot', () => {
     const programs = [...stored].filter(line => line.startsWith('bin/'))
     assert.deepEqual(
       programs.filter(program => !existsSync(join(ROOT, program))),

@@ -89,7 +89,7 @@ describe('memory-only embedded nodes', { timeout: 280_000 }, () => {
     assert.deepEqual(warnings, [])
   })
 
-  it('serve a previously unused service with a majority, and name the node that a deploy must wait for', async t => {
+  it('serve a new queue with one of three nodes down, and report that no other node may stop yet', async t => {
     const { startAll } = await site(t, 3)
     const [one, two] = await startAll({ memoryOnly: true })
     await two!.close()
@@ -160,7 +160,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     assert.deepEqual(warnings, [])
   })
 
-  it('refuse calls and name the disk while it hangs at startup, and serve calls once it works', async t => {
+  it('refuse calls with an error that names the disk if it hangs at startup, and serve them once it works', async t => {
     const { start, stateDir, warnings } = await site(t, 1)
     await (await start(1, { stateDir })).close()
     const { open } = ReplicaDirectory
@@ -206,7 +206,7 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
   })
 })
 
-describe('embedded nodes that are replaced one by one with empty directories', { timeout: 280_000 }, () => {
+describe('embedded nodes that are restarted one by one with empty state directories', { timeout: 280_000 }, () => {
   for (const count of [2, 3]) {
     it(`keep the state of all services and of a durable replica, with ${count} voters`, async t => {
       const { start, stateDir } = await site(t, count)
@@ -240,14 +240,14 @@ describe('embedded nodes that are replaced one by one with empty directories', {
   }
 })
 
-describe('with "shared_state: follow", one of two nodes continues alone', {
+describe('with "shared_state: follow", the survivor of two nodes', {
   concurrency: true,
   timeout: 280_000,
 }, () => {
   const QUORUMS = {
-    'without a provider': {},
-    'with two_node': { provider: 'corosync_votequorum', two_node: 1 },
-    'with YKD': { provider: 'corosync_ykd' },
+    'continues alone without a quorum provider': {},
+    'continues alone with the two_node option of votequorum': { provider: 'corosync_votequorum', two_node: 1 },
+    'continues alone with the YKD quorum provider': { provider: 'corosync_ykd' },
   }
   for (const [title, quorum] of Object.entries(QUORUMS)) {
     it(title, async t => {
@@ -266,7 +266,7 @@ describe('with "shared_state: follow", one of two nodes continues alone', {
     })
   }
 
-  it('unless it was paused while the other one wrote', async t => {
+  it('refuses to continue alone if it was paused while the other node wrote', async t => {
     const { optionsOf, start } = await site(t, 2, 0, { quorum: { shared_state: 'follow' } })
     const more = { memoryOnly: true, handOverMs: 0 }
     const two = new Child(process.execPath, [

@@ -8,7 +8,7 @@ const REPLACED = 'a replaced host returns'
 
 const TABLE: readonly (readonly [words: string, script: string, change: Change])[] = [
   ['the node list in the start options overrides the stored node list', GROWN, force('stored-list-wins', false)],
-  ['an adopted node list is not written to disk', GROWN, skip('store-adopted-list')],
+  ['a node list received from a peer is not written to disk', GROWN, skip('store-adopted-list')],
   [
     'a node is dropped from the node list while it is still a voter',
     'one of two nodes is removed while a service lags',
@@ -31,7 +31,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change])
   ],
   [
     "a node's removal is completed although the node list has changed meanwhile",
-    'a leaving node is added again before it is dropped',
+    'a node is added again before its removal is complete',
     skip('drop-from-reviewed-list'),
   ],
   [
@@ -41,7 +41,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change])
   ],
   [
     'a node with an outdated node list excludes a new member',
-    'a node is added while a member is behind',
+    'a node is added while a member lags behind',
     rewrite(
       'only-current-list-excludes',
       'this.#isCatchingUp = false; this.#sendExclusion(source, hello.nodeId, true)',
@@ -61,7 +61,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change])
   ],
   [
     'a node list from before a forced recovery overrides the recovered one',
-    'nodes with later changes return after a forced recovery',
+    'nodes with a newer node list return after a forced recovery',
     set('recovered-list-wins', '0'),
   ],
 ]

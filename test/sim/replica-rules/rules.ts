@@ -52,7 +52,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     change: force('sure-replica', true),
   },
   {
-    words: 'the only copy of a new state is not trusted to be up to date',
+    words: 'the only copy of a newly created state is not trusted to be up to date',
     shown: 'the other replicas restart before they have received the initial state',
     change: force('only-copy-is-sure', false),
   },
@@ -67,12 +67,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     change: force('new-state-needs-voters', false),
   },
   {
-    words: 'a replica keeps a state that it created, although no other replica knows of it',
+    words: 'a replica keeps an initial state that it created, although no other replica knows of it',
     shown: 'the creator of the initial state is partitioned before any peer learns of it',
     change: force('new-state-must-be-known', true),
   },
   {
-    words: 'replicas that witnessed the creation of the state are not counted as voters',
+    words: 'replicas that were present when the initial state was created are not counted as voters',
     shown: 'the creator of the initial state is partitioned during the state transfer',
     change: skip('saw-beginning-counts'),
   },
@@ -163,12 +163,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     change: force('move-directory-in-two-steps', false),
   },
   {
-    words: 'the second step of a state directory replacement does not wait for the first',
+    words: "the two steps that register a voter's new state directory are allowed to overlap",
     shown: 'a voter starts with an empty state directory, and later with its old one',
     change: force('one-directory-change-at-a-time', false),
   },
   {
-    words: 'a replica takes part in a term before it has persisted its promise',
+    words: 'a replica takes part in an election term before it has persisted that term',
     shown: 'a ring number is reused because a slow disk did not store it',
     change: unfiltered('promise-on-disk'),
   },
@@ -196,7 +196,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     change: set('founder-holds-state', 'answers'),
   },
   {
-    words: 'a newly joined replica follows any term that starts from its own log position',
+    words: 'a newly joined replica accepts any term, even an invalid one, that starts at its own log position',
     shown: 'a replica joins a running term and receives a second start message for it',
     change: force('late-follower-was-member', true),
   },

@@ -33,16 +33,16 @@ export function sealedCaptures(): SealedCapture[] {
       .map(({ frame, payload }) => ({ frame, bytes: new Uint8Array(payload) }))
   const aes256 = { cipher: 'aes256', hash: 'sha256' }
   return [
-    { name: 'aes256, sha256', ...aes256, key: testKey(128), packets: packets('knet-aes256-sha256-2n') },
+    { name: 'aes256 with sha256', ...aes256, key: testKey(128), packets: packets('knet-aes256-sha256-2n') },
     {
-      name: 'aes192, sha512, one node of each model',
+      name: 'aes192 with sha512, from different crypto libraries',
       cipher: 'aes192',
       hash: 'sha512',
       key: testKey(200),
       packets: packets('knet-aes192-sha512-mixed-models-2n'),
     },
     ...([128, 200] as const).map(bytes => ({
-      name: `keys that change, key of ${bytes} bytes`,
+      name: `with a ${bytes}-byte key during a key rotation`,
       ...aes256,
       key: testKey(bytes),
       packets: packets('knet-rekey-2n', frame => keyOfRekeying(frame) === bytes),

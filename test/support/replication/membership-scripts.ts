@@ -101,7 +101,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node is added while a member is behind': {
+  'a node is added while a member lags behind': {
     *play(administrator, [one, two, three, four, five]) {
       const { cluster, operator } = administrator
       yield* expectResult(administrator, one, add(five, false))
@@ -149,7 +149,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a leaving node is added again before it is dropped': {
+  'a node is added again before its removal is complete': {
     plan: { services: ['maps', 'locks'] },
     *play(administrator, [one, two, three]) {
       yield* expectResult(administrator, one, remove(three))
@@ -192,7 +192,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'nodes with later changes return after a forced recovery': {
+  'nodes with a newer node list return after a forced recovery': {
     *play(administrator, [one, two, three, four, five]) {
       const { cluster, operator } = administrator
       const { checker } = operator.cluster

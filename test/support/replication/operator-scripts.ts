@@ -106,12 +106,12 @@ const lyingDisk: DiskFactory = prng => {
 export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   // Feature levels.
 
-  'an upgrade is held back, rolled back and then finalized': {
+  'an upgrade is deferred, rolled back and then finalized': {
     plan: { ...DURABLE, load: 0.1 },
     startsNodes: true,
     play: levels.holdAndFinalize,
   },
-  'a node is downgraded after the feature level has risen': {
+  'a node is downgraded after the cluster has enabled a newer protocol version': {
     plan: DURABLE,
     startsNodes: true,
     play: levels.lateRollback,
@@ -209,7 +209,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a voter is partitioned, and meets one that has restarted': {
+  'a partitioned voter meets a voter that has restarted': {
     plan: MEMORY,
     *play(operator, [one, two, three]) {
       split(operator, three)
@@ -279,7 +279,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a force-recovered replica joins peers that already run a term': {
+  'a force-recovered replica joins peers that have already elected a leader': {
     plan: { ...DURABLE, ...DAEMONS },
     *play(operator, [one, two, three]) {
       const { cluster } = operator
@@ -327,7 +327,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     play: operations.rollOntoNewDisks,
   },
 
-  'a ring change cancels a takeover, and the other voter gets a new disk': {
+  'a ring change cancels a failover to one of two voters, and the other gets a new disk': {
     plan: { ...DEVICE, ...DAEMONS, nodes: THREE },
     startsNodes: true,
     *play(operator, nodes) {
@@ -337,7 +337,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the ring changes during a takeover, and the other voter gets a new disk': {
+  'the ring changes during a failover to one of two voters, and the other gets a new disk': {
     plan: { ...WITH_NON_VOTER, ...DAEMONS },
     play: newDiskDuringTakeover,
   },
@@ -551,7 +551,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the side of a partition that has written joins a running term of the other side': {
+  'the side of a partition that has written rejoins after the other side has elected a leader': {
     plan: { ...BOTH_SIDES, ...DAEMONS },
     startsNodes: true,
     *play(operator, [one, two]) {
@@ -625,7 +625,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node shuts down while a ring change cancels its takeover': {
+  'a node shuts down while a ring change cancels a failover to it': {
     plan: { ...DEVICE, ...DAEMONS, onDisk: [] },
     *play(operator, [one, two]) {
       const { cluster } = operator
@@ -642,7 +642,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a stale replica joins during a takeover': {
+  'a stale replica joins during a failover': {
     plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
     *play(operator, [one, two, three]) {
       const { cluster } = operator
@@ -669,7 +669,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     play: pausedVoters,
   },
 
-  'a node fails while the other one is busy': { plan: DEVICE, play: busySurvivor },
+  'one of two nodes fails while the other is busy': { plan: DEVICE, play: busySurvivor },
 
   'a node detects its own pause before the ring changes': {
     plan: DEVICE,
@@ -719,19 +719,25 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...WITH_NON_VOTER, ...DAEMONS },
     play: restartBesideOldTerm,
   },
-  'a write follows a takeover that was never stored': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
-  'a write precedes a takeover that was never stored': { plan: WITH_NON_VOTER, play: forgottenTakeover('before') },
-  'a takeover that was never stored lacks a write': { plan: WITH_NON_VOTER, play: forgottenTakeover('partitioned') },
+  'a write follows a failover that never reached the disk': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
+  'a write precedes a failover that never reached the disk': {
+    plan: WITH_NON_VOTER,
+    play: forgottenTakeover('before'),
+  },
+  'a failover never reaches the disk, and its log lacks a write': {
+    plan: WITH_NON_VOTER,
+    play: forgottenTakeover('partitioned'),
+  },
 
-  'the ring changes during a takeover by the voter': {
+  'the ring changes during a failover that a voter has started': {
     plan: { ...WITH_NON_VOTER, onDisk: [] },
     play: ringEnd.takeoverLateOnVoter,
   },
-  'the ring changes during a takeover by the non-voter': {
+  'the ring changes during a failover that a non-voter has started': {
     plan: { ...WITH_NON_VOTER, onDisk: [] },
     play: ringEnd.takeoverLateOnNonVoter,
   },
-  'the ring changes during a takeover that one voter misses': { plan: DEVICE, play: ringEnd.takeoverMissesVoter },
+  'the ring changes during a failover that one voter misses': { plan: DEVICE, play: ringEnd.takeoverMissesVoter },
   'the only replica with the state shuts down before quorum is decided': {
     plan: { ...DEVICE, ...DAEMONS },
     play: ringEnd.closeBeforeQuorum,
@@ -742,7 +748,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     play: ringEnd.lateDepartureInPartition,
   },
 
-  'the disk of a lone node hangs while the other regains its vote': {
+  'the disk of a node that ran alone hangs while its returning peer regains its vote': {
     plan: { ...DEVICE, commitsInMemory: true },
     *play(operator, [one, two]) {
       const { cluster } = operator
@@ -759,7 +765,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'the power fails before a takeover of the lock service is on disk': {
+  'the power fails before a failover of the lock service is on disk': {
     plan: { ...DEVICE, commitsInMemory: true },
     *play(operator, [one]) {
       operator.cluster.checker.excuse('locks')
@@ -806,7 +812,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a daemon stops while the other node takes over': {
+  'the daemon of one node stops while the other node takes over from it': {
     plan: { ...BOTH_SIDES, ...DAEMONS },
     *play(operator, [one, two]) {
       const { cluster } = operator
@@ -832,7 +838,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
-  'a node is alone and returns before the other has formed a ring': {
+  'one of two nodes is isolated, and returns before its peer has formed a new ring': {
     plan: { ...DEVICE, ...DAEMONS },
     *play(operator, [one, two]) {
       const { cluster } = operator

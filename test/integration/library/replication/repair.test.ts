@@ -78,8 +78,8 @@ async function clientOfServer(t: TestContext, node: Cluster, folder: string): Pr
 
 const hasDiverged = async (node: Cluster) => /replica_diverged\{name="maps"\} 1/.test(await node.health.metrics())
 
-describe('a memory-only service whose state has diverged', { timeout: 120_000 }, () => {
-  it('stays stopped, names the cause, and can be exported until it is restarted', async t => {
+describe('a memory-only service whose replicas have diverged', { timeout: 120_000 }, () => {
+  it('stays stopped, reports the cause, and lets its diverged state be exported until a restart', async t => {
     const { folder, backup, lines, start, restoredValue } = await siteOf(t, [1, 2, 3])
     const socket = join(folder, 'socket')
     const [one, , odd] = await Promise.all([start(1), start(2), start(3, { listen: { socket } })])
@@ -108,7 +108,7 @@ describe('a memory-only service whose state has diverged', { timeout: 120_000 },
     assert.equal(await (await start(3)).map('m').get('key'), 'agreed')
   })
 
-  it('can be exported while no majority agrees, directly and through a coordination server', async t => {
+  it('lets its diverged state be exported, directly or through a server, while no majority agrees', async t => {
     const { folder, backup, start } = await siteOf(t, [1, 2])
     const [one, two] = await Promise.all([start(1), start(2)])
     await Promise.all([one.ready(), two.ready()])
@@ -122,7 +122,9 @@ describe('a memory-only service whose state has diverged', { timeout: 120_000 },
   })
 })
 
-it('a state that a forced recovery has replaced can be exported from a running node', { timeout: 120_000 }, async t => {
+it('replicated state that a forced recovery has replaced can still be exported from a running node', {
+  timeout: 120_000,
+}, async t => {
   const { folder, backup, start, restoredValue } = await siteOf(t, [1, 2, 3])
   const durable = (nodeId: number) => start(nodeId, { stateDir: folder })
   const [one, two, three] = await Promise.all([durable(1), durable(2), durable(3)])
@@ -183,7 +185,7 @@ describe('a replica created with replicate()', { timeout: 120_000 }, () => {
     assert.equal(diaries[2]!.text, 'seen')
   })
 
-  it("has a directory that the manual's repair example can read, after a halt and after a replacement", async t => {
+  it("can be read from disk by the manual's repair example, even after it halted or its log was replaced", async t => {
     const { folder, start } = await siteOf(t, [1, 2, 3])
     const nodes = await Promise.all([1, 2, 3].map(nodeId => start(nodeId)))
     const open = async (nodeId: number, name = `${nodeId}`) => {

@@ -97,7 +97,7 @@ function start(t: TestContext) {
   return { cpg, cluster: clusters[0]!, connect, initialize, locker, writer, subscriber }
 }
 
-describe('the SA Forum calls of the coordination server', () => {
+describe('the SA Forum RPC calls of the coordination server', () => {
   it('cover every API function except those that only manage local memory', () => {
     const functions = Object.keys(sa).filter(name => /^(sa(?!Use)[A-Z]|evs_)/.test(name))
     const remote = functions.filter(name => !/^saMsg.*Free$|PatternFree$|^evs_context/.test(name))
@@ -110,7 +110,7 @@ describe('the SA Forum calls of the coordination server', () => {
     assert.deepEqual([...outdatedFiles().keys()], [], 'run scripts/generate-c.mjs')
   })
 
-  it('name an argument that is unknown, missing or of the wrong type', async t => {
+  it('fail with the name of any argument that is unknown, missing or of the wrong type', async t => {
     const { send } = start(t).connect(1)
     await assert.rejects(send('saLckFinalize', { handle: 1 }), /lckHandle.*handle/)
     await assert.rejects(send('saLckFinalize', {}), /args\.lckHandle/)
@@ -118,7 +118,7 @@ describe('the SA Forum calls of the coordination server', () => {
     await assert.rejects(send('evs_initialize', { callbacks: ['__proto__'] }), /evs_deliver_fn/)
   })
 
-  it('require permission to use the availability manager', async t => {
+  it('refuse access to AMF for a client without that permission', async t => {
     await assert.rejects(start(t).connect(1).send('saAmfInitialize', { version }), /no access to amf/)
   })
 
@@ -143,7 +143,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     assert.equal(processOf(lckStateOf(cluster).replica.machine.resource('a')!.exclusive!.open.connection.number), 11)
   })
 
-  it('leaves orphan locks behind when it closes, but not when it finalizes', async t => {
+  it('leaves its orphan-flagged locks held if it just closes, but not if it finalizes the lock service', async t => {
     const { locker } = start(t)
     const [killed, finalized, survivor] = [await locker(1), await locker(2), await locker(3)]
     await killed.lock('orphan', sa.SA_LCK_LOCK_ORPHAN)
@@ -187,7 +187,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     )
   })
 
-  it('does not block in an asynchronous send, and waits for its commit only at dispatch', async t => {
+  it('does not block in an asynchronous message send, and waits for the commit only at dispatch', async t => {
     const { call, send, msgHandle } = await start(t).initialize('saMsg', 1, ['saMsgMessageDeliveredCallback'])
     const message = { type: 0, version: 0, priority: 0, data: new Uint8Array(1) }
     const args = { msgHandle, destination: 'a', message }
@@ -224,7 +224,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     assert.equal(await (await writer(2, flags)).rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('passes its active checkpoint replica to another client, until the last client of the node has exited', async t => {
+  it('leaves its active checkpoint replica in place while another client on the node has it open', async t => {
     const { writer, cpg } = start(t)
     const flags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
     const [first, second] = [await writer(1, flags), await writer(2, flags)]
@@ -247,7 +247,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     assert.equal(await rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_OK)
   })
 
-  it('gets at most 4 MiB of concurrent reads while it does not read its replies', async t => {
+  it('is sent at most 4 MiB of read results while the client is not reading from it', async t => {
     const { writer, cpg } = start(t)
     const { rcOf, send, reader, checkpointHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS, 1 << 19)
     const sectionId = sa.SA_CKPT_DEFAULT_SECTION_ID
@@ -267,7 +267,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     assert.deepEqual(codes, Array(12).fill(sa.SA_AIS_OK))
   })
 
-  it('gets at most 4 batches of checkpoint sections while it does not read its replies', async t => {
+  it('is sent at most 4 batches of checkpoint sections while the client is not reading from it', async t => {
     const { writer, cpg } = start(t)
     const { rcOf, call, send, reader, checkpointHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS)
     const chosen = { checkpointHandle, sectionsChosen: sa.SA_CKPT_SECTIONS_ANY }
@@ -287,7 +287,7 @@ describe('an SA Forum client connection to the coordination server', () => {
     assert.deepEqual(codes, Array(6).fill(sa.SA_AIS_OK))
   })
 
-  it('has limited memory for event patterns and filters', async t => {
+  it('may use only a limited amount of server memory for event patterns and filters', async t => {
     const { call, session, channelHandle, eventHandle } = await start(t).subscriber(false)
     const { handles } = session.state<SaConnection>('sa', () => assert.fail()).client
     const filter = new Uint8Array(1000)
@@ -305,12 +305,12 @@ describe('an SA Forum client connection to the coordination server', () => {
     assert.equal(handles.isFull, false)
   })
 
-  for (const [absorbBursts, blocking, expected] of [
-    [true, false, 30],
-    [false, true, 30],
-    [false, false, 11],
+  for (const [absorbBursts, blocking, expected, outcome] of [
+    [true, false, 30, 'loses no event of a burst that exceeds its queue if it has set absorbBursts'],
+    [false, true, 30, 'loses no event of a burst that exceeds its queue during a blocking dispatch'],
+    [false, false, 11, 'loses the events of a burst that exceed its queue by default'],
   ] as const) {
-    it(`gets ${expected} callbacks for a burst of 30 events with the options ${JSON.stringify({ absorbBursts, blocking })}`, async t => {
+    it(outcome, async t => {
       const { subscriber, cpg, cluster } = start(t)
       // Limits the backlog to 10 events.
       t.mock.method(cluster.cmap, 'get', async () => ({ value: 10 }))
@@ -384,7 +384,7 @@ describe('an SA Forum client connection to the coordination server', () => {
   })
 })
 
-describe('pipelined SA Forum event publications', () => {
+describe('pipelined SA Forum event publish calls', () => {
   /** A publisher with an open window. `publish` takes the position in it, and `seen` returns those of a subscriber. */
   async function pipelined(t: TestContext) {
     const { cpg, cluster, subscriber } = start(t)
@@ -409,7 +409,7 @@ describe('pipelined SA Forum event publications', () => {
     return { cpg, alert, reserve, publish, seen, failWith, finalize }
   }
 
-  it('wait for a majority, and get no new send window meanwhile', async t => {
+  it("wait for a majority of nodes, and the client's send window is not renewed meanwhile", async t => {
     const { reserve, publish, seen, failWith, finalize } = await pipelined(t)
     const failure = failWith(new NoQuorumError(1, 2))
     for (const at of [1, 2]) assert.equal(await publish(at), sa.SA_AIS_OK)
@@ -419,7 +419,7 @@ describe('pipelined SA Forum event publications', () => {
     assert.deepEqual(await seen(), [0, 1, 2])
   })
 
-  it('make the finalize call fail if there is no majority', async t => {
+  it('make saEvtFinalize fail if no majority of nodes can commit them', async t => {
     const { alert, publish, failWith, finalize } = await pipelined(t)
     failWith(new NoQuorumError(1, 2))
     await publish(1)
@@ -427,7 +427,7 @@ describe('pipelined SA Forum event publications', () => {
     assert.match(`${alert.mock.calls.at(-1)?.arguments}`, /events may be lost/)
   })
 
-  it('stop after one has an unknown result, so that subscribers see no gap', async t => {
+  it('stop after a call whose outcome is unknown, so that subscribers see no gap', async t => {
     const { cpg, publish, seen, failWith, finalize } = await pipelined(t)
     const failure = failWith(new ResultUnknownError('unknown'))
     await publish(1)
@@ -445,7 +445,7 @@ describe('pipelined SA Forum event publications', () => {
   })
 })
 
-describe('a process name that an SA Forum client claims', () => {
+describe('a process name that an SA Forum client reports to the server', () => {
   it("gives no access to another connection's handles", async t => {
     const { connect } = start(t)
     const [owner, other] = [connect(0), connect(0)]
@@ -455,7 +455,7 @@ describe('a process name that an SA Forum client claims', () => {
     assert.equal((await owner.call('saLckFinalize', { lckHandle })).rc, sa.SA_AIS_OK)
   })
 
-  it('is shared only by connections that claim the same name and have no pid', () => {
+  it('makes two connections count as one process only if the names match and neither has a pid', () => {
     const { cluster } = fakeCluster(new FakeCpg(), 1)
     let connection = 0
     const processFor = (pid: number, processName?: string) =>

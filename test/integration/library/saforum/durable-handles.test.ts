@@ -80,7 +80,7 @@ describe('the retention times of SA Forum objects', { timeout: 215_000 }, () => 
     assert.deepEqual([await present(cluster.node(3)), await firstEvent()], [[], 'new'])
   })
 
-  it('start when the process that holds the handles is gone, not at the preceding command', async t => {
+  it('count from the exit of the process that had them open, not from the last replicated command', async t => {
     const cluster = await createTestCluster({ nodes: 3 })
     t.after(() => cluster.close())
     await syncAll(cluster.nodes)
@@ -95,7 +95,7 @@ describe('the retention times of SA Forum objects', { timeout: 215_000 }, () => 
     assert.deepEqual(await present(cluster.node(2)), [])
   })
 
-  it('are enforced at the first call of a process, even if no expiry timer has fired', async t => {
+  it('are enforced at the first call of a process, even if no expiry timer has fired yet', async t => {
     const cluster = await createTestCluster({ nodes: 2 })
     t.after(() => cluster.close())
     await syncAll(cluster.nodes)

@@ -91,7 +91,7 @@ async function assertFenced(former: Program) {
 
 describe('a process that has lost its SA Forum lock', () => {
   for (const place of ['embedded', 'served']) {
-    it(`cannot write checkpoints until it regains the lock, and never again with its old handles (${place})`, async t => {
+    it(`cannot write checkpoints until it regains the lock and reopens them (${place === 'embedded' ? 'on an embedded node' : 'through a server'})`, async t => {
       const { nodes, active, standby, delay } = await start(t, place)
       const resume = delay(1)
       const late = active.write(9)
@@ -139,7 +139,7 @@ describe('a process that has lost its SA Forum lock', () => {
     nodes.cpg.reconfigure([[1, 2, 3]])
   })
 
-  it('in a server restart is refused until it finalizes, unlike a process that held no lock', async t => {
+  it('in a server restart cannot write checkpoints until it finalizes the lock service', async t => {
     const { shared, run } = await CoordinationServers.start(t)
     await run(syncAll(shared.options.map(({ calls }) => calls!.cluster as Cluster)))
     const clusters = [shared.program(1), shared.program(1)] as const
@@ -158,7 +158,7 @@ describe('a process that has lost its SA Forum lock', () => {
 })
 
 describe('the next holder of an SA Forum lock', () => {
-  it("waits until its predecessor's write with an unknown result is revoked, while other locks are granted", async t => {
+  it("gets the lock only after the previous holder's write with an unknown result is revoked", async t => {
     const { nodes, active, standby, delay } = await start(t)
     const other = await nodes.run(program(nodes.cluster(3), 'b'))
     const resumeWrite = delay(1, new ResultUnknownError())
@@ -175,7 +175,7 @@ describe('the next holder of an SA Forum lock', () => {
     assert.equal(lckStateOf(nodes.cluster(2)).replica.machine.writerCount, 0)
   })
 
-  it('sees a checkpoint write that preceded the unlock, without a revocation', async t => {
+  it('sees a checkpoint write that preceded the unlock, and the previous holder is not fenced', async t => {
     const { nodes, active, standby, lockId, delay, epoch } = await start(t)
     const before = epoch()
     const resume = delay(1)
@@ -211,7 +211,7 @@ describe('an SA Forum lock holder that has not lost its lock', () => {
     assert.deepEqual(await nodes.run(Promise.all(calls)), [OK, OK, OK, 4, OK])
   })
 
-  it('has its fencing state in snapshots, except in those for older clients or for a restore', async t => {
+  it('is recorded for fencing in snapshots, except in snapshots for older clients or for a restore', async t => {
     const { nodes, epoch } = await start(t)
     const locks = new LckTable({ changed: ignore, openChanged: ignore, blocked: ignore })
     const checkpoints = new CheckpointTable({ began: ignore, ended: ignore })
@@ -227,7 +227,7 @@ describe('an SA Forum lock holder that has not lost its lock', () => {
 })
 
 describe('the setting lock.orphan_on_close', () => {
-  it('decides whether close and finalize leave orphan locks, and must be valid', async t => {
+  it('decides whether close and finalize leave orphan locks held, and rejects invalid values', async t => {
     const { nodes } = await start(t)
     const cluster = nodes.cluster(3)
     let value = ''

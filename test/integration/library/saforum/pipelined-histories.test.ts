@@ -252,7 +252,7 @@ function observeWrites(t: TestContext, history: History): void {
   }
 }
 
-it('pipelined checkpoint writes keep their guarantees in a random history', async t => {
+it('pipelined SA Forum checkpoint writes keep their guarantees under random faults', async t => {
   t.mock.timers.enable({ apis: ['setTimeout', 'Date'], now: 1e12 })
   t.mock.method(process, 'emitWarning', () => {})
   const history = new History()

@@ -93,7 +93,7 @@ async function start(
   return { run, open, writer, other, alert, submit, stall }
 }
 
-describe('pipelined checkpoint writes', () => {
+describe('pipelined SA Forum checkpoint writes', () => {
   it('share one commit, keep their order, and are applied before a later read', async t => {
     const { run, writer, submit } = await start(t, { mode: sa.SA_CKPT_WR_ACTIVE_REPLICA_WEAK })
     for (const text of ['first', 'second', 'abc']) assert.equal(await writer.overwrite(text), OK)
@@ -114,7 +114,7 @@ describe('pipelined checkpoint writes', () => {
     })
   }
 
-  it('return an error from the call itself if it can be predicted locally', async t => {
+  it('fail at once if the error can be detected locally', async t => {
     const { run, writer } = await start(t)
     await writer.write(0, 'a')
     assert.equal(await run(writer.write(WRITE_BATCH_BYTES, 'b')), sa.SA_AIS_ERR_INVALID_PARAM)
@@ -138,7 +138,7 @@ describe('pipelined checkpoint writes', () => {
     assert.equal(await run(writer.read()), 'ba')
   })
 
-  it("succeed even if the confirmation of the writer's lock fails once with an unknown result", async t => {
+  it('succeed even if the check that the writer holds its lock fails once with an unknown result', async t => {
     const { run, writer } = await start(t)
     const { owner } = (await run(writer.lock())).state
     t.mock.method(owner, 'submit').mock.mockImplementationOnce(() => Promise.reject(new ResultUnknownError('unknown')))
@@ -146,7 +146,7 @@ describe('pipelined checkpoint writes', () => {
     assert.equal(await run(writer.read()), 'a')
   })
 
-  it('are committed without a further call', async t => {
+  it('are committed even if the client makes no further call', async t => {
     const { run, writer, other } = await start(t)
     for (const at of [0, 1]) await writer.write(at, 'a')
     while ((await run(other.read())) !== 'aa') t.signal.throwIfAborted()
@@ -170,7 +170,7 @@ describe('pipelined checkpoint writes', () => {
   })
 
   for (const release of ['unlock', 'asynchronous unlock', 'close', 'finalization', 'exit'] as const) {
-    it(`reach the next lock holder after the ${release}`, async t => {
+    it(`are visible to the next lock holder after the writer's ${release}`, async t => {
       const { run, writer, other } = await start(t)
       await run(writer.lock())
       const reading = other.lock().then(other.read)
@@ -184,7 +184,7 @@ describe('pipelined checkpoint writes', () => {
   }
 
   for (const release of ['unlock', 'close', 'finalization'] as const) {
-    it(`report a failure from the ${release}, which still releases the lock`, async t => {
+    it(`report a failed write in the result of the ${release} call, which still releases the writer's lock`, async t => {
       const { run, writer, other, stall } = await start(t)
       await run(
         writer
@@ -201,7 +201,7 @@ describe('pipelined checkpoint writes', () => {
     })
   }
 
-  it('are refused after the loss of a lock, even if they are queued', async t => {
+  it('are refused once the writer has lost its lock, even if they are already queued', async t => {
     const { run, writer, other } = await start(t)
     const lock = await run(writer.lock())
     assert.equal(await writer.write(0, 'a'), OK)

@@ -67,15 +67,22 @@ describe('a client of a daemon', { skip }, () => {
     await running?.end()
   })
 
-  it('knows the node and its ring when it has connected', async () => {
+  it('knows its node id and the current ring as soon as it has connected', async () => {
     await daemon.until(READY)
     assert.deepEqual([cluster.nodeId, cluster.nodes, cluster.members], [7, [7], [7]])
     assert.equal(cluster.engine, 'daemon')
     assert.deepEqual(await cluster.cmap.get('totem.cluster_name'), { type: 'str', value: 'connected' })
   })
 
-  for (const [name, check] of Object.entries(serviceChecks))
-    it(`passes the API conformance test '${name}'`, () => check(cluster))
+  const CHECK_TITLES: Record<string, string> = {
+    values: 'sets, reads and deletes cmap values',
+    counting: 'increments and decrements cmap counters',
+    mistakes: 'gets the right error codes for invalid cmap calls',
+    iteration: 'iterates over the cmap keys with a given prefix',
+    tracking: 'is notified of changes to the cmap keys that it tracks',
+    quorum: 'receives quorum notifications',
+  }
+  for (const [name, check] of Object.entries(serviceChecks)) it(CHECK_TITLES[name] ?? name, () => check(cluster))
 
   it('receives the joins, leaves and messages of CPG group members', async () => {
     const group = await cluster.cpg.join('g')
@@ -200,7 +207,7 @@ describe('a client of a daemon', { skip }, () => {
     await assert.rejects(other.cpg.join('closing'), ClosedError)
   })
 
-  it('finds no daemon under a different socket name', async () => {
+  it("fails to connect if it uses a socket name other than the daemon's", async () => {
     await assert.rejects(connect({ prefix: `${prefix}none-`, timeoutMs: 100 }), ConnectionError)
     await assert.rejects(connect({ sockets: running.folder, timeoutMs: 100 }), (error: unknown) => {
       assert.ok(error instanceof ConnectionError)

@@ -76,7 +76,7 @@ async function messages(group: Group, count: number): Promise<Uint8Array[]> {
   return list
 }
 
-describe('an embedded node with recording enabled', () => {
+describe('an embedded node that records its protocol events to a file', () => {
   for (const engine of ['native', 'dgram'] as const) {
     it(`writes a recording that passes the protocol checks (${engine} engine)`, async () => {
       const { status, report } = await recordedAlone(engine)
@@ -99,7 +99,7 @@ const COMBINATIONS = [
 ] as const
 
 for (const [engines, encryption] of COMBINATIONS) {
-  describe(`a cluster with the engines ${engines.join(' and ')}${encryption ? ', encrypted' : ''}`, () => {
+  describe(`${encryption ? 'an encrypted' : 'a'} cluster of a ${engines.join('-engine node and a ')}-engine node`, () => {
     it('forms a ring, delivers messages of every size in one order, and removes a node that closes', async () => {
       const describeNode = describeNodes(2, await freePort())
       const clusters = await Promise.all(
@@ -318,7 +318,7 @@ describe('a process with an embedded node', () => {
     ['exit', 7],
     ['throw', 1],
   ] as const) {
-    it(`leaves the ring before the token timeout when it exits by '${how}'`, async () => {
+    it(`leaves the ring before the token timeout when it ${how === 'exit' ? 'calls process.exit()' : 'throws an uncaught exception'}`, async () => {
       const { one, child } = await other(how)
       try {
         await child.until(/on the ring/)
@@ -337,7 +337,7 @@ describe('a process with an embedded node', () => {
     ['wait', 'SIGINT', 'dgram', 'SIGINT'],
     ['handle', 'SIGTERM', 'native', 9],
   ] as const) {
-    it(`leaves the ring on ${signal}, and exits with ${expected} (application behaviour: ${how}; ${engine} engine)`, async () => {
+    it(`leaves the ring on ${signal}, and ${how === 'wait' ? 'is terminated by that signal' : 'lets its own handler set the exit code'} (${engine} engine)`, async () => {
       const { one, child } = await other(how, engine)
       try {
         await child.until(/ready/)
@@ -352,7 +352,7 @@ describe('a process with an embedded node', () => {
     })
   }
 
-  it('exits on a signal that a library re-raises only if there is no other listener', async () => {
+  it("still exits on SIGTERM if a library's handler re-raises it only when it is the sole listener", async () => {
     const { one, child } = await other('polite', 'dgram')
     try {
       await child.until(/ready/)
@@ -365,7 +365,7 @@ describe('a process with an embedded node', () => {
   })
 
   for (const engine of ['native', 'dgram']) {
-    it(`exits by itself after closing its cluster (${engine} engine)`, async () => {
+    it(`exits by itself after calling cluster.close() (${engine} engine)`, async () => {
       const { one, group, child } = await other('close', engine)
       try {
         const ended = await child.ended
@@ -445,14 +445,14 @@ describe('the resources of an embedded node', () => {
   }
 })
 
-describe('the option continueAfterMs', () => {
+describe('the failure detection option continueAfterMs', () => {
   const describeThree = async (more: Partial<NodeDescription>): Promise<NodeDescription> => {
     const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     return { nodeId: 1, nodes, port: await freePort(), ...more }
   }
 
   for (const continueAfterMs of [500, 1000, 1001, 600_000]) {
-    it(`is the sum of the token and consensus timeouts: ${continueAfterMs} ms`, async () => {
+    it(`is split into token and consensus timeouts that add up to its value of ${continueAfterMs} ms`, async () => {
       const cluster = await start({ config: await describeThree({ continueAfterMs }) })
       const timer = async (name: string) => Number((await cluster.cmap.get(`runtime.config.totem.${name}`))?.value)
       const [token, consensus] = [await timer('token'), await timer('consensus')]

@@ -68,7 +68,7 @@ const gone = (pid: number) => until('the companion to exit', WAIT_MS, () => !isA
 
 describe('an embedded node that is killed', { concurrency: true }, () => {
   for (const engine of ['native', 'dgram']) {
-    it(`is removed from the ring as soon as its death notice arrives, with the engine ${engine}`, async t => {
+    it(`is removed from the ring as soon as its peers get its crash notification (${engine} engine)`, async t => {
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { token: 300_000, token_retransmit: 100 }
       const port = await freePort()
@@ -91,8 +91,8 @@ describe('an embedded node that is killed', { concurrency: true }, () => {
   }
 })
 
-describe("the companion process that sends a node's death notice", { concurrency: true }, () => {
-  it('shows no secret in its arguments, is replaced if it is killed, and sends the notice after the node exits', async t => {
+describe("the companion process that notifies peers of a node's crash", { concurrency: true }, () => {
+  it('sends the notification after the node exits, even if the companion was killed and replaced before', async t => {
     const { notice, drained } = await listen(t)
     const node = keeperProcess(t, notice)
     await node.until(/kept/)
@@ -126,7 +126,7 @@ describe("the companion process that sends a node's death notice", { concurrency
     assert.deepEqual(await drained(), [])
   })
 
-  it('exits without sending when the notice is withdrawn', async t => {
+  it('exits without sending anything when the node withdraws the notification', async t => {
     const { notice, drained } = await listen(t)
     const node = keeperProcess(t, notice, "process.on('SIGUSR2', () => { keeper.keep(undefined); process.exit() })")
     await node.until(/kept/)
@@ -137,8 +137,8 @@ describe("the companion process that sends a node's death notice", { concurrency
   })
 })
 
-describe("the death notice file for systemd's ExecStopPost", () => {
-  it('is private, and is sent once, only after the daemon has exited', async t => {
+describe("the crash notification that the daemon stores for systemd's ExecStopPost", () => {
+  it('is kept in a private file, and is sent once, only after the daemon has exited', async t => {
     const directory = mkdtempSync(join(tmpdir(), 'death-notice-'))
     t.after(() => rmSync(directory, { recursive: true }))
     const file = join(directory, 'notice')
@@ -154,7 +154,7 @@ describe("the death notice file for systemd's ExecStopPost", () => {
     assert.deepEqual(await stopPost(), [0, []])
   })
 
-  it('is reported once if it cannot be written', () => {
+  it('causes one log message if its file cannot be written', () => {
     const lines: string[] = []
     const keeper = new DeathNoticeKeeper((_level, _subsystem, line) => lines.push(line), '/nonexistent/notice')
     for (const pid of [1, 2]) keeper.keep({ pid, datagram: '', routes: [] })
@@ -163,8 +163,8 @@ describe("the death notice file for systemd's ExecStopPost", () => {
   })
 })
 
-describe('a prepared death notice', () => {
-  it('has a new secret at each start, and a route for each link that a recipient has', () => {
+describe('the crash notification that a node prepares for its peers', () => {
+  it('has a new secret each time the node starts, and is addressed to every link of each peer', () => {
     const addresses = [
       ['a0', 'a1', ''],
       ['b0', '', 'b2'],

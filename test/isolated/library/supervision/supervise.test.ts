@@ -79,7 +79,7 @@ describe('the restart logic of the process supervisor', () => {
     assert.equal(told(recovery.exited(6)), 'state stopped, start 2 exit, state running')
   })
 
-  it('stops after a failure with the quit policy', () => {
+  it('does not restart a failed process under the "quit" recovery policy', () => {
     const { recovery } = begun({ policy: 'quit' })
     recovery.register(1)
     assert.equal(told(recovery.exited(2)), 'state failed, end exit')
@@ -109,7 +109,7 @@ describe('the restart logic of the process supervisor', () => {
     assert.equal(told(recovery.exited(3)), 'end failed')
   })
 
-  it('starts no process after it is stopped, in any state', () => {
+  it('starts no process once the supervisor is stopped, whatever its state was', () => {
     const { recovery } = begun()
     recovery.register(1)
     recovery.expire(101)
@@ -152,7 +152,7 @@ describe('the restart logic of the process supervisor', () => {
     assert.equal(told(late.register(2)), 'warn quorum', 'it wants to be watched, and cannot be')
   })
 
-  it('starts monitoring on request in sam.h mode, and delays that request until there is quorum', () => {
+  it("delays a process's request to start monitoring (as in sam.h) until the node has quorum", () => {
     const { recovery, first } = begun({ needsQuorum: true, watchesOnRequest: true })
     assert.equal(first, 'start 1')
     assert.equal(told(recovery.quorum(false, 1)), '')
@@ -297,14 +297,14 @@ describe('a supervised process', TOGETHER, () => {
     await supervision.ended
   })
 
-  it('may have an infinite interval', async () => {
+  it('may have an infinite heartbeat interval', async () => {
     const { values, cmap } = fakeMap()
     const { supervision } = await start('rest', { cmap, intervalMs: Number.POSITIVE_INFINITY })
     assert.deepEqual(values.get('poll_period'), { type: 'u64', value: 0n })
     await supervision.stop()
   })
 
-  it('is not restarted with the quit policy, and its cmap keys remain for the watchdog', async () => {
+  it('is not restarted under the "quit" recovery policy, and its cmap keys remain for the watchdog', async () => {
     const { values, cmap } = fakeMap()
     const { supervision } = await start('exit', { policy: 'quit', cmap })
     assert.deepEqual(await supervision.ended, { code: 3, signal: null, reason: 'exit', instance: 1 })
@@ -342,7 +342,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.deepEqual(await supervision.ended, { code: 7, signal: null, reason: 'finished', instance: 1 })
   })
 
-  it('has its keys in cmap, and shuts down cleanly when it is stopped', async () => {
+  it('is listed in cmap, and shuts down cleanly when it is stopped', async () => {
     const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freePort() }
     await using cluster = await startNode({ config, engine: 'dgram' })
     const { cmap, quorum } = cluster
@@ -389,7 +389,7 @@ describe('a supervised process', TOGETHER, () => {
     return child
   }
 
-  it('passes its exit code to the supervisor process, and receives its signals', async () => {
+  it('receives the signals sent to its supervisor, and passes its exit code back', async () => {
     const finished = run('supervisor-process', 'finish')
     const stopped = run('supervisor-process', 'rest')
     await stopped.until(/resting/)

@@ -37,7 +37,7 @@ function hang(t: TestContext) {
 }
 
 describe('the range of ring ids that is reserved on disk in advance', () => {
-  it('lets rings form on a hung disk until it is used up, and then reports the disk', async t => {
+  it('lets new rings form while the disk hangs, and the disk is reported once the range is used up', async t => {
     const { writer, stored } = await start(t)
     t.mock.timers.enable({ apis: ['setInterval'] })
     const thaw = hang(t)
@@ -75,14 +75,14 @@ describe('the range of ring ids that is reserved on disk in advance', () => {
     mock.restore()
   })
 
-  it('is released at a clean stop', async t => {
+  it('is released when the node stops cleanly', async t => {
     const { writer, stored } = await start(t)
     writer.write(9)
     await writer.close()
     assert.equal(stored(), 9)
   })
 
-  it('is kept at a stop on a hung disk, and the stop does not wait for the disk', async t => {
+  it('stays reserved if the node stops while the disk hangs, so that the node need not wait', async t => {
     const { writer, stored } = await start(t)
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const thaw = hang(t)

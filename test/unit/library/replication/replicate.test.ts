@@ -59,7 +59,7 @@ describe('a replica created with replicate()', () => {
     )
   })
 
-  it('receives a state of many megabytes while commands continue', async () => {
+  it('receives a state transfer of many megabytes while commands continue', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await replica(cpg, nodes[0]!)
     a.machine.padding = 5_000_000
@@ -109,7 +109,7 @@ describe('a replica created with replicate()', () => {
     assert.equal(await settled(cpg, a.replica.submit('1')), 1)
   })
 
-  it('rejects with stable error codes', async () => {
+  it('rejects failed calls with stable error codes', async () => {
     const { cpg, nodes } = clusters(2)
     const a = await replica(cpg, nodes[0]!, { quorum: 2, quorumTimeoutMs: 0 })
     await assert.rejects(settled(cpg, a.replica.submit('1')), (error: unknown) => {
@@ -124,7 +124,7 @@ describe('a replica created with replicate()', () => {
     assert.equal(a.replica.state, 'closed')
   })
 
-  it('leaves with the cause when its state machine fails to take or restore a snapshot', async () => {
+  it('closes and reports the error when its state machine fails to take or restore a snapshot', async () => {
     const { cpg, nodes } = clusters(2)
     const ends: (Error | undefined)[] = []
     const a = await replica(cpg, nodes[0]!)
@@ -146,7 +146,7 @@ describe('a replica created with replicate()', () => {
     )
   })
 
-  it('calls onChange before replicate() resolves, with itself as an argument', async () => {
+  it('passes itself to the onChange callback, which is called before replicate() resolves', async () => {
     const { cpg, nodes } = clusters(1)
     const states: string[] = []
     const a = await replica(cpg, nodes[0]!, { onChange: (state, _, self) => states.push(`${state} ${self.state}`) })
@@ -186,7 +186,7 @@ describe('a replica created with replicate()', () => {
       ])
     })
 
-  it('can be created again as soon as the previous one has closed, even with the longest name', async () => {
+  it('can be created again as soon as its predecessor has closed, even with a name of maximum length', async () => {
     const { cpg, nodes } = clusters(1)
     const { cluster } = nodes[0]!
     const name = 'n'.repeat(128)
@@ -210,7 +210,7 @@ describe('a replica created with replicate()', () => {
     assert.equal(await settled(cpg, left), 0)
   })
 
-  it('reports the commands that a merge discards', async () => {
+  it('reports how many of its commands are discarded when two partitions merge', async () => {
     const { cpg, nodes } = clusters(3)
     const lost: number[] = []
     const all = [
@@ -253,7 +253,7 @@ class SlowCounter {
   }
 }
 
-describe('an asynchronous state machine', () => {
+describe('a replicated state machine with asynchronous methods', () => {
   const slow = async (cpg: FakeCpg, node: FakeCluster, machine = new SlowCounter()) => ({
     machine,
     replica: await settled(cpg, replicate(node.cluster, 'counter', machine)),

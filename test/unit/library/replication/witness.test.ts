@@ -11,14 +11,14 @@ import { ReplicaSite } from '../../../support/replication/replica-site.js'
 const ALL = [1, 2, 3]
 
 describe('a witness (a voter without data)', () => {
-  it('is needed with two voters, because the loss of one stops all writes', async () => {
+  it('is needed in a two-node cluster, where the loss of one node otherwise stops all writes', async () => {
     const site = new ReplicaSite()
     const [one] = await site.startAll([1, 2])
     await site.stop(2)
     await assert.rejects(site.does(one!.submit('a')), NoQuorumError)
   })
 
-  it('lets either of two data nodes fail', async () => {
+  it('keeps the cluster available when either of two data nodes fails', async () => {
     const site = new ReplicaSite()
     const one = await site.start(1, ALL)
     const two = await site.start(2, ALL)
@@ -119,7 +119,7 @@ describe('a witness (a voter without data)', () => {
     }
   })
 
-  it('is refused with invalid arguments, and if the configured nodes are unknown', async () => {
+  it('cannot be started with invalid arguments, or without a list of the configured nodes', async () => {
     const site = new ReplicaSite()
     const { cluster } = fakeCluster(site.cpg, 1, { configured: [] })
     await assert.rejects(witness(cluster, 'diary'), /needs a configuration with a nodelist/)

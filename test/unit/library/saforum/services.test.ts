@@ -139,7 +139,7 @@ for (const [name, { open, dispatch, select, use, close }] of Object.entries(SERV
       assert.equal((await run(close(handle!))).rc, ais.SA_AIS_OK)
     })
 
-    it('notifies a client when its node has closed, and can still be finalized', async () => {
+    it('notifies a client when the local node has shut down, and can still be finalized', async () => {
       const { a, run } = await threePrograms(async () => {})
       saUseCluster(a)
       const { handle } = await run(open())

@@ -122,7 +122,7 @@ describe('knet packet compression', () => {
     ])
   })
 
-  it('compresses nothing if no model is configured, and rejects an unknown model id', () => {
+  it('compresses nothing if no algorithm is configured, and rejects an unknown algorithm id', () => {
     const compression = create('none')
     assert.equal(compression.outgoing, undefined)
     assert.equal(compression.compress(sample(500), 0, 500), 0)
@@ -130,14 +130,14 @@ describe('knet packet compression', () => {
   })
 })
 
-describe('the check of the configured compression model', () => {
+describe('the check of the configured knet compression algorithm', () => {
   for (const [model, library] of MODELS) {
     it(`does not warn if the ${model} library is installed`, { skip: unless(library) }, () => {
       assert.deepEqual(compressionWarnings(model), [])
     })
   }
 
-  it('warns only if this host cannot use the model', () => {
+  it('warns only if this host cannot use the algorithm', () => {
     for (const model of [undefined, 'none']) assert.deepEqual(compressionWarnings(model), [])
     assert.match(compressionWarnings('brotli')[0]!.message, /brotli.*would drop the compressed packets/)
   })

@@ -61,7 +61,7 @@ it("knet packet encryption produces the same packets with the host's OpenSSL as 
 for (const direct of [true, false]) {
   describe(direct ? 'knet packet encryption with OpenSSL' : 'knet packet encryption with node:crypto', () => {
     for (const { name, packets, ...algorithms } of sealedCaptures()) {
-      it(`decrypts packets of the C engine, and encrypts them again to the same bytes (capture: ${name})`, () => {
+      it(`decrypts captured packets of the C daemon, and re-encrypts them to the same bytes (${name})`, () => {
         const security = create({ ...algorithms, direct })
         let salt = new Uint8Array(0)
         const again = create({ ...algorithms, direct, salts: (bytes, off) => bytes.set(salt, off) })
@@ -76,7 +76,7 @@ for (const direct of [true, false]) {
     }
 
     for (const { cipher, hash } of COMBINATIONS) {
-      it(`decrypts what the other implementation encrypted (cipher: ${cipher}, hash: ${hash})`, () => {
+      it(`decrypts packets that ${direct ? 'node:crypto' : 'OpenSSL'} protected with ${cipher === 'none' ? 'no cipher' : cipher} and a ${hash} HMAC`, () => {
         const [one, other] = [create({ cipher, hash, direct }), create({ cipher, hash, direct: !direct })]
         for (const length of [1, 15, 16, 17, 1446, 65536]) {
           const text = plaintext(length)
@@ -162,7 +162,7 @@ for (const direct of [true, false]) {
       assert.deepEqual(bytes, new Uint8Array(100))
     })
 
-    it('works on every kind of memory buffer', () => {
+    it('works on every kind of JavaScript memory buffer', () => {
       const security = create({ direct })
       const text = plaintext(3)
       for (const make of [

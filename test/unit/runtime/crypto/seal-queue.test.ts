@@ -102,7 +102,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.equal(traffic.received, BATCH_PACKETS)
   })
 
-  it('takes over the batch of a stalled thread, and ignores its late result in a reused slot', () => {
+  it("takes over the batch of a stalled encryption thread, and ignores that thread's late result", () => {
     const { memory, traffic, queue } = scripted()
     traffic.send(queue, 1, BATCH_BYTES)
     const stalled = memory.claim()!
@@ -112,7 +112,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.deepEqual([traffic.received, traffic.sealedHere], [BATCHES + 1, BATCHES + 1])
   })
 
-  it("keeps one thread's result when a late thread writes to the same slot", () => {
+  it('keeps a finished result intact when a delayed encryption thread writes to the same slot', () => {
     const { memory, traffic, queue } = scripted()
     traffic.send(queue, 1, BATCH_BYTES)
     const stalled = memory.claim()!
@@ -161,7 +161,7 @@ describe('the queue of packets to encrypt', { skip: unless('binding') }, () => {
     assert.equal(traffic.received, 3)
   })
 
-  it('wakes threads only for a burst, one for each batch', () => {
+  it('wakes encryption threads only for a burst of packets, one thread per batch', () => {
     const { memory, traffic, queue } = scripted()
     memory.asleep.set([1, 0, 1, 1])
     traffic.send(queue, WAKE_BATCHES - 1, BATCH_BYTES)

@@ -26,13 +26,13 @@ const [SOBER, NSS] = [0, 1] as const
 
 /** How many packets have which type byte. */
 const CAPTURES = [
-  { name: 'sober128-2n', sober: 429, nss: 0, untyped: 0 },
-  { name: 'new-sober-2n', sober: 449, nss: 0, untyped: 0 },
-  { name: 'nss-2n', sober: 0, nss: 420, untyped: 0 },
-  { name: 'mixed-2n', sober: 321, nss: 329, untyped: 0 },
-  { name: 'threads-2n', sober: 442, nss: 0, untyped: 32 },
-  { name: 'retrans-sober-3n', sober: 900, nss: 0, untyped: 0 },
-  { name: 'retrans-nss-3n', sober: 0, nss: 894, untyped: 0 },
+  { name: 'sober128-2n', traffic: 'use SOBER-128', sober: 429, nss: 0, untyped: 0 },
+  { name: 'new-sober-2n', traffic: 'use SOBER-128 with crypto_accept: new', sober: 449, nss: 0, untyped: 0 },
+  { name: 'nss-2n', traffic: 'use NSS', sober: 0, nss: 420, untyped: 0 },
+  { name: 'mixed-2n', traffic: 'mix SOBER-128 and NSS', sober: 321, nss: 329, untyped: 0 },
+  { name: 'threads-2n', traffic: 'use encryption threads', sober: 442, nss: 0, untyped: 32 },
+  { name: 'retrans-sober-3n', traffic: 'retransmit with SOBER-128', sober: 900, nss: 0, untyped: 0 },
+  { name: 'retrans-nss-3n', traffic: 'retransmit with NSS', sober: 0, nss: 894, untyped: 0 },
 ]
 
 it("corosync 1.x packet encryption can call the host's OpenSSL directly on this machine", {
@@ -43,8 +43,8 @@ it("corosync 1.x packet encryption can call the host's OpenSSL directly on this 
 
 for (const direct of [true, false]) {
   describe(direct ? 'corosync 1.x encryption with OpenSSL' : 'corosync 1.x encryption with node:crypto', () => {
-    for (const { name, ...expected } of CAPTURES) {
-      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes (capture ${name})`, () => {
+    for (const { name, traffic, ...expected } of CAPTURES) {
+      it(`decrypts and exactly re-encrypts the captured packets of C daemons that ${traffic}`, () => {
         const security = create({ direct })
         let salt = new Uint8Array(0)
         const salts = (bytes: Uint8Array, off: number) => bytes.set(salt, off)
@@ -64,7 +64,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it('decrypts what the other implementation encrypted, at any length', () => {
+    it(`decrypts packets of any length that ${direct ? 'node:crypto' : 'OpenSSL'} encrypted`, () => {
       for (const type of ['sober', 'nss'] as const) {
         const [one, other] = [create({ type, direct }), create({ type, direct: !direct })]
         for (const length of [1, 2, 3, 15, 16, 17, 1338, 8999, 65_000]) {
@@ -110,7 +110,7 @@ for (const direct of [true, false]) {
       }
     })
 
-    it('decrypts packets without a type byte, even if their last byte looks like one', () => {
+    it('decrypts packets that lack the trailing cipher type byte, even if their last byte looks like one', () => {
       const security = create({ direct })
       const seen = new Set<number>()
       for (let tries = 0; seen.size < 3 && tries < 20_000; tries++) {
@@ -201,7 +201,7 @@ function growth(packets: readonly SecuredDatagram[]): Set<number> {
   return grown
 }
 
-it('decrypted captures show by how many bytes a message grows when a 1.4 daemon retransmits it', () => {
+it('a captured encrypted message grows by 1 byte (SOBER) or 12 (NSS) when a 1.4 daemon retransmits it', () => {
   assert.deepEqual(growth(securedDatagrams('legacy14-secauth-retrans-sober-3n')), new Set([1]))
   assert.deepEqual(growth(securedDatagrams('legacy14-secauth-retrans-nss-3n')), new Set([12]))
 })

@@ -37,7 +37,7 @@ const COMBINATIONS = [
 for (const direct of [true, false]) {
   describe(direct ? 'corosync 2.x encryption with OpenSSL' : 'corosync 2.x encryption with node:crypto', () => {
     for (const { name, cipher, hash, packets } of CAPTURES) {
-      it(`decrypts all packets of real daemons, and encrypts them again to the same bytes (capture ${name})`, () => {
+      it(`decodes and exactly re-encodes captured packets of C daemons that use ${cipher === 'none' ? 'no cipher' : cipher} and ${hash === 'none' ? 'no hash' : hash}`, () => {
         const security = create({ cipher, hash, direct })
         let salt = new Uint8Array(0)
         const again = create({ cipher, hash, direct, salts: (bytes, off) => bytes.set(salt, off) })
@@ -52,7 +52,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it('decrypts what the other implementation encrypted, with every cipher and hash', () => {
+    it(`decrypts packets that ${direct ? 'node:crypto' : 'OpenSSL'} encrypted, with every cipher and hash`, () => {
       for (const algorithms of COMBINATIONS) {
         const [one, other] = [create({ ...algorithms, direct }), create({ ...algorithms, direct: !direct })]
         for (const length of [1, 7, 8, 15, 16, 17, 1202, 65_000]) {

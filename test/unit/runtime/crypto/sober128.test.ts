@@ -25,7 +25,7 @@ function keystream(key: Uint8Array, salt: Uint8Array, length: number): string {
 }
 
 describe('the keystream of SOBER-128', () => {
-  it('matches corosync 1.x for a ring key', () => {
+  it("matches that of corosync 1.x for the cluster's shared key", () => {
     assert.equal(
       keystream(counting(0, 128), new Uint8Array(16), 48),
       '3187d4b5dbe0d20f049c44e980e2e5ad6640df35bd45036fc2434c9a1a9bc8918439a037d61f50e80e6a0ec615277562',

@@ -60,8 +60,8 @@ class Fixture {
   }
 }
 
-describe('nodes that fail to join the ring', () => {
-  it('are logged once if they are missing from the local nodelist', () => {
+describe('the warning about a node that fails to join the ring', () => {
+  it('is logged once if that node is missing from the local nodelist', () => {
     const fixture = new Fixture()
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
     assert.deepEqual(fixture.pass(LATER), [
@@ -70,7 +70,7 @@ describe('nodes that fail to join the ring', () => {
     assert.deepEqual(fixture.pass(LATER), [])
   })
 
-  it('are logged once if their hosts are reachable, but they send nothing', () => {
+  it("is logged once if that node's host is reachable, but sends nothing", () => {
     const fixture = new Fixture()
     fixture.answering = [3]
     const lines = fixture.pass(LATER)
@@ -79,7 +79,7 @@ describe('nodes that fail to join the ring', () => {
     assert.deepEqual(fixture.pass(LATER), [])
   })
 
-  it('are logged with both node ids if the nodelists disagree about the id', () => {
+  it('names both node ids if two nodelists give that node different ids', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2]
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
@@ -88,7 +88,7 @@ describe('nodes that fail to join the ring', () => {
     assert.deepEqual(more, [])
   })
 
-  it('are logged if they send packets, but reject those of this node', () => {
+  it('is logged if that node sends packets, but rejects those of the local node', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2]
     fixture.pings = 5
@@ -98,7 +98,7 @@ describe('nodes that fail to join the ring', () => {
     )
   })
 
-  it('are logged again if they have been members in between', () => {
+  it('is logged again if that node has been a member since the last warning', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2]
     fixture.refusals = [{ cause: 'address', from: '10.0.0.8', nodeId: 3, listedAs: undefined }]
@@ -110,7 +110,7 @@ describe('nodes that fail to join the ring', () => {
   })
 })
 
-describe('the warning about nodes that fail to join is not logged', () => {
+describe('no warning about a failure to join the ring is logged', () => {
   const cases: readonly [string, (fixture: Fixture) => void][] = [
     ['about hosts that are down', () => {}],
     ['about members', fixture => Object.assign(fixture, { members: [1, 2, 3], answering: [2, 3] })],
@@ -157,7 +157,7 @@ describe('the warning about nodes that fail to join is not logged', () => {
     assert.deepEqual(fixture.pass(LATER), [])
   })
 
-  it('for more than a limited number of forged senders', () => {
+  it('about forged senders beyond a fixed number', () => {
     const fixture = new Fixture()
     fixture.members = [1, 2, 3]
     fixture.refusals = Array.from({ length: 90 }, (_, i) => ({

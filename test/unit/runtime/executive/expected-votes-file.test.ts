@@ -27,7 +27,7 @@ describe('the expected votes file (ev_tracking)', () => {
     file.close()
   })
 
-  it('stores the number in host byte order', () => {
+  it('stores the expected votes in host byte order', () => {
     const file = open()
     assert.equal(file.barrier, 0)
     file.write(300)
@@ -42,7 +42,7 @@ describe('the expected votes file (ev_tracking)', () => {
     assert.equal(hex(join(folder, 'ev_tracking')), '00000000')
   })
 
-  it('aborts the start if it cannot be read', () => {
+  it("aborts the daemon's startup if it cannot be read", () => {
     mkdirSync(join(folder, 'ev_tracking'))
     assert.throws(
       () => open().barrier,

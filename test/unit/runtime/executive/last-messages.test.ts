@@ -36,7 +36,7 @@ describe('the last messages of a node that stops', () => {
     assert.deepEqual(outcome(), [true, [1, 3], [0, 1, 0]])
   })
 
-  it('are not reported as lost for a member that also stops', () => {
+  it('are not reported as lost if the only member that lacks them is also stopping', () => {
     const { network, members, outcome } = stopping()
     network.pass = () => true
     members[2]!.ring.leave(network.now)

@@ -41,14 +41,14 @@ class Visits {
   }
 }
 
-describe('the short hold of the Totem token for a local client, on a multi-core machine', () => {
-  it('lets the same token visit carry the request that a client sends after a reply', () => {
+describe("briefly holding the Totem token to wait for a local client's next request", () => {
+  it('lets a request that follows a reply be sent in the same token visit', () => {
     const visits = new Visits()
     for (const ms of visits.come(10)) assert.ok(ms >= 0.05 && ms < 0.1)
     assert.equal(visits.performed, 10)
   })
 
-  it('lets one token visit carry at most two requests of a client that was answered immediately', () => {
+  it('accepts at most two requests of a fast client in one token visit', () => {
     const visits = new Visits()
     visits.seconds = 5
     for (const ms of visits.come(2)) assert.ok(ms >= 0.1 && ms < 0.2, `${ms}`)
@@ -63,7 +63,7 @@ describe('the short hold of the Totem token for a local client, on a multi-core 
     assert.ok(waits.length < 12, `${waits.length}`)
   })
 
-  it('continues as long as it usually catches a request', () => {
+  it('continues as long as a request usually arrives during the wait', () => {
     const visits = new Visits()
     visits.come(20)
     visits.answerMs = Number.POSITIVE_INFINITY

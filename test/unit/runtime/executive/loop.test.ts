@@ -163,7 +163,7 @@ describe("a change of the UDP transport's member list", { skip: unless('binding'
 })
 
 describe('sends with UDP segmentation offload', { skip: unless('binding') }, () => {
-  it('carry a burst in one system call per destination, which is received in a few calls', async () => {
+  it('need one system call per destination for a burst, and only a few calls to receive it', async () => {
     const { loops, nodes } = await threeLoops(true)
     let received = 0
     nodes[1]!.onReceive = () => received++
@@ -231,7 +231,7 @@ describe('incoming datagrams of the UDP transport', { skip: unless('binding') },
     assert.deepEqual([refusal?.cause, refusal?.from, refusal?.listedAs], ['unknown node', '127.0.0.9', undefined])
   })
 
-  it('are recorded but still accepted if they are join messages with the id of another node', async () => {
+  it('are noted but still accepted if they are join messages whose node id does not match their source', async () => {
     const port = await freePort()
     const node = new FakeNode()
     const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
@@ -384,7 +384,7 @@ describe('a node that leaves the ring', { skip: unless('binding') }, () => {
 describe('a failed system call in the UDP transport', { skip: unless('binding') }, () => {
   const refusal = (call: string) => sysError(Errno.ENOBUFS, call)
 
-  it('leaves the link state unchanged if it was listing the interfaces', async () => {
+  it('does not bring the link down if the call was only listing the network interfaces', async () => {
     const { nodes, loops } = await threeLoops(true)
     const { list } = InterfaceMonitor.prototype
     InterfaceMonitor.prototype.list = () => {
@@ -403,7 +403,7 @@ describe('a failed system call in the UDP transport', { skip: unless('binding') 
     assert.equal(seen, 1)
   })
 
-  it('is retried if it concerns the sockets of the ring', async () => {
+  it("is retried if it was a call on the ring's sockets", async () => {
     const node = new FakeNode()
     const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1'], await freePort()) })
     const { add } = EventPoll.prototype
@@ -488,7 +488,7 @@ for (const [what, group] of [
   ['broadcast', '255.255.255.255'],
 ] as const) {
   describe(`the udp transport with ${what}`, { skip: unless('binding') }, () => {
-    it('sends one datagram for all members, and does not receive its own', async () => {
+    it('sends one datagram to reach all members, and does not receive its own datagrams', async () => {
       const { nodes, loops } = await udpLoops(group, true)
       const seen: string[] = []
       nodes[0]!.onReceive = () => assert.fail('its own message came back')
@@ -513,7 +513,7 @@ for (const [what, group] of [
       assert.deepEqual(seen, [...Array.from({ length: 40 }, (_, i) => 1000 + i), 70])
     })
 
-    it('discards pending tokens along with the pending multicasts', async () => {
+    it('also drops pending tokens when it discards pending multicasts', async () => {
       const { nodes, loops } = await udpLoops(group, true)
       let received = 0
       let discarded = 0

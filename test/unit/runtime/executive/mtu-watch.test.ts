@@ -114,7 +114,7 @@ describe('a network path that drops large packets', () => {
     assert.match(fixture.lines.join(), /reach node 5, .* 1300 bytes.* totem\.netmtu to 1183 /)
   })
 
-  it("is detected from an overdue message when a C daemon consumes this node's retransmit requests", () => {
+  it('is detected from an overdue message, even if a C daemon hides the retransmit requests', () => {
     const fixture = new Fixture()
     fixture.answers = carries(1280)
     fixture.take({ kind: 'messageOverdue' })
@@ -153,7 +153,7 @@ describe('a network path that drops large packets', () => {
     assert.deepEqual([fixture.watch.nextDeadline(), fixture.isOpen], [Number.POSITIVE_INFINITY, false])
   })
 
-  it('is reported as the probable cause if ICMP is blocked', () => {
+  it('is reported as only the probable cause of a failure if ICMP is blocked', () => {
     const fixture = new Fixture()
     fixture.answers = () => false
     assert.deepEqual(fixture.stall(10_000), [])
@@ -199,7 +199,7 @@ describe('the MTU monitor reports no MTU problem', () => {
 })
 
 describe('the MTU monitor on knet', () => {
-  it("reports knet's own measurement once the link loses no pings, and needs no ICMP", () => {
+  it('reports the MTU that knet has measured, without ICMP, once the link stops losing pings', () => {
     const fixture = new Fixture({ transport: 'knet' })
     fixture.link = { connected: true, loss: 60, blackHoleMtu: 1380 }
     assert.deepEqual(fixture.stall(60_000), [])

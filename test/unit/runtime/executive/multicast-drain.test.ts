@@ -19,13 +19,13 @@ function start(hasBacklog: boolean) {
 }
 
 describe('the pending client multicasts at a daemon shutdown', () => {
-  it('are sent as long as more keep arriving, whatever else clients request', () => {
+  it('are sent for as long as more multicasts arrive, but other requests do not prolong the wait', () => {
     const { drops, finish } = start(false)
     const end = finish(now => assert.ok(!drops(now < 100 ? undefined : joinRequest(Buffer.from('g'), 7, 0))))
     assert.ok(end > 105 && end < 120)
   })
 
-  it('are not considered finished merely because the daemon was paused', () => {
+  it('are not assumed to be all sent merely because the daemon was paused', () => {
     const { drain } = start(false)
     drain.work(500)
     assert.ok(!drain.isFinished)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { PauseRecord } from '../../../../src/runtime/executive/pause-record.js'
 
-it("the pause record makes a node's pause visible to another thread, before and after the node resumes", t => {
+it('a pause of the node is visible to another thread, both before and after the node resumes', t => {
   let nowMs = 50_000
   t.mock.method(process.hrtime, 'bigint', () => BigInt(nowMs * 1e6))
   const slots = new BigInt64Array(3)

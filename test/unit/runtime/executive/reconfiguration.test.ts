@@ -126,7 +126,7 @@ describe('a Totem setting that a client writes to cmap', () => {
     ])
   })
 
-  it('is distinguished from the value in the configuration file', () => {
+  it('does not change the value that diagnostics report as coming from the configuration file', () => {
     const fixture = new Fixture({ 'totem.token': u32(1000) })
     const stats = new StatsMap()
     fixture.reconfiguration.defineStats(stats)
@@ -150,7 +150,7 @@ describe('a Totem setting that a client writes to cmap', () => {
     )
   })
 
-  it('is passed to the transport if it belongs to the transport', () => {
+  it('is passed on to the network transport if it is a transport setting', () => {
     const fixture = new Fixture()
     fixture.map.set('totem.block_unlisted_ips', str('no'))
     fixture.map.set('totem.downcheck', u32(200))
@@ -177,7 +177,7 @@ describe('logging settings written to cmap', () => {
     assert.deepEqual(told(fixture), [['logging.debug=on', 'logging.timestamp=off', 'logging.to_syslog=no']])
   })
 
-  it('are not passed to the logger if they are unchanged, or have another type', () => {
+  it('are not passed to the logger if they are unchanged, or are not strings', () => {
     const fixture = new Fixture({ 'logging.debug': str('off') })
     fixture.map.set('logging.debug', str('on'))
     fixture.map.set('logging.debug', str('off'))

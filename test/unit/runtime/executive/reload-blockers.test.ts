@@ -19,14 +19,26 @@ function blocker(before: ConfigMap, after: ConfigMap): string | undefined {
 const link = (number: number, lines: string) => `interface {\nlinknumber: ${number}\n${lines}\n}`
 
 describe('a configuration value that knet rejects', () => {
-  for (const [totem, reason] of [
-    ['knet_mtu: 65536', /totem\.knet_mtu is 65536; the maximum is 65535$/],
-    ['knet_pmtud_interval: 86401', /totem\.knet_pmtud_interval is 86401; the range is 1 to 86400 s$/],
-    ['knet_compression_model: zlib\nknet_compression_threshold: 65537', /threshold is 65537; the maximum is 65536$/],
-    [link(0, 'knet_pong_count: 256'), /knet_pong_count is 256; the maximum is 255$/],
-    [`token: 300\n${link(0, 'knet_pong_count: 200')}`, /too short for 200 pings on link 0$/],
+  for (const [totem, reason, what] of [
+    ['knet_mtu: 65536', /totem\.knet_mtu is 65536; the maximum is 65535$/, 'an MTU above 65535'],
+    [
+      'knet_pmtud_interval: 86401',
+      /totem\.knet_pmtud_interval is 86401; the range is 1 to 86400 s$/,
+      'a path MTU discovery interval above one day',
+    ],
+    [
+      'knet_compression_model: zlib\nknet_compression_threshold: 65537',
+      /threshold is 65537; the maximum is 65536$/,
+      'a compression threshold above 65536',
+    ],
+    [link(0, 'knet_pong_count: 256'), /knet_pong_count is 256; the maximum is 255$/, 'a pong count above 255'],
+    [
+      `token: 300\n${link(0, 'knet_pong_count: 200')}`,
+      /too short for 200 pings on link 0$/,
+      'a pong count too high for the token timeout',
+    ],
   ] as const) {
-    it(`fails a reload that introduces it, but not one that leaves it unchanged (error: /${reason.source}/)`, () => {
+    it(`(${what}) fails a reload only if that reload introduces it`, () => {
       assert.match(blocker(mapWith(''), mapWith(totem)) ?? '', reason)
       assert.equal(blocker(mapWith(totem), mapWith(`${totem}\njoin: 60`)), undefined)
     })

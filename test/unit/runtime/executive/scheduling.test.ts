@@ -44,8 +44,8 @@ function apply(what: SchedulingConfiguration, setting: Setting) {
   return { calls, lines, realtime }
 }
 
-describe('realtime scheduling', () => {
-  it('needs no other step if it succeeds, and then ignores the priority setting', () => {
+describe("the daemon's request for realtime scheduling", () => {
+  it('makes the daemon ignore the priority setting if it succeeds', () => {
     const { calls, lines, realtime } = apply({ ...wish, priority: 'max' }, { roundRobin: [0] })
     assert.deepEqual(calls, ['rr'])
     assert.deepEqual(lines, [])
@@ -57,11 +57,11 @@ describe('realtime scheduling', () => {
     assert.deepEqual(lines, [])
     assert.equal(realtime, true)
   })
-  it('moves to the root cgroup first if move_to_root_cgroup is yes, and never if it is no', () => {
+  it('follows a move to the root cgroup if move_to_root_cgroup is yes, but never if it is no', () => {
     assert.deepEqual(apply({ ...wish, moveToRootCgroup: 'yes' }, { roundRobin: [0] }).calls, ['move', 'rr'])
     assert.deepEqual(apply({ ...wish, moveToRootCgroup: 'no' }, { roundRobin: [EPERM] }).calls, ['rr', 'nice -20'])
   })
-  it('logs each failed step if an unprivileged user may not have it', () => {
+  it('logs each failed step if the user lacks the privilege', () => {
     const { calls, lines, realtime } = apply(wish, { roundRobin: [EPERM, EPERM], moved: false, nice: EACCES })
     assert.deepEqual(calls, ['rr', 'move', 'rr', 'nice -20'])
     assert.deepEqual(lines, [
@@ -71,7 +71,7 @@ describe('realtime scheduling', () => {
     ])
     assert.equal(realtime, false)
   })
-  it('is replaced by the configured priority, if any, when it is switched off', () => {
+  it('is replaced by the configured process priority, if any, when realtime is switched off', () => {
     assert.deepEqual(apply({ ...wish, roundRobin: false }, { roundRobin: [] }).calls, [])
     assert.deepEqual(apply({ ...wish, roundRobin: false, priority: 'max' }, { roundRobin: [] }).calls, ['nice -20'])
     assert.deepEqual(apply({ ...wish, roundRobin: false, priority: 'min' }, { roundRobin: [] }).calls, ['nice 19'])
@@ -79,14 +79,14 @@ describe('realtime scheduling', () => {
   })
 })
 
-describe('the move to the root control group', () => {
+describe("the daemon's move to the root cgroup", () => {
   // `tasks` moves one thread, `cgroup.procs` a process with all its threads.
   const cases = [
     ['version 1', ['cpu/cpu.rt_runtime_us', 'cpu/tasks', 'cpu/cgroup.procs'], 'cpu/cgroup.procs'],
     ['version 2', ['cgroup.procs'], 'cgroup.procs'],
   ] as const
   for (const [version, files, written] of cases)
-    it(`moves the whole process (${version})`, () => {
+    it(`moves the whole process (cgroup ${version})`, () => {
       const mount = mkdtempSync(join(tmpdir(), 'corosync-cgroup-'))
       mkdirSync(join(mount, 'cpu'))
       for (const file of files) writeFileSync(join(mount, file), '')
@@ -97,7 +97,7 @@ describe('the move to the root control group', () => {
       rmSync(mount, { recursive: true })
     })
 
-  it('fails if there is no such group', () => {
+  it('fails if the root cgroup does not exist', () => {
     assert.equal(moveToRootCgroup(4711, join(tmpdir(), 'no-such-mount')), false)
   })
 })

@@ -33,8 +33,8 @@ describe("a node's new address on its second ring (ring 1)", () => {
   })
 })
 
-describe('the peers in a list of member addresses', () => {
-  it('are never assigned the id of this node, whatever its position in the list', () => {
+describe('the node ids that are generated for a list of peer addresses', () => {
+  it("never include the local node's own id, wherever the local address is in the list", () => {
     const peers = peersAmong(['10.0.0.1', '10.0.0.2', '10.0.0.3', NO_ADDRESS], '10.0.0.3', 1)
     assert.deepEqual(peers, [
       { nodeId: 5, addresses: ['10.0.0.1'] },

@@ -112,7 +112,7 @@ async function* crashes(
   }
 }
 
-describe('a state directory that release 0.3.0 quarantined because its promised term exceeds 2^53', () => {
+describe('a state directory that release 0.3.0 quarantined because its election term exceeds 2^53', () => {
   const WIDE = { ...TERM, seq: 8_835_955_221 * 2 ** 20 + 1 }
   const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
 
@@ -138,7 +138,7 @@ describe('a state directory that release 0.3.0 quarantined because its promised 
     }
   })
 
-  it('stays quarantined if the files are also damaged, or held a different promised term', async () => {
+  it('stays quarantined if its files are also damaged, or contain a different term', async () => {
     const lost = ['replica', 'promise', 'manifest', 'state-2', 'log-3'].map(name => setAside(WIDE, `damaged-${name}`))
     for (const { contents } of await Promise.all([...lost, setAside(LATER)])) {
       const { found, writer } = await open(new SimulatedFiles(contents), options)
@@ -146,7 +146,7 @@ describe('a state directory that release 0.3.0 quarantined because its promised 
     }
   })
 
-  it('keeps any state that it has stored since then', async () => {
+  it('keeps any state that it has stored since the quarantine', async () => {
     const { contents } = await setAside()
     const files = new SimulatedFiles(without(contents, 'damaged-promise'))
     ;(await open(files, options)).writer.begin().append('new')
@@ -156,13 +156,13 @@ describe('a state directory that release 0.3.0 quarantined because its promised 
   })
 })
 
-describe('a damaged state directory', () => {
+describe("damage detection in a replica's state directory", () => {
   for (const [how, last] of [
     ['closed', ['c', LONG]],
     ['killed after a short batch', ['c', 'd']],
     ['killed after a long batch', ['c', LONG]],
   ] as const) {
-    it(`never loses data silently if its writer was ${how}`, async () => {
+    it(`never loses data silently if the writing process was ${how}`, async () => {
       const { files, writer } = await written(last)
       if (how === 'closed') await writer.directory.close()
       const intact = (await savedOf(files.contents))!
@@ -181,7 +181,7 @@ describe('a damaged state directory', () => {
     })
   }
 
-  it('is not reported after a mere torn write, wherever in a page the batch ends', async () => {
+  it('ensures that damage is not reported after a mere torn write, wherever in a page the batch ends', async () => {
     const ends = new Set<number>()
     for (let size = 3200; size < 3800; size += 64) {
       const { files, writer } = await written(['c'])
@@ -210,7 +210,7 @@ describe('a damaged state directory', () => {
     await assert.rejects(open(new SimulatedFiles(without(files.contents, 'log-4'))), /log-4 is missing/)
   })
 
-  it('still knows where its last batch ends after any one sector or page of the batch is zeroed', async () => {
+  it('still finds the end of the last log batch after any one sector or page of that batch is zeroed', async () => {
     const { files, writer } = await written([LONG])
     writer.append(LONG, LONG)
     await settle()
@@ -231,7 +231,7 @@ describe('a damaged state directory', () => {
     }
   })
 
-  it('repairs one bad copy of the promised term, and logs the repair', async () => {
+  it('repairs one bad copy of the promised election term, and logs the repair', async () => {
     let { contents }: { contents: Contents } = (await written(['c'])).files
     for (const at of [20, 4096 + 20, 20]) {
       const files = new SimulatedFiles(changed(contents, 'promise', copy => copy[at]!++))
@@ -243,7 +243,7 @@ describe('a damaged state directory', () => {
     }
   })
 
-  it('is quarantined despite a crash at any point, and is reported until the service has a state again', async t => {
+  it('ensures that a damaged directory is quarantined despite a crash at any point, and stays reported', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { contents } = (await written(['c'])).files
     const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
@@ -308,7 +308,7 @@ describe('an unreadable last batch in the log on disk', () => {
     assert.equal((await savedOf(files.contents))!.unreadable, undefined)
   })
 
-  it('is reported until a snapshot of a replacement log is on disk', async () => {
+  it('is reported until a snapshot that replaces the log is on disk', async () => {
     const files = await unreadable()
     const { writer } = await resume(files)
     const finish = writer.directory.startImage(1, 0)
@@ -332,7 +332,7 @@ describe('an unreadable last batch in the log on disk', () => {
   })
 })
 
-describe('a log on disk that continues on a full volume', () => {
+describe("a replica's log that is reopened on a full volume", () => {
   async function append(files: SimulatedFiles, command: string): Promise<Reopened['writer']> {
     files.isFull = true
     const { writer } = await resume(files)
@@ -394,7 +394,7 @@ describe('a failed fsync in a state directory', () => {
     }
   })
 
-  it('is retried in the same one of the two copies when it stores the promised term', async t => {
+  it('is retried in the same one of the two on-disk copies of the election term, not in the intact one', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     for (const failing of [1, 2]) {
       const { files, writer } = await written(['c'])
@@ -422,12 +422,12 @@ describe('a state directory in format version 1', () => {
     return new Map(readdirSync(directory).map(file => [file, new Uint8Array(readFileSync(new URL(file, directory)))]))
   }
 
-  for (const [name, commands] of [
-    ['closed', 'abcd'],
-    ['killed', 'abcd'],
-    ['unsynced', 'cd'],
+  for (const [name, commands, history] of [
+    ['closed', 'abcd', 'closed it cleanly'],
+    ['killed', 'abcd', 'was killed'],
+    ['unsynced', 'cd', 'did not use fsync'],
   ] as const) {
-    it(`is migrated despite a crash at any point (initial state: ${name})`, async () => {
+    it(`is migrated despite a crash at any point, if its last writer ${history}`, async () => {
       const files = new SimulatedFiles(sample(name))
       const first = await resume(files)
       assert.equal(first.commands.join('').replace(/[^a-d]/g, ''), commands)

@@ -31,7 +31,7 @@ async function keptCommands(files: SimulatedFiles, number: number): Promise<stri
 
 const setsOf = (files: SimulatedFiles) => [...new Set([...files.contents.keys()].join().match(/kept-\d+/g))]
 
-describe('the retained files of a log that was replaced', () => {
+describe('the backup files that a replica keeps when its log is replaced', () => {
   for (const isForEver of [true, false]) {
     it(`survive a ${isForEver ? 'crash' : 'disk error'} at any file system call`, async t => {
       t.mock.timers.enable({ apis: ['setTimeout'] })
@@ -88,7 +88,7 @@ it('a log divergence that cannot be written to disk is logged, and remembered fo
   assert.deepEqual([next.found.saved.hasDiverged, (await readFiles(files)).saved.hasDiverged], [true, true])
 })
 
-describe('a coordination service that retains the files of replaced logs', () => {
+describe('a coordination service that keeps backups of replaced logs', () => {
   const write = ({ cluster }: SmallSite, key: unknown, bytes: number) =>
     cluster.advanceUntil(cluster.node(1).map('m', { bytes: true }).set(`${key}`, new Uint8Array(bytes)))
 
@@ -103,7 +103,7 @@ describe('a coordination service that retains the files of replaced logs', () =>
     assert.doesNotMatch(lines.join('\n'), /is deleted|locks\/kept/)
   }
 
-  it('retains nothing when a node merely catches up after a long outage', () =>
+  it('keeps no backup when a node merely catches up after a long outage', () =>
     onSmallVolumes({ sizes: [1000, 1000, 1000] }, async site => {
       const { cluster, volumes, lines } = site
       const images = () => volumes[2]!.paths.filter(path => path.startsWith('maps/state-')).length
@@ -118,7 +118,7 @@ describe('a coordination service that retains the files of replaced logs', () =>
       assert.doesNotMatch([...lines, ...volumes[2]!.paths].join('\n'), /kept|replaced|diverged/)
     }))
 
-  it('deletes retained files before they reduce the amount of data that fits', () =>
+  it('deletes the backups when new writes need their disk space', () =>
     onSmallVolumes({ sizes: [16, 16, 16] }, async site => {
       await loseWrites(site)
       for (let key = 0; key < 46; key++) assert.ok(await isStored(write(site, key, 100_000)), `write ${key}`)
@@ -126,7 +126,7 @@ describe('a coordination service that retains the files of replaced logs', () =>
       assert.doesNotMatch(site.lines.join('\n'), /cannot write/)
     }))
 
-  it('deletes retained files when another process fills the volume', () =>
+  it('deletes the backups when another process fills the volume', () =>
     onSmallVolumes({ sizes: [16, 16, 16] }, async site => {
       await loseWrites(site)
       for (const volume of site.volumes.slice(1)) volume.fill()

@@ -47,7 +47,7 @@ async function isFree(path: string): Promise<boolean> {
 
 describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
   for (const [kind, program] of Object.entries({ with: NATIVE, without: BUNDLED })) {
-    it(`stays with a frozen holder ${kind} the native binding, and is released when the holder crashes`, async t => {
+    it(`is kept by a frozen process and released when it crashes (${kind} the native addon)`, async t => {
       const path = longPath()
       const holder = start(t, [program, 'now', path])
       assert.equal(await resultOf(holder), 'true')
@@ -92,7 +92,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
 
   const container = ['-Urnpf', '--kill-child', '--mount-proc']
   const skip = unless('user namespaces')
-  it('excludes a container with the same process id, and the same volume mounted at another path', {
+  it('keeps out a container that has the same process id, or mounts the volume at another path', {
     skip,
   }, async t => {
     const volume = newPath()
@@ -105,7 +105,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     while (!(await isFree(volume))) t.signal.throwIfAborted()
   })
 
-  it('belongs to a node:cluster worker, not to its primary process', async t => {
+  it('belongs to the node:cluster worker that took it, not to the primary process', async t => {
     const path = newPath()
     const primary = start(t, [BUNDLED, 'worker', path])
     assert.deepEqual([await resultOf(primary), await isFree(path)], ['true', false])
@@ -122,7 +122,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     assert.equal(await isFree(path), true)
   })
 
-  it('blocks writes once its socket file is removed, until it is acquired again', async t => {
+  it('blocks writes after its socket file is deleted, until the lock is acquired again', async t => {
     const files = new DirectoryFiles(newPath())
     t.after(() => files.unlock())
     await files.lock()
@@ -139,7 +139,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     await assert.rejects(isFree(path), /EACCES/)
   })
 
-  it('needs the native binding where no socket can be created', async t => {
+  it('needs the native addon in a directory where no Unix socket can be created', async t => {
     const [files, held] = [new DirectoryFiles(newPath()), newPath()]
     t.mock.method(net.Server.prototype, 'listen', () => {
       throw systemError('ENOTSUP')
@@ -153,7 +153,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     await assert.rejects(isFree(newPath()), /cannot lock it with a Unix socket: ENOTSUP/)
   })
 
-  it('needs the native binding once, after the crash of a holder that had no socket', async t => {
+  it('needs the native binding once, after the crash of a holder that could not create a lock socket', async t => {
     const paths = [newPath(), newPath()] as const
     for (const path of paths) fs.writeFileSync(join(path, 'lock'), '\0')
     assert.equal(await isFree(paths[0]), true)
@@ -162,7 +162,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
     await assert.rejects(isFree(paths[1]), /could not create a socket/)
   })
 
-  it('needs the native binding on a file system that is shared between hosts', async t => {
+  it('needs the native addon on a file system that is shared between hosts', async t => {
     t.mock.method(fs.promises, 'statfs', async () => ({ type: 0x6969 }))
     mockImports(t)
     assert.equal(await isFree(newPath()), true)

@@ -18,8 +18,8 @@ function newFolder(): string {
 }
 
 for (const platform of ['darwin', 'win32'] as const) {
-  describe(`a state directory on ${platform}`, () => {
-    it('is locked by an exclusive open', async t => {
+  describe(`a state directory on ${platform === 'darwin' ? 'macOS' : 'Windows'}`, () => {
+    it('is locked by opening a file in exclusive mode', async t => {
       const { locked } = pretendSystem(t, platform)
       const files = new DirectoryFiles(newFolder())
       locked.add(join(files.path, 'lock'))

@@ -59,8 +59,8 @@ async function checkLeft(files: StorageFiles, { storedLength, promised }: Writer
   assert.ok(found.saved.promised.seq >= promised.seq, `${when}: promise`)
 }
 
-describe('the files of a replica', () => {
-  it('are deleted gradually, unless a reader or a hard link still needs them', async t => {
+describe('the on-disk storage of a replica', () => {
+  it('deletes files gradually, unless a reader or a hard link still needs them', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const files = new DirectoryFiles(path)
@@ -81,7 +81,7 @@ describe('the files of a replica', () => {
     assert.deepEqual([sizes, await files.list()], [[FREE_STEP_BYTES + 1, FREE_STEP_BYTES + 1, 1], ['copy']])
   })
 
-  it('contain what was written, and are used by one replica at a time', async t => {
+  it('has files that return what was written, and are used by one replica at a time', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { writer } = await open(new DirectoryFiles(path))
@@ -114,7 +114,7 @@ describe('the files of a replica', () => {
     await last.writer.directory.close()
   })
 
-  it('keep the logs of two successive replica instances separate', async () => {
+  it('has files that keep the logs of two successive replica instances separate', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin().append('a', 'b')
@@ -136,7 +136,7 @@ describe('the files of a replica', () => {
     assert.deepEqual((await open(new SimulatedFiles(files.contents))).commands, ['c'])
   })
 
-  it('keep all data that was reported as durable, whenever the power fails', async () => {
+  it('keeps all data that was reported as durable, whenever the power fails', async () => {
     for (let call = 1, isDone = false; !isDone; call++) {
       const files = new SimulatedFiles()
       files.failsAt = { call, isForEver: true }
@@ -154,7 +154,7 @@ describe('the files of a replica', () => {
     }
   })
 
-  it('are rewritten after a disk failure, and the application is notified', async t => {
+  it('notifies the application when its files are rewritten after a disk failure', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let failures = 0
     for (let call = 1, isDone = false; !isDone; call++) {
@@ -178,7 +178,7 @@ describe('the files of a replica', () => {
     assert.ok(failures > 20, `${failures} failures`)
   })
 
-  it('record a log divergence and its resolution, even if that write fails at first', async t => {
+  it('records that the log has diverged, and later recovered, even if that write fails at first', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     for (const fails of [false, true]) {
       const files = new SimulatedFiles()
@@ -198,7 +198,7 @@ describe('the files of a replica', () => {
     }
   })
 
-  it('are compacted when the log has grown, while commands continue', async t => {
+  it('is compacted when the log has grown, while commands continue', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { writer } = await open(new DirectoryFiles(path), { isSynced: false })
@@ -216,7 +216,7 @@ describe('the files of a replica', () => {
     await next.directory.close()
   })
 
-  it('are compacted at different log sizes on different nodes, at 16 MiB at the latest', async t => {
+  it('is compacted at different log sizes on different nodes, at 16 MiB at the latest', async t => {
     const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(top, { recursive: true }))
     const lengths = new Set<number>()
@@ -236,7 +236,7 @@ describe('the files of a replica', () => {
     assert.equal(lengths.size, 3)
   })
 
-  it('need one fsync per batch, and none for a start after a clean close', async () => {
+  it('needs one fsync per batch, and none to reopen after a clean close', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin()
@@ -251,7 +251,7 @@ describe('the files of a replica', () => {
     assert.equal(next.syncs, 0)
   })
 
-  it('pause the encoding of a snapshot while commits wait for a log rotation', async t => {
+  it('pauses the encoding of a snapshot while commits wait for a log rotation', async t => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin()
@@ -271,7 +271,7 @@ describe('the files of a replica', () => {
     assert.equal((await open(files)).found.stateBytes, 400)
   })
 
-  it('are recycled on a full volume, unless they are open or would replace a file', async () => {
+  it('ensures that deleted files are recycled on a full volume, unless that is unsafe', async () => {
     const files = new SimulatedFiles(new Map([1, 2, 3].map(number => [`log-${number}`, Uint8Array.of(number)])))
     files.isFull = true
     const space = new VolumeFiles(files, new Volume(SYSTEM_TIMERS), false)
@@ -288,7 +288,7 @@ describe('the files of a replica', () => {
     })
   })
 
-  it('do not accumulate over restarts', async () => {
+  it('does not accumulate files over restarts', async () => {
     const files = new SimulatedFiles()
     for (let start = 0; start < 40; start++) {
       const { writer, found } = await open(files)
@@ -302,7 +302,7 @@ describe('the files of a replica', () => {
     assert.ok(files.contents.size < 20, `${files.contents.size} files`)
   })
 
-  it('batch commands for batchMs, but are flushed at once on close', async t => {
+  it('batches commands for batchMs, but flushes them at once on close', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const files = new SimulatedFiles()
     const { writer } = await open(files, { batchMs: 50 })
@@ -320,7 +320,7 @@ describe('the files of a replica', () => {
     assert.deepEqual((await open(files)).commands, ['a', 'b', 'c'])
   })
 
-  it('can be opened and store the promised term on a full disk, and do not fill it with failed attempts', async t => {
+  it('can be opened and can store the election term on a full disk', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const before = new SimulatedFiles()
     ;(await open(before)).writer.begin().append('a')
@@ -344,7 +344,7 @@ describe('the files of a replica', () => {
     assert.deepEqual([writer.storedLength, writer.troubles.at(-1)], [2, 'none'])
   })
 
-  it('are rewritten when the directory is removed, unless another replica has replaced it', async t => {
+  it('is rewritten if its directory is deleted, unless another replica has replaced it', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(top, { recursive: true }))
@@ -379,7 +379,7 @@ describe('the files of a replica', () => {
     await next.directory.close()
   })
 
-  it('do not overwrite a restored directory at their path', async t => {
+  it('does not overwrite a restored directory that appears at its path', async t => {
     const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(top, { recursive: true }))
     const image = { history: Uint8Array.of(1), state: Uint8Array.of(2, 3) }
@@ -421,7 +421,7 @@ describe('the files of a replica', () => {
     await directory.close()
   })
 
-  it('are refused if they belong to another state, another node or a later release', async () => {
+  it('checks its files, which are refused if they belong to another state, another node or a later release', async () => {
     const files = new SimulatedFiles()
     await open(files)
     const again = () => new SimulatedFiles(files.contents)
@@ -434,7 +434,7 @@ describe('the files of a replica', () => {
     await assert.rejects(open(later), /replica was written by a later release/)
   })
 
-  it('can be read in the first format version', async () => {
+  it('can read files in format version 1', async () => {
     const names = readdirSync(SAMPLE)
     const files = new SimulatedFiles(new Map(names.map(name => [name, readFileSync(join(SAMPLE, name))])))
     const { writer, commands, found } = await open(files)
@@ -466,7 +466,7 @@ async function closeAll(cpg: FakeCpg, all: readonly { readonly replica: Replica<
 
 describe('replicas with a state directory', () => {
   for (const fsync of [true, false]) {
-    it(`continue after all have stopped, ${fsync ? 'even if one does not restart' : 'if all restart'}`, async t => {
+    it(`resume work after a full cluster stop, ${fsync ? 'even if one does not restart' : 'if all restart'}`, async t => {
       const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
       t.after(() => rmSync(path, { recursive: true }))
       const { cpg, all } = await replicas(path, [1, 2, 3], fsync)
@@ -506,7 +506,7 @@ describe('replicas with a state directory', () => {
     await closeAll(cpg, all.slice(0, 2))
   })
 
-  it('keep their state when all restart with the other value of fsync', async t => {
+  it('keep their state when all of them restart with the fsync option toggled', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     for (const [before, fsync] of [false, true, false].entries()) {

@@ -316,7 +316,7 @@ describe('SA Forum checkpoints', { concurrency: true }, () => {
     await eventually(async () => (await service.stateSize()) === empty)
   })
 
-  it('are closed when a node fails (CKPT-10)', async () => {
+  it('are closed automatically when the node that had them open fails (CKPT-10)', async () => {
     const service = await Service.start()
     const { cpg } = service.programs
     const empty = await service.stateSize()
@@ -362,7 +362,7 @@ describe('SA Forum checkpoints', { concurrency: true }, () => {
     assert.equal(await service.read(other, 'a'), 'newer')
   })
 
-  it('wait for an active replica if they are collocated (CKPT-12)', async () => {
+  it('wait for an active replica to be set if they are collocated (CKPT-12)', async () => {
     const told: unknown[] = []
     const service = await Service.start({ saCkptCheckpointSynchronizeCallback: (...args) => told.push(args) })
     const checkpoint = await service.open({ creationFlags: SA_CKPT_WR_ACTIVE_REPLICA | SA_CKPT_CHECKPOINT_COLLOCATED })
@@ -405,7 +405,7 @@ async function sectionsOf(
   return ids
 }
 
-describe('checkpoint sections', () => {
+describe('SA Forum checkpoint sections', () => {
   it('can be iterated by expiration time, and are skipped if they are deleted meanwhile', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
@@ -479,7 +479,7 @@ describe('checkpoint sections', () => {
     assert.equal(await service.rc(saCkptCheckpointRead(checkpoint, [wrong])), ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('store only the given number of bytes from a buffer', async () => {
+  it("store only the requested number of bytes from the caller's buffer", async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const [id, buffer] = [bytesOf('a'), bytesOf('123456')]
@@ -495,7 +495,7 @@ describe('checkpoint sections', () => {
     assert.equal(await service.rc(saCkptSectionOverwrite(checkpoint, id, buffer, 7)), ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('have the size of a request checked before they are looked up', async () => {
+  it('reject an oversized write as invalid, even if the section does not exist', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
     const overwrite = (size: number) =>
@@ -505,7 +505,7 @@ describe('checkpoint sections', () => {
   })
 })
 
-describe('the active replica of a checkpoint', () => {
+describe('the active replica of an SA Forum checkpoint', () => {
   it('stays on its node while a client there has the checkpoint open', async () => {
     const table = new CheckpointTable({ began: () => {}, ended: () => {} })
     const creationFlags = SA_CKPT_WR_ACTIVE_REPLICA | SA_CKPT_CHECKPOINT_COLLOCATED
@@ -522,7 +522,7 @@ describe('the active replica of a checkpoint', () => {
   })
 })
 
-describe('a client of the checkpoint service', () => {
+describe('a client of the SA Forum checkpoint service', () => {
   it('reads its own writes without awaiting them, and can reuse its buffers at once', async () => {
     const service = await Service.start()
     const checkpoint = await service.open()
@@ -540,8 +540,8 @@ describe('a client of the checkpoint service', () => {
   })
 })
 
-describe('a handle of the checkpoint service', () => {
-  it('closes only its own resources', async () => {
+describe('a handle of the SA Forum checkpoint service', () => {
+  it('does not close the resources of other handles', async () => {
     const service = await Service.start()
     const empty = await service.stateSize()
     const second = await service.run(initialize(service.programs.a))

@@ -25,7 +25,7 @@ describe('a client of the SA Forum services', { skip }, () => {
     assert.equal(child.stdout, 'open 1, finalize 1\n'.repeat(2))
   })
 
-  it('can reinitialize a service after a daemon restart, before it has finalized the others', async t => {
+  it('can reinitialize one service after a daemon restart without finalizing the other services first', async t => {
     const prefix = `corosync-sa-${process.pid}-`
     const { COROSYNC_IPC_PREFIX: before } = process.env
     process.env.COROSYNC_IPC_PREFIX = prefix

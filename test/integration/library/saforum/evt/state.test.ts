@@ -84,7 +84,7 @@ describe('SA Forum event channels', () => {
     assert.deepEqual(channels.told, ['+x', '-x', '+y', '-y', 'closed 1:1'])
   })
 
-  it('can be reopened by clients that were presumed lost, even after an unlink', () => {
+  it('can be reopened by clients that were wrongly presumed dead, even after an unlink', () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     channels.open('a', 1, { node: 2 })
@@ -117,7 +117,7 @@ describe('retained SA Forum events', () => {
     assert.equal(channels.retained(channel), '')
   })
 
-  it('have increasing ids that identify their node, and keep increasing after its clients exit', () => {
+  it("have ids that identify their node, and that keep increasing even after the node's clients exit", () => {
     const channels = new Channels()
     const channel = channels.open('a', 1)
     assert.equal(channels.publish(channel, 'x'), (1n << 32n) + 1001n)
@@ -209,7 +209,7 @@ describe('the state machine of SA Forum event channels', () => {
     assert.ok(ids.length > 100 && channels.events.length > 300)
   })
 
-  it('reports added and removed events when a snapshot replaces it', () => {
+  it('reports which retained events were added and removed when it is restored from a snapshot', () => {
     const [old, current] = [new Channels(), new Channels()]
     const channel = current.open('a', 1)
     for (const text of ['x', 'y']) current.publish(channel, text, 9n)
@@ -250,7 +250,7 @@ describe('the state machine of SA Forum event channels', () => {
   })
 })
 
-describe('the filters of an event subscription', () => {
+describe('the filters of an SA Forum event subscription', () => {
   const [PREFIX, SUFFIX, EXACT, ALL] = [1, 2, 3, 4] as const
   const matches = (filters: readonly (readonly [SaEvtEventFilterTypeT, string])[], patterns: readonly string[]) =>
     filtersMatch(
@@ -258,7 +258,7 @@ describe('the filters of an event subscription', () => {
       patterns.map(bytes),
     )
 
-  it('must each match the pattern at the same position (EVT-9)', () => {
+  it("must each match the event's pattern at the same list position (EVT-9)", () => {
     const filters = [
       [PREFIX, 'a'],
       [EXACT, 'b'],
@@ -284,7 +284,7 @@ describe('the filters of an event subscription', () => {
   })
 })
 
-describe('the event queue of a slow subscriber', () => {
+describe('the queue of a slow SA Forum event subscriber', () => {
   const fill = (queue: DeliveryQueue<string>, count: number, priority: number) =>
     Array.from({ length: count }, (_, n) => queue.push(`${priority}.${n}`, priority, () => 'lost')).filter(
       item => item !== undefined,
@@ -322,8 +322,8 @@ describe('the event queue of a slow subscriber', () => {
   })
 })
 
-describe('reserved event ids', () => {
-  it('need feature level 5, are assigned to no other event, and keep the state copies of older clients consistent', () => {
+describe('SA Forum event ids that a publisher reserves in advance', () => {
+  it('are assigned to no other event, and are refused in an older cluster (below feature level 5)', () => {
     const [channels, older] = [new Channels(), new Channels()]
     const channel = channels.open('a', 1)
     older.open('a', 1)

@@ -68,7 +68,7 @@ async function subscribe(delivered: (subscription: number, event: bigint) => voi
 }
 
 for (const place of ['embedded', 'thin'] as const) {
-  describe(`a client of the SA Forum services (${place})`, () => {
+  describe(`an SA Forum client ${place === 'embedded' ? 'on an embedded node' : 'of a coordination server'}`, () => {
     it(
       'reads a checkpoint into its own buffers, and writes a long I/O vector',
       scenario('sa checkpoints', place, async () => {
@@ -101,7 +101,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'can read the limits of event API version B.03, and free patterns',
+      'can query the limits and free event patterns with version B.03 of the event API',
       scenario('sa events', place, async () => {
         const version = { ...VERSION, majorVersion: 3 }
         const { evtHandle = 0n, ...result } = await sa.saEvtInitialize({}, version)
@@ -138,7 +138,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'keeps its active checkpoint replica after finalizing',
+      'leaves its active checkpoint replica in place after it finalizes the service',
       scenario('sa checkpoints', place, async () => {
         const creationFlags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
         for (const call of [sa.saCkptActiveReplicaSet, sa.saCkptCheckpointSynchronize]) {
@@ -200,7 +200,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'gets events by priority, and none that a callback has cancelled',
+      'receives events in priority order, except those that an earlier callback has cancelled',
       scenario('sa events', place, async () => {
         const got: [number, Uint8Array][] = []
         const { evtHandle, channelHandle, eventHandle } = await subscribe((subscription, event) => {
@@ -225,7 +225,7 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
-      'sends a burst of messages in order, from one buffer',
+      'sends a burst of messages in order, even if it reuses one buffer for all of them',
       scenario('sa messages', place, async () => {
         const count = 1100
         const delivered: [bigint, number][] = []
@@ -280,8 +280,9 @@ it(
 describe('an SA Forum client whose coordination server restarts', () => {
   for (const release of ['new', 'older'] as const) {
     const place = release === 'new' ? 'thin' : 'any'
+    const version = release === 'new' ? 'the same release' : 'an older release'
     it(
-      `keeps its checkpoint handles (${release} server)`,
+      `keeps its checkpoint handles (restart with ${version})`,
       scenario('sa checkpoints', place, async restart => {
         const [service, handle] = await openCheckpoint()
         await restart(release)
@@ -297,7 +298,7 @@ describe('an SA Forum client whose coordination server restarts', () => {
     )
 
     it(
-      `does not mistake a new checkpoint for an unlinked one (${release} server)`,
+      `does not mistake a new checkpoint for an unlinked one of the same name (restart with ${version})`,
       scenario('sa checkpoints', place, async restart => {
         const [service, unlinked] = await openCheckpoint()
         await sa.saCkptCheckpointUnlink(service, 'a')
@@ -312,7 +313,7 @@ describe('an SA Forum client whose coordination server restarts', () => {
     )
 
     it(
-      `loses its locks and requests, and can lock again (${release} server)`,
+      `loses its locks and pending lock requests, and can lock again (restart with ${version})`,
       scenario('sa locks', place, async restart => {
         const grants: unknown[] = []
         const { lckHandle = 0n } = await sa.saLckInitialize(
@@ -346,7 +347,7 @@ describe('an SA Forum client whose coordination server restarts', () => {
   }
 
   it(
-    'is redelivered a message that it received just before the restart',
+    'receives a message again if it was not yet acknowledged at the restart',
     scenario('sa messages', 'thin', async (restart, t) => {
       const { msgHandle = 0n } = await sa.saMsgInitialize({}, VERSION)
       const attributes = { creationFlags: sa.SA_MSG_QUEUE_PERSISTENT, size: [9], retentionTime: 0n }
@@ -377,7 +378,7 @@ describe('an SA Forum client whose coordination server restarts', () => {
   )
 })
 
-it('corosync-ts/sa exports the forwarding variant of every function that takes a server-side handle', () => {
+it('the module corosync-ts/sa exports the remote-capable variant of each function that takes a handle', () => {
   const routed = Object.entries(ROUTED_API).filter(
     ([name]) => !/^saEvtEvent(Free|PatternFree|Attributes|DataGet)/.test(name),
   )

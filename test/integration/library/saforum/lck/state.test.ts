@@ -96,7 +96,7 @@ describe('an SA Forum lock resource', () => {
     assert.equal(locks.unlock(2, 1), 'absent')
   })
 
-  it('refuses invalid requests, and requests that would block but must not wait', () => {
+  it('refuses invalid requests, and no-wait requests that would block', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r'), locks.open(2, 'r')]
     assert.equal(locks.lock(1, a, 1, EX), 'granted')
@@ -108,7 +108,7 @@ describe('an SA Forum lock resource', () => {
     assert.equal(locks.table.size, 1)
   })
 
-  it('has no more locks than the limit', () => {
+  it('limits the number of locks on it', () => {
     const locks = new Locks(2)
     const a = locks.open(1, 'r')
     assert.deepEqual(
@@ -121,7 +121,7 @@ describe('an SA Forum lock resource', () => {
 })
 
 describe('the holder of an SA Forum lock', () => {
-  it('is notified of a waiter if both have enabled notification', () => {
+  it('is notified of a waiter if both the holder and the waiter have enabled notification', () => {
     const locks = new Locks()
     const [a, b, c] = [locks.open(1, 'r', { hasCallback: true }), locks.open(2, 'r'), locks.open(3, 'r')]
     locks.lock(1, a, 10)
@@ -136,7 +136,7 @@ describe('the holder of an SA Forum lock', () => {
     assert.deepEqual(locks.news(), [])
   })
 
-  it('can list its waiters later', () => {
+  it('can list the requests that are waiting for its lock', () => {
     const locks = new Locks()
     const [a, b] = [locks.open(1, 'r', { hasCallback: true }), locks.open(2, 'r')]
     locks.lock(1, a, 10, EX)
@@ -169,7 +169,7 @@ describe('a deadlock among SA Forum locks', () => {
     assert.equal(locks.lock(1, a, 2, EX), 'deadlock')
   })
 
-  it('is reported for a client that waits for itself only if it has no waiter callback', () => {
+  it('is reported for a client that waits for its own lock, unless it has a waiter callback', () => {
     for (const hasCallback of [false, true]) {
       const locks = new Locks()
       const [a, b] = [locks.open(1, 'r', { hasCallback }), locks.open(1, 'r', { hasCallback })]

@@ -93,7 +93,7 @@ describe('an SA Forum message queue', () => {
     )
   })
 
-  it('delivers a message that does not fit in the queue to a waiting client', () => {
+  it('hands a message directly to a waiting client even if it would not fit in the queue', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q', { sizes: [10, 0, 0, 0] })
     assert.equal(messages.get(1, q, { mayWait: true }), 'waiting')
@@ -253,7 +253,7 @@ describe('a group of SA Forum message queues', () => {
     assert.equal(messages.do(1, { kind: 'remove', group: 'group', queue: 'none' }).state, 'absent')
   })
 
-  it('is full when all members are', () => {
+  it('is full when all its member queues are full', () => {
     const messages = new Messages()
     const [a] = messages.group('round robin', { a: 1, b: 1 })
     const thresholds: MsgBody = { kind: 'setThresholds', ...a!, reached: [50, 0, 0, 0], available: [10, 0, 0, 0] }
@@ -285,7 +285,7 @@ describe('a snapshot of the SA Forum message service', () => {
     return { messages, a: a!, b: b! }
   }
 
-  it('does not change the results of later commands', () => {
+  it('restores a state that gives the same results for later commands', () => {
     const { messages, a, b } = busy()
     const { messages: copy } = busy()
     const snapshot = copy.table.snapshot()
@@ -302,7 +302,7 @@ describe('a snapshot of the SA Forum message service', () => {
     assert.deepEqual(later[0], later[1])
   })
 
-  it('is refused if it is damaged or of another version, as is an invalid command', () => {
+  it('is refused if it is damaged or has another format version', () => {
     const { messages } = busy()
     const snapshot = messages.table.snapshot().slice()
     assert.throws(() => messages.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)

@@ -40,7 +40,7 @@ function setUp(t: TestContext) {
 
 describe('a state directory on a failing disk', () => {
   for (const syncMs of [HUNG, 1500]) {
-    it(`warns, reports an error, and recovers while idle, if a sync takes ${syncMs} ms`, async t => {
+    it(`reports a warning and then an error if a sync ${syncMs === HUNG ? 'hangs' : 'is very slow'}, and later recovers`, async t => {
       const { events, pass, start } = setUp(t)
       const writer = await start()
       await pass(9000, syncMs, () => writer.append('a'))
@@ -60,7 +60,7 @@ describe('a state directory on a failing disk', () => {
     assert.deepEqual(events, ['warning'])
   })
 
-  it('shares its error with an idle directory on that disk, which recovers after the first has closed', async t => {
+  it('shares its disk error with an idle directory, which recovers even after the failing one is closed', async t => {
     const { files, options, pass, start } = setUp(t)
     const { directory } = (await start()).append('a')
     const idle = new DiskWatch(files.mount(), options)
@@ -92,7 +92,7 @@ describe('a state directory on a failing disk', () => {
     await Promise.all([opening, pass(10_000, 0)])
   })
 
-  it('aborts its opening when the node closes', async t => {
+  it('stops trying to open when its node is closed', async t => {
     const { files, options, pass } = setUp(t)
     const opening = open(files.mount(), { ...options, isCancelled: () => true })
     await Promise.all([assert.rejects(opening, /the disk hangs/), pass(5000, HUNG)])

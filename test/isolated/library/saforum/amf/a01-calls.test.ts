@@ -41,7 +41,7 @@ const groupOf = (name: string, ...units: string[]) =>
 const instanceOf = (name: string, group: string, csi: string) =>
   block(`safSi = ${name}`, `saAmfSIProtectedbySG = ${group}`, block(`safCsi = ${csi}`, 'saAmfCSTypeName = t'))
 
-describe('a component of AMF A.01.01', { timeout: 240_000 }, () => {
+describe('a component that uses version A.01.01 of the SA Forum AMF API', { timeout: 240_000 }, () => {
   let stage: AmfStage
   const sessions: { close(): void }[] = []
   const state = () => stage.agents[0]!.manager.state!
@@ -106,7 +106,7 @@ describe('a component of AMF A.01.01', { timeout: 240_000 }, () => {
     for (const session of sessions.splice(0)) session.close()
   })
 
-  it('keeps its assignment in a shutdown until it has completed the stop and confirmed the quiesced state', async () => {
+  it('keeps its assignment during a shutdown until it confirms that it has stopped and is quiesced', async () => {
     const { x, y } = await startPair()
     await administer('shutdown', unitDn('x'))
     const stopping = await x.receive('readinessStateSet', 'c', STOPPING)
@@ -186,7 +186,7 @@ describe('a component of AMF A.01.01', { timeout: 240_000 }, () => {
     assert.equal(state().units.get(unitDn('x'))!.isEnabled, true)
   })
 
-  it('cannot register as another component that the agent is starting', async () => {
+  it('cannot register under the name of another component that is being started', async () => {
     await start(groupOf('g', unitOf('x', 1, 'c'), unitOf('y', 2, 'c')), instanceOf('w', 'g', 'p'))
     const [x, y, other] = [await connect('x'), await connect('y'), await connect()]
     await x.register()

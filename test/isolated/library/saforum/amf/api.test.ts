@@ -65,7 +65,7 @@ describe('an AMF component that uses the C-style SA Forum API', { timeout: 240_0
     ])
   })
 
-  it('receives its assignment with the attributes, and has the HA state that it confirmed (AMF-6)', async () => {
+  it('receives its assignment with attributes, and then has the HA state that it confirmed (AMF-6)', async () => {
     const stage = start(2)
     await bothAnswered(stage)
     const told = (unit: string) => stage.lines.filter(line => line.startsWith(unit) && /set|response/.test(line))
@@ -310,14 +310,14 @@ saAmfCSTypeName = driving
     )
   })
 
-  it('can retry if no agent is running', async () => {
+  it('can retry its initialization if no availability agent is running', async () => {
     process.env.COROSYNC_AMF_SOCKET = '/nowhere/agent.sock'
     assert.equal((await sa.saAmfInitialize({}, VERSION)).rc, sa.SA_AIS_ERR_TRY_AGAIN)
     assert.equal((await sa.saAmfInitialize({}, { ...VERSION, majorVersion: 2 })).rc, sa.SA_AIS_ERR_VERSION)
     assert.equal((await sa.saAmfInitialize({}, undefined)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('is notified when it loses its agent', async () => {
+  it('is notified when it loses the connection to the availability agent', async () => {
     const stage = start(1)
     const handle = await initialize()
     const { selectionObject } = await sa.saAmfSelectionObjectGet(handle)

@@ -64,7 +64,7 @@ class Checkpoints {
   }
 }
 
-describe('a batch of checkpoint writes', () => {
+describe('a batch of SA Forum checkpoint writes', () => {
   const start = (level: number) => {
     const all = new Checkpoints()
     all.table.featureLevelChanged(level)
@@ -91,7 +91,7 @@ describe('a batch of checkpoint writes', () => {
     assert.deepEqual([5, 6].map(all.table.legacy.isUnknownAt!), [true, false])
   })
 
-  it('changes nothing below feature level 6, or if it contains a command that is not a write', () => {
+  it('has no effect in an older cluster (below feature level 6), or if it contains a non-write command', () => {
     for (const [level, error] of [
       [5, /needs feature level 6/],
       [6, /cannot contain the command 'unlink'/],
@@ -104,7 +104,7 @@ describe('a batch of checkpoint writes', () => {
   })
 })
 
-describe('the sections of a checkpoint', () => {
+describe('the sections of an SA Forum checkpoint', () => {
   it('are written atomically from several fragments, with zeros in the gaps', () => {
     const all = new Checkpoints()
     const id = all.open(1)
@@ -136,7 +136,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.table.find(id)!.sections.memoryUsed, 5)
   })
 
-  it('can be created only once, and only within the limits', () => {
+  it('cannot be created twice, or beyond the limits of the checkpoint', () => {
     const all = new Checkpoints()
     const id = all.open(1, { maxSections: 2 })
     assert.equal(all.create(id, 'a', 'x'.repeat(101)).refusal, 'invalid')
@@ -157,7 +157,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(all.table.find(id)!.sections.memoryUsed, 1)
   })
 
-  it('get unique generated ids, even if ids are short, until no id is left', () => {
+  it('get unique generated ids until all ids of the allowed length are used up', () => {
     const all = new Checkpoints()
     const long = all.create(all.open(1), '')
     assert.deepEqual(long.section, Uint8Array.of(0, 0, 0, 1, 0, 0, 0, 1))
@@ -167,7 +167,7 @@ describe('the sections of a checkpoint', () => {
     assert.equal(answers.at(-1)!.refusal, 'full')
   })
 
-  it('expire, unless their expiration time has changed', () => {
+  it('are not deleted at their old expiration time once that time has been changed', () => {
     const all = new Checkpoints()
     const id = all.open(1)
     for (const name of ['a', 'b', 'c']) all.create(id, name, '', 2n * NS_PER_MS + 1n)
@@ -242,7 +242,7 @@ describe('an SA Forum checkpoint', () => {
     assert.equal(all.create(old, 'a').refusal, 'gone')
   })
 
-  it('is reopened for a client that was presumed lost, except for handles that it has closed', () => {
+  it('is reopened for a client that was wrongly presumed dead, except for handles that it has closed', () => {
     const all = new Checkpoints()
     const [id, other] = [all.open(1), all.open(2, {}, 1, 'other')]
     all.table.left([owner(1)])
@@ -299,7 +299,7 @@ function randomCommand(random: () => number): Wanted {
 }
 
 describe('a snapshot of the checkpoint state machine', () => {
-  it('does not change the results of later commands', () => {
+  it('restores a state that gives the same results for later commands', () => {
     let done = 0
     for (let seed = 1; seed <= 40; seed++) {
       const random = randomFrom(seed)
@@ -329,7 +329,7 @@ describe('a snapshot of the checkpoint state machine', () => {
   })
 })
 
-describe('checkpoint commands', () => {
+describe('commands to the SA Forum checkpoint state machine', () => {
   it('are rejected without effect if they are malformed', () => {
     const all = new Checkpoints()
     all.open(1)

@@ -6,7 +6,7 @@ import { emptyRecord, type PrimaryMessage } from '../../../../../src/library/rep
 import { PrimaryVoting } from '../../../../../src/library/replication/primary/voting.js'
 
 describe('a process that withdraws from the vote on the primary component', () => {
-  it('withdraws its whole node, until a process starts there or 10 s have passed', () => {
+  it('keeps its whole node out of the vote until a new process starts there or 10 s have passed', () => {
     for (const isRestarted of [false, true]) {
       const [server, agent] = [
         { nodeId: 1, pid: 1 },

@@ -69,7 +69,7 @@ function breakRing(stage: UpgradeStage, without: readonly number[], reached: rea
   stage.cpg.reconfigure([without, reached], n => (side++ === 0 ? 0 : n - 1))
 }
 
-describe('a rolling upgrade from optimistic to consensus replicas', () => {
+describe('a rolling upgrade from the old optimistic replication protocol to consensus', () => {
   const CASES: Readonly<Record<string, UpgradeOptions>> = {
     'loses no acknowledged command and applies none twice if no node fails': { nodes: 3, isRough: false },
     'loses no committed command when rings break and processes exit': { nodes: 3, isRough: true },
@@ -141,8 +141,8 @@ describe('a rolling upgrade from optimistic to consensus replicas', () => {
   })
 })
 
-describe('the message that switches replicas from the optimistic to the consensus protocol', () => {
-  it('loses no acknowledged command if it reaches two of three replicas, and one of them loses its state', () => {
+describe('the switch of replicas from the old optimistic protocol to consensus', () => {
+  it('loses no acknowledged command if only two of three replicas switch, and one of those loses its state', () => {
     const { stage, nodes } = almost()
     while (stage.cpg.number(nodes[0]!));
     breakRing(stage, [3], [1, 2])
@@ -179,7 +179,7 @@ describe('the message that switches replicas from the optimistic to the consensu
     assert.deepEqual([states(stage).slice(1), lists(stage).slice(1)], [ACTIVE.slice(1), ['a', 'a']])
   })
 
-  it('loses no acknowledged command if it reaches only the replica with the longest history', () => {
+  it('loses no acknowledged command if only the replica with the longest history switches', () => {
     const { stage, nodes } = almost()
     for (const command of ['x', 'y', 'z']) stage.replica(3).submit(command)
     stage.replica(3).pump()
@@ -201,7 +201,7 @@ describe('the message that switches replicas from the optimistic to the consensu
     assert.deepEqual([states(stage), commits(stage), lists(stage)], [ACTIVE, YES, ['a b', 'a b', 'a b']])
   })
 
-  it('is ignored if it is delivered just after an old replica has rejoined', () => {
+  it('is cancelled if the switch message arrives just after an old replica has rejoined', () => {
     const { stage, nodes } = almost()
     const { pid } = stage.replica(3)
     const node = nodes[2]!
@@ -216,7 +216,7 @@ describe('the message that switches replicas from the optimistic to the consensu
 })
 
 describe('a replica of an old release with the optimistic protocol', () => {
-  it('receives no state after the upgrade, even from other old replicas', () => {
+  it('receives no state once the others have switched to consensus, even from other old replicas', () => {
     const stage = upgraded(1, 2, 3)
     replace(stage, 3, 'old')
     stage.pass(3)
@@ -232,7 +232,7 @@ describe('a replica of an old release with the optimistic protocol', () => {
     assert.deepEqual([states(stage), lists(stage)], [ACTIVE, ['a b', 'a b', 'a b']])
   })
 
-  it('does not take part when the others have their state on disk', async () => {
+  it('does not take part in replication when the other replicas keep their state on disk', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'upgrade-'))
     try {
       const cpg = new FakeCpg()
@@ -261,7 +261,7 @@ describe('a replica of an old release with the optimistic protocol', () => {
     }
   })
 
-  it('is waited for before new replicas create a state', () => {
+  it('must be present before upgraded replicas create the initial state', () => {
     const stage = new UpgradeStage(3)
     const silent = { deliver() {}, deliverPartial() {}, membershipChanged() {}, ringChanged() {} }
     stage.cpg.nodes.get(2)!.connect(silent).join(new TextEncoder().encode('replicas'), 1, 0)
@@ -273,7 +273,7 @@ describe('a replica of an old release with the optimistic protocol', () => {
     assert.deepEqual([states(stage), commits(stage)], [ACTIVE, YES])
   })
 
-  it('creates a state together with new replicas, once all nodes are present', () => {
+  it('creates the initial state together with upgraded replicas, once all nodes are present', () => {
     const stage = new UpgradeStage(3)
     stage.cpg.reconfigure([[1, 2], [3]])
     stage.start(1, 'new')

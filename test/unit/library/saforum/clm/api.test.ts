@@ -155,7 +155,7 @@ describe('the SA Forum cluster membership service (CLM)', () => {
     assert.deepEqual(other, { rc: SA_AIS_ERR_VERSION, version: VERSION })
   })
 
-  it('rejects an impossible node id in the asynchronous call, and queues no callback', async () => {
+  it('rejects an asynchronous lookup of an impossible node id at once, and queues no callback', async () => {
     const { handle } = await oneNode({ saClmClusterNodeGetCallback: () => {} })
     for (const nodeId of [0, -1, 1.5, 2 ** 32]) {
       assert.equal((await saClmClusterNodeGetAsync(handle, 1n, nodeId)).rc, SA_AIS_ERR_INVALID_PARAM)
@@ -183,7 +183,7 @@ describe('the SA Forum cluster membership service (CLM)', () => {
     assert.deepEqual(called, ['node'])
   })
 
-  it('reports each view once, with all members or only with the changes (CLM-5)', async () => {
+  it('reports each membership view once, with all members or only with the changes (CLM-5)', async () => {
     const { a, b, c, cpg, run } = await threePrograms(async () => {})
     cpg.reconfigure([[1], [2], [3]])
     const [full, delta]: [string[], string[]] = [[], []]
@@ -266,7 +266,7 @@ describe('the SA Forum cluster membership service (CLM)', () => {
     assert.equal(notificationBuffer!.notification.length, 2)
   })
 
-  it('fails after the node has closed, and can still be finalized', async () => {
+  it('fails calls after the local node has closed, but can still be finalized', async () => {
     const { handle, cluster, run } = await oneNode()
     const { selectionObject } = await saClmSelectionObjectGet(handle)
     const [waiting, dispatching] = [selectionObject!.wait(), saClmDispatch(handle, SA_DISPATCH_BLOCKING)]

@@ -119,7 +119,7 @@ describe('the membership views of the SA Forum CLM service', () => {
     for (const nodeId of [1, 4]) assert.deepEqual(all.view(nodeId)?.rows, [...before.slice(0, 3), [4, 40, 2]])
   })
 
-  it('wait for the announcements of all processes, except those that have left or stay silent', () => {
+  it('wait for every process to announce itself, unless it has left or stays silent', () => {
     const exchange = new MembershipExchange(10)
     exchange.processesChanged([1, 2, 3].map(process), [])
     assert.equal(exchange.announcement(), undefined)
@@ -135,7 +135,7 @@ describe('the membership views of the SA Forum CLM service', () => {
     assert.deepEqual(rows(exchange.takeView()?.records)[1], [2, 20, 1])
   })
 
-  it('ignore a message that is not a valid announcement', () => {
+  it('are unaffected by a malformed announcement message', () => {
     const bytes = encodeClmAnnouncement({
       ring: ring(1),
       bootTime: 1,
@@ -163,7 +163,7 @@ describe('the changes between two CLM membership views', () => {
     )
   })
 
-  it('exclude a node that merely starts the service and reports its boot time', () => {
+  it('do not list a node that has merely started the CLM service and reported its boot time', () => {
     const [{ change }] = changesBetween([node(1)], [{ ...node(1), bootTime: 7 }]) as [NodeChange]
     assert.equal(change, 'none')
   })

@@ -42,8 +42,8 @@ async function start(t: TestContext) {
   return { node, run, first, second, lockId, publish }
 }
 
-describe('the SA Forum services while an openais node in the ring runs one of them', () => {
-  it('refuse calls to that service only, log once, and still allow releases', async t => {
+describe('the SA Forum services in a ring with a legacy openais node', () => {
+  it('refuse calls only to the service that openais also runs, but still let clients release resources', async t => {
     const { node, run, first, second, lockId, publish } = await start(t)
     await publish('4:lck')
     for (const each of [first, second]) assert.equal((await each.lock()).rc, SA_AIS_ERR_TRY_AGAIN)
@@ -54,7 +54,7 @@ describe('the SA Forum services while an openais node in the ring runs one of th
     assert.equal((await run(sa.saLckFinalize(first.lckHandle))).rc, SA_AIS_OK)
   })
 
-  it('do not grant a waiting lock request, even if the openais node is reported late', async t => {
+  it('do not grant a waiting lock request if openais runs the lock service, even if that is detected late', async t => {
     const { node, run, first, second, lockId, publish } = await start(t)
     const waiting = second.lock()
     node.list = '4:lck'
@@ -69,7 +69,7 @@ describe('the SA Forum services while an openais node in the ring runs one of th
     assert.equal((await sa.saEvtEventPublish(0n)).rc, SA_AIS_ERR_TRY_AGAIN)
   })
 
-  it('all refuse calls while the list of openais services is unreadable', async t => {
+  it('refuse all calls while the list of services that openais runs is unreadable', async t => {
     await (await start(t)).publish('?')
     assert.equal((await sa.saMsgQueueUnlink(0n, 'q')).rc, SA_AIS_ERR_TRY_AGAIN)
   })

@@ -28,7 +28,7 @@ describe('an SA Forum name', () => {
 })
 
 describe('an SA Forum callback that throws', () => {
-  it('rejects the dispatch with its own error, and leaves the other callbacks to the next dispatch', async () => {
+  it('makes the dispatch call fail with its error, and leaves the other callbacks to the next dispatch', async () => {
     const session = new SaSession()
     const seen: number[] = []
     session.later(() => {
@@ -69,7 +69,7 @@ describe('SA Forum flags', () => {
     }
   })
 
-  it('for tracking may select at most one kind of change notification', () => {
+  it('may select at most one kind of change notification for tracking', () => {
     for (const flags of [1, 2, 3, 4, 5]) checkTrackFlags(flags)
     for (const flags of [0, 6, 7, 8]) assert.throws(() => checkTrackFlags(flags), { rc: SA_AIS_ERR_BAD_FLAGS })
   })

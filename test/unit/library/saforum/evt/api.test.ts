@@ -273,7 +273,7 @@ describe('SA Forum event subscriptions', () => {
     assert.deepEqual(urgency, urgency.toSorted())
   })
 
-  it('queue as many events as event.delivery_queue_size allows (spec: ais 5.6)', async t => {
+  it('queue as many events as the setting event.delivery_queue_size allows (spec: ais 5.6)', async t => {
     const ring = await programs()
     const keys = new Map([['event.delivery_queue_size', '20']])
     t.mock.method(ring.a.cmap, 'get', async (key: string) => keys.has(key) && { type: 'str', value: keys.get(key) })
@@ -288,7 +288,7 @@ describe('SA Forum event subscriptions', () => {
     assert.deepEqual(await user.read(), ['2 ', ...Array(5).fill('1 0'), ...Array(15).fill('1 3')])
   })
 
-  it('lose events if the client is slow, which is notified once (EVT-10)', async () => {
+  it('drop events for a slow client, and notify it of the loss once (EVT-10)', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -402,7 +402,7 @@ describe('retained SA Forum events', () => {
 })
 
 describe('an SA Forum event channel', () => {
-  it('serves only the clients that already have it open once it is unlinked (EVT-6)', async () => {
+  it('serves only clients that already had it open after it is unlinked (EVT-6)', async () => {
     const ring = await programs()
     const [user, other] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const old = await user.open()
@@ -452,7 +452,7 @@ describe('an SA Forum event channel', () => {
     assert.equal((await saEvtChannelOpen(0n, 'a', ALL_FLAGS)).rc, SA_AIS_ERR_BAD_HANDLE)
   })
 
-  it('is closed on all nodes after its open call timed out, and when its node rejoins', async t => {
+  it('leaks no open handle after a timed-out open call, or after a finalize during a partition', async t => {
     const { mock } = t.mock.method(ChannelTable.prototype, 'apply')
     const ring = await programs()
     const user = await User.on(ring, ring.a)
@@ -486,7 +486,7 @@ describe('an SA Forum event channel', () => {
     assert.ok(mock.callCount() < 5, `${mock.callCount()} channels were looked at`)
   })
 
-  it('can only be closed once the connection to its node is lost', async () => {
+  it('fails every call except close after the connection to its node is lost', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
@@ -555,7 +555,7 @@ describe('an SA Forum event', () => {
     assert.equal(await user.subscribe(channelHandle!, 1), SA_AIS_ERR_INIT)
   })
 
-  it("copies its patterns to the client's buffers, and reports if they are too small (spec: ais 5.2)", async () => {
+  it("copies its patterns to the client's buffers, and reports buffers that are too small (spec: ais 5.2)", async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const { eventHandle } = await saEvtEventAllocate(await user.open())
@@ -618,7 +618,7 @@ describe('an SA Forum event', () => {
 })
 
 describe('the SA Forum event service on a partitioned node', () => {
-  it('can change nothing, and has its channels and the retained events after the node rejoins', async () => {
+  it('makes no changes, and has its channels and retained events again after the node rejoins', async () => {
     const ring = await programs()
     const [user, other] = [await User.on(ring, ring.a), await User.on(ring, ring.b)]
     const [channel, elsewhere] = [await user.open(), await other.open()]

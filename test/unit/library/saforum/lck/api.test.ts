@@ -148,7 +148,7 @@ describe('SA Forum locks', () => {
     assert.deepEqual(told, [55n, PR, EX, SA_AIS_OK, 25n, SA_AIS_OK])
   })
 
-  it('notify their holder of each waiter, but only when it dispatches', async () => {
+  it('notify their holder of each waiter, but only when the holder calls dispatch', async () => {
     const ring = await nodes()
     const told: unknown[] = []
     const holder = await Program.start(ring, ring.a, 'r', { saLckLockWaiterCallback: signal => told.push(signal) })
@@ -189,7 +189,7 @@ describe('SA Forum locks', () => {
     assert.deepEqual(told, [2n])
   })
 
-  it('are refused or time out while held, and are granted when the holder dies (LCK-2)', async () => {
+  it('cannot be acquired while another client holds them, but can once that client dies (LCK-2)', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     assert.equal((await one.lock(EX)).lockStatus, GRANTED)
@@ -220,7 +220,7 @@ describe('SA Forum locks', () => {
     )
   })
 
-  it('refuse a second exclusive request on the same resource handle, but queue one on another (LCK-4)', async () => {
+  it('refuse a second exclusive request on the same resource handle, but queue it on a different handle (LCK-4)', async () => {
     const ring = await nodes()
     const program = await Program.start(ring, ring.a, 'r', { saLckLockWaiterCallback: () => {} })
     const held = await program.lock(EX)
@@ -343,7 +343,7 @@ describe('SA Forum locks', () => {
     assert.equal((await two.lock(EX, SA_LCK_LOCK_NO_QUEUE)).lockStatus, GRANTED)
   })
 
-  it('keep their waiters through a short interruption', async () => {
+  it('keep their waiting requests through a short network partition', async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     const held = await two.lock(EX)
@@ -368,7 +368,7 @@ describe('SA Forum locks', () => {
     assert.equal((await settled(cpg, opening)).rc, SA_AIS_OK)
   })
 
-  it('keep no request that its client has cancelled, at any moment after a partition heals', async () => {
+  it('leave no cancelled request behind, however soon after a partition heals it is cancelled', async () => {
     const ring = await nodes()
     const callbacks = { saLckLockGrantCallback: () => {}, saLckResourceUnlockCallback: () => {} }
     const one = await Program.start(ring, ring.a, 'r', callbacks)
@@ -390,7 +390,7 @@ describe('SA Forum locks', () => {
     }
   })
 
-  it('leak nothing when nodes are partitioned at any moment', async () => {
+  it('leak no state, at whatever moment nodes are partitioned', async () => {
     for (let seed = 1; seed <= 8; seed++) {
       const ring = await nodes()
       let state = seed
@@ -468,7 +468,7 @@ describe('SA Forum locks', () => {
     assert.deepEqual(await news(), [['lock', 6n, GRANTED, SA_AIS_OK]])
   })
 
-  it('end the wait of a client that closes the resource', async () => {
+  it("stop a client's wait for a lock when that client closes the lock resource", async () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     await one.lock(EX)

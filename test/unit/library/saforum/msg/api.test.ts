@@ -324,7 +324,7 @@ describe('SA Forum message queues', () => {
     assert.deepEqual(queueStatus!.saMsgQueueUsage[0], { queueSize: 100, queueUsed: 3, numberOfMessages: 3 })
   })
 
-  it('keep a message that is too large for the buffer (MSG-13)', async () => {
+  it("keep a message queued if it is too large for the receiver's buffer (MSG-13)", async () => {
     const { a, run } = await start()
     const queue = await a.open('queue')
     await a.send('queue', '0123456789')
@@ -332,7 +332,7 @@ describe('SA Forum message queues', () => {
     assert.equal(await a.get(queue), '0123456789')
   })
 
-  it('notify their client of each message that arrives while it is not waiting', async () => {
+  it('notify their client of each message that arrives while no receive call is waiting', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await a.open('queue', {}, msg.SA_MSG_QUEUE_RECEIVE_CALLBACK)
     const waiting = msg.saMsgMessageGet(queue)
@@ -422,7 +422,7 @@ describe('SA Forum queue groups', () => {
     assert.equal(rc, ais.SA_AIS_ERR_INVALID_PARAM)
   })
 
-  it('deliver to the emptiest queue on the same node (MSG-10)', async () => {
+  it("deliver to the emptiest member queue on the sender's node (MSG-10)", async () => {
     const { a, b } = await start()
     const queues = [await a.open('a'), await a.open('b')] as const
     const far = await b.open('far', { size: [1000, 0, 0, 0] })
@@ -452,7 +452,7 @@ describe('SA Forum queue groups', () => {
     assert.equal((await run(msg.saMsgQueueGroupTrackStop(b.handle, 'group'))).rc, ais.SA_AIS_ERR_NOT_EXIST)
   })
 
-  it('report only NOT_EXIST to a tracker when they are deleted without members', async () => {
+  it('report only NOT_EXIST to a tracking client when an empty group is deleted', async () => {
     const { a, run } = await start()
     await a.group('group', msg.SA_MSG_QUEUE_GROUP_ROUND_ROBIN, [])
     await run(msg.saMsgQueueGroupTrack(a.handle, 'group', ais.SA_TRACK_CHANGES))
@@ -486,7 +486,7 @@ describe('the SA Forum message service on a partitioned node', () => {
 })
 
 describe('an SA Forum message', () => {
-  it('is not sent after its call has timed out', async () => {
+  it('is not sent once its send call has timed out', async () => {
     const { a, b, cpg, run } = await start()
     const queue = await b.open('queue')
     cpg.reconfigure([[1], [2, 3]])

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { ProgramTimers } from '../../../../../src/library/saforum/tmr/state.js'
 
 describe('an SA Forum timer', () => {
-  it('expires once, and stays known until it is cancelled', () => {
+  it('expires once if it is not periodic, and its id stays valid until it is cancelled', () => {
     const timers = new ProgramTimers()
     timers.start(1n, { at: 300, period: 0 })
     assert.deepEqual(timers.expire(299), [])

@@ -94,14 +94,14 @@ describe('the InfiniBand transport (iba)', () => {
     assert.equal(fabric.ports.size, 0)
   })
 
-  it('logs the wire protocol of a node that uses the other version', () => {
+  it('logs the protocol version of a peer whose version (1.4 or 2.4) differs from its own', () => {
     fabric.start(1, '1.4')
     fabric.start(2, '2.4')
     logged(/^1: Ignoring packets from 127.0.0.2, .*"wire: 2.4"/)
     logged(/^2: Ignoring packets from 127.0.0.1, .*"wire: 1.4"/)
   })
 
-  it('names the cause of a failed start', () => {
+  it('reports the cause when it fails to start', () => {
     const explain = (errno: number, call: string) =>
       explainRdmaError(new SysError(errno, call, ''), '10.0.0.1', '/nonexistent')
     assert.match(explain(Errno.ENOMEM, 'ibv_reg_mr'), /LimitMEMLOCK/)

@@ -32,13 +32,25 @@ function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): 
 
 describe('an ICMP error in response to a knet datagram', { skip: unless('binding') }, () => {
   for (const [what, errno, mtu, fromTarget, expected] of [
-    ['the port is closed', Errno.ECONNREFUSED, 0, true, ['path 0 unreachable']],
-    ['a router refuses', Errno.ECONNREFUSED, 0, false, ['path 0 no-route']],
-    ['no route', Errno.EHOSTUNREACH, 0, false, ['path 0 no-route']],
-    ['too large, with the path MTU', Errno.EMSGSIZE, 1300, false, ['path 0 carries 1300']],
-    ['too large, without an MTU', Errno.EMSGSIZE, 0, false, []],
+    [
+      'marks the peer as unreachable if the peer itself reports a closed port',
+      Errno.ECONNREFUSED,
+      0,
+      true,
+      ['path 0 unreachable'],
+    ],
+    ['counts as a missing route if a router refuses the datagram', Errno.ECONNREFUSED, 0, false, ['path 0 no-route']],
+    ['counts as a missing route if it reports an unreachable host', Errno.EHOSTUNREACH, 0, false, ['path 0 no-route']],
+    [
+      'passes the path MTU to knet if it reports that the datagram was too large',
+      Errno.EMSGSIZE,
+      1300,
+      false,
+      ['path 0 carries 1300'],
+    ],
+    ['is ignored if it reports an oversized datagram without giving an MTU', Errno.EMSGSIZE, 0, false, []],
   ] as const) {
-    it(`is passed to the knet endpoint with the right meaning: ${what}`, t => {
+    it(what, t => {
       assert.deepEqual(told(t, errno, mtu, fromTarget), expected)
     })
   }

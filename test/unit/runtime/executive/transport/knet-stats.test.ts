@@ -32,7 +32,7 @@ describe('knet statistics', () => {
     assert.deepEqual(shown.filter(line => !own.includes(line)).sort(), recorded.sort())
   })
 
-  it('report the largest integer as a minimum that has no samples yet', () => {
+  it('report the largest integer for a minimum value that has no samples yet', () => {
     assert.equal(map.get('stats.knet.handle.tx_crypt_time_min')?.value, 2n ** 64n - 1n)
     assert.equal(value('node2.link0.latency_min'), 0xffffffff)
   })
