@@ -202,7 +202,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     force('new-level-needs-image', false),
   ],
   [
-    'a new cluster starts at the oldest protocol version (feature level) instead of the newest',
+    'a new cluster starts at the oldest protocol version (feature level)',
     'a tie-breaker node runs an unknown release',
     set('unknown-founder-is-recent', '1'),
   ],
