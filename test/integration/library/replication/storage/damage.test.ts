@@ -425,7 +425,7 @@ describe('a state directory in format version 1', () => {
   for (const [name, commands, history] of [
     ['closed', 'abcd', 'closed it cleanly'],
     ['killed', 'abcd', 'was killed'],
-    ['unsynced', 'cd', 'did not use fsync'],
+    ['unsynced', 'cd', 'left it unsynced'],
   ] as const) {
     it(`is migrated despite a crash at any point, if its last writer ${history}`, async () => {
       const files = new SimulatedFiles(sample(name))
