@@ -36,7 +36,7 @@ function node(t: TestContext) {
 }
 
 describe('a configuration map (cmap) that cannot be read', () => {
-  it('makes a lock holder assume the shortest lease, and gives other nodes no lease length to evict it by', async t => {
+  it('makes a lock holder assume the shortest possible lease', async t => {
     const { cluster } = node(t)
     const get = t.mock.method(cluster.cmap, 'get', fail)
     const length = LeaseLength.of(cluster)
@@ -80,7 +80,7 @@ describe('a coordination service that cannot be loaded', () => {
 })
 
 describe('a coordination service that does not finish starting', () => {
-  it('makes a forced recovery fail, which still recovers the other services', async t => {
+  it('makes a forced recovery report failure, although the other services are recovered', async t => {
     const { cluster } = node(t)
     const [locks, maps] = [(await serviceReplica(cluster, 'locks'))!, (await serviceReplica(cluster, 'maps'))!]
     let finishStart = () => {}
@@ -102,7 +102,7 @@ describe('a coordination service that does not finish starting', () => {
 })
 
 describe('a Unix socket with a full listen backlog', () => {
-  it('is not mistaken for an absent coordination server or guard process', async t => {
+  it('is not taken as a sign that the process that listens on it is gone', async t => {
     let code = 'EAGAIN'
     t.mock.method(net, 'connect', () => new net.Socket().destroy(systemError(code)))
     mockImports(t)

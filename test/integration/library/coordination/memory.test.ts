@@ -36,7 +36,7 @@ async function countStored(length: number, write: (i: number) => Promise<unknown
   return (await Promise.all(Array.from({ length }, (_, i) => isStored(write(i))))).filter(Boolean).length
 }
 
-describe('the memory budget, which follows from the smallest node,', { timeout: 600_000 }, () => {
+describe("the cluster's memory budget, derived from the node with the least memory,", { timeout: 600_000 }, () => {
   it('limits the request size on all nodes, until that node restarts with more memory', t => {
     const memories = [4096, 4096, 128]
     return onSmallVolumes({ sizes: THREE, memories }, async ({ cluster }) => {
@@ -65,7 +65,7 @@ describe('the memory budget, which follows from the smallest node,', { timeout: 
     })
   })
 
-  it('prevents a watch from resuming if its missed changes exceed the share for unread events', t =>
+  it('prevents a watch from resuming if its missed changes would need too much memory', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const client = (await listen(t, cluster.node(1)))()
       const set = (key: string) => client.call('map.set', { map: 'm', key, value: new Uint8Array(2.5 * MIB) })
@@ -79,7 +79,7 @@ describe('the memory budget, which follows from the smallest node,', { timeout: 
       await resume(versions[1])
     }))
 
-  it('counts election requests in flight, so that a burst of them leaves room for another client', t =>
+  it("limits one client's burst of leader election requests, so that another client is still served", t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const node = cluster.node(1)
       const client = (await listen(t, node))()
@@ -90,7 +90,7 @@ describe('the memory budget, which follows from the smallest node,', { timeout: 
       await client.call('lock.request', { ...request, number: 1 })
     }))
 
-  it('names the client whose pending take() calls exhaust it, and leaves room for another client', () =>
+  it('is reported as exhausted by the client with too many pending queue.take() calls, and spares others', () =>
     onSmallVolumes({ sizes: THREE, memories: [128, 128, 128] }, async ({ cluster }) => {
       const take = () => cluster.node(1).queue('q'.padEnd(4096)).take()
       await assert.rejects(cluster.advanceUntil(Promise.all(Array.from({ length: 2000 }, take))), FULL)
@@ -101,7 +101,7 @@ describe('the memory budget, which follows from the smallest node,', { timeout: 
       assert.equal((await cluster.advanceUntil(other.take())).value, 1)
     }))
 
-  it('has separate shares for data, locks, workers and watches, and lets a new client delete data', t =>
+  it('has separate limits for data, locks, queue workers and watches', t =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       const node = cluster.node(1)
       const connect = await listen(t, node)
@@ -135,7 +135,7 @@ describe('the memory budget, which follows from the smallest node,', { timeout: 
       await eventually('the release', () => memoryOf(node).watchBytes === 0)
     }))
 
-  it('limits new sessions, but lets existing sessions resume', () =>
+  it('limits new client sessions, but lets existing sessions resume', () =>
     onSmallVolumes({ sizes: ONE, memories: [128] }, async ({ cluster }) => {
       await cluster.advanceUntil(cluster.node(1).lock('l'))
       const replica = locksOf(cluster.node(1)).replica.clients.replica!
@@ -145,7 +145,7 @@ describe('the memory budget, which follows from the smallest node,', { timeout: 
       await replica.submitForSessions({ kind: 'resume', id: 1, epoch: 1, credentialId: '' })
     }))
 
-  it('is overridden by a quota, with a warning', () =>
+  it('is overridden by a configured storage quota, with a warning', () =>
     onSmallVolumes({ sizes: ONE, memories: [128], quotas: [64 * MIB] }, async ({ cluster, lines }) => {
       await cluster.node(1).map('m').set('k', 1)
       assert.equal(spaceOf(cluster.node(1)).services.get('maps')!.dataLimit!.bytes, 64 * MIB)
@@ -163,7 +163,7 @@ describe('the storage quota', { timeout: 600_000 }, () => {
       assert.equal(await fill(i => on(i).map(`${i}`).set('k', 1)), Math.floor(20_000 / (132 + 132)))
     }))
 
-  it('warns before the upgrade to feature level 6 if the state will exceed it, and still loads that state', t => {
+  it('causes a warning if the state will exceed it after a cluster upgrade (to feature level 6)', t => {
     process.env[HOLD_VARIABLE] = '5'
     t.after(() => delete process.env[HOLD_VARIABLE])
     return onSmallVolumes({ sizes: ONE, quotas: [20_000] }, async ({ cluster, lines }) => {

@@ -82,7 +82,7 @@ describe('the coordination services after a power cut of all nodes', { timeout: 
     assert.ok(lock.fence > last && lead.term > last)
   })
 
-  it('count the downtime against every retention time, and release owned resources', async t => {
+  it('count the downtime towards all retention times, and release the resources that clients held', async t => {
     const { first, cutPower } = await threeNodes(t)
     const channel = await first.channel('news')
     const [checkpoints, events, messages] = [ckptStateOf(first), evtStateOf(first), msgStateOf(first)]

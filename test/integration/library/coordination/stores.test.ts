@@ -49,7 +49,7 @@ for (const kind of STORE_KINDS) {
     }
 
     if (kind === 'tls') return
-    it('lists the same data as another node, and holds a copy of the state only if it must', async () => {
+    it('lists the same locks, maps and queues as another node', async () => {
       const client = stores.on(1)
       await Promise.all([client.map('listed').set('a', 1), client.queue('listed').put(1), client.lock('listed')])
       for (const service of ['locks', 'maps']) {

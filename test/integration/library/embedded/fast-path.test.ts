@@ -12,7 +12,7 @@ async function count(cluster: Cluster, name: string): Promise<number> {
   return Number(new RegExp(`^corosync_fast_path_${name}_total (\\d+)`, 'm').exec(await cluster.health.metrics())![1])
 }
 
-describe('a replicated map with the fast path enabled', { skip: unless('loopback network') }, () => {
+describe('a replicated map with the low-latency fast path enabled', { skip: unless('loopback network') }, () => {
   for (const engine of ['native', 'dgram'] as const) {
     it(`does not wait for the Totem token on the ${engine} engine`, {
       skip: engine === 'native' && unless('binding'),

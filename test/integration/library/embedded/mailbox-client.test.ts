@@ -124,7 +124,7 @@ const sizes = fc.array(
   { minLength: 1, maxLength: 12 },
 )
 
-describe('the mailbox channel between a client thread and the executive', () => {
+describe('the shared-memory channel between a client thread and an embedded node', () => {
   it('delivers every event to the client, whichever side polls first', () => {
     fc.assert(
       fc.property(sizes, fc.infiniteStream(fc.boolean()), (lengths, coin) => {
@@ -165,7 +165,7 @@ describe('the mailbox channel between a client thread and the executive', () => 
     )
   })
 
-  it('does not wake the client just to accept a message, and resolves the send with the next event', async () => {
+  it('does not wake the client only to confirm a send, but confirms it along with the next event', async () => {
     const { service, members, client, settle, isUserRung } = channel()
     settle()
     const sent = client.mcast(pattern(100, 1), true)
@@ -202,7 +202,7 @@ describe('the mailbox channel between a client thread and the executive', () => 
     assert.deepEqual(told, ['first', 'second'])
   })
 
-  it('wakes the executive only once for concurrent requests', async () => {
+  it('wakes the node only once for concurrent requests', async () => {
     const { service, client, settle, rings } = channel()
     const before = rings()
     const sent: Promise<CsErrorCode>[] = []
@@ -254,7 +254,7 @@ describe('the mailbox channel between a client thread and the executive', () => 
   })
 
   for (const piece of [1, 2, 3]) {
-    it(`aborts a large message whose fragment ${piece} is refused`, async () => {
+    it(`aborts a large message if its fragment number ${piece} is refused`, async () => {
       const { service, client, settle } = channel()
       let n = 0
       service.accepts = () => (n++ === piece ? CsError.NOT_EXIST : CsError.OK)
@@ -268,7 +268,7 @@ describe('the mailbox channel between a client thread and the executive', () => 
     })
   }
 
-  it('returns the matching result for each safe message when acknowledgements are batched', async () => {
+  it('returns the matching result for each safe-delivery message when acknowledgements are batched', async () => {
     const answer = fc.record({
       messages: fc.integer({ min: 1, max: 4 }),
       unknown: fc.array(fc.integer({ min: 1, max: 0xffffffff }), { maxLength: 3 }),

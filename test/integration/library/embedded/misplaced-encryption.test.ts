@@ -69,7 +69,7 @@ describe('an encryption setting that would have no effect', () => {
     })
   }
 
-  it('is refused with a suggested correction that differs from the input', async () => {
+  it('is refused with a suggested correction that does not merely repeat the wrong input', async () => {
     const corrections: [fields: object, path: string, help: string][] = [
       [{ totem: { secuath: 'on' } }, 'config.totem.secuath', 'rename it to secauth'],
       [{ totem: { secAuth: 'on' } }, 'config.totem.secAuth', 'rename it to secauth'],
@@ -147,7 +147,7 @@ describe('an encryption setting that would have no effect', () => {
     assert.match(await warningsOf({ transport: 'udpu', secauth: false }), /^config\.transport .*\nconfig\.secauth /)
   })
 
-  it('causes only a warning if the name is ambiguous, or the key is unused', async () => {
+  it('causes only a warning if its name may mean something else, or if it is an unused key', async () => {
     assert.match(
       await warningsOf({ tls: { key, cert: 'x' } }),
       /^config\.tls is not a setting.*sent unencrypted[^\n]*$/,

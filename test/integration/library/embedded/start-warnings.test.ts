@@ -27,7 +27,7 @@ function warningsOf(t: TestContext) {
   return () => mock.calls.map(call => String(call.arguments[0]))
 }
 
-describe('the fast path of an embedded node', () => {
+describe('the low-latency fast path of an embedded node', () => {
   it('is enabled unless the configuration or corosync-node turns it off', async () => {
     const loads = [load(), load({}, { totem: { fast_path: 'no' } }), load({ withoutFastPath: true })]
     assert.deepEqual(
@@ -144,7 +144,7 @@ describe('unknown options of startNode', () => {
 })
 
 describe('a correct startNode configuration', { skip }, () => {
-  it('causes no warning from the start of two encrypted nodes to their close', async t => {
+  it('causes no warning while two encrypted nodes start, run and close', async t => {
     const emitted = warningsOf(t)
     const logged: string[] = []
     const log = ({ message }: { message: string }) => logged.push(message)

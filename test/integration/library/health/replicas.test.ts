@@ -43,7 +43,7 @@ describe('the readiness of a node', () => {
     assert.equal(await reasonsOf(cluster.node(1)), '')
   })
 
-  it('is lost on a daemon whose coordination server has left its socket behind', () => {
+  it("is lost if the daemon's coordination server has died and left its socket behind", () => {
     const file = fileURLToPath(import.meta.url)
     assert.match(absentServerReadings(file)[0]!.notReadyReason!, /restart the coordination server/)
     assert.deepEqual(absentServerReadings(`${file}.absent`), [])

@@ -80,7 +80,7 @@ describe('the safe-to-restart check in an idle cluster', () => {
   })
 })
 
-describe('the safe-to-restart check of one service', () => {
+describe('the safe-to-restart check of one coordination service', () => {
   it('fails during a change of the voters', async () => {
     const reason = (settledVoters: number[] | undefined, voters: number[], leaving: number[] = []) => {
       const driver = { algorithm: { control: { status: { settledVoters } } } } as unknown as ReplicaDriver<unknown>
@@ -133,7 +133,7 @@ describe('the safe-to-restart check on real nodes', { skip: unless('loopback net
     assert.match(await reasonsOf(one!), /^all services: node 3 did not confirm a write/)
   })
 
-  it('names each file that would make the next start fail, on the status page too', async t => {
+  it("names each file that would make the node's next start fail, on the status page too", async t => {
     const { start, ready, secrets, path } = await site(t, 1)
     const [keyFile, nextKeyFile] = [secrets.ringKeyFile, path('next.key')]
     writeFileSync(nextKeyFile, randomBytes(256), { mode: 0o600 })
@@ -197,7 +197,7 @@ describe('the safe-to-restart summary on the status page', () => {
     assert.deepEqual([await summary.reasons(), check.mock.callCount()], [[], 2])
   })
 
-  it('backs off its probe writes while they succeed, and keeps showing a failed write', async t => {
+  it('makes its test writes less often while they succeed, and keeps showing a failed write', async t => {
     let [nowS, isFrozen] = [0, false]
     t.mock.method(performance, 'now', () => nowS * 1000)
     const writes: number[] = []

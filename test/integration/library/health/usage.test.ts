@@ -28,7 +28,7 @@ async function start(t: TestContext, nodes = 1) {
 }
 
 describe("the usage report of a node's coordination services", () => {
-  it('contains no keys, values or error texts, and contains names only on request', async t => {
+  it('contains no keys, values or error texts, and names locks, maps and queues only on request', async t => {
     const { node } = await start(t)
     await node.lock('private lock')
     await lockInSession(node, 'private label', 'private credential', 'private lock')
@@ -47,7 +47,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.match(metrics, /^corosync_shared_dead_letters 1$.*^corosync_shared_map_entries 1$/ms)
   })
 
-  it('counts a due job as pending, and reports 0 for a drained queue', async t => {
+  it('counts a delayed job as pending once it is due, and reports 0 for a drained queue', async t => {
     const { cluster, node } = await start(t)
     healthSourceOf(node).showsNames = true
     const queue = node.queue('a"\n')
@@ -63,7 +63,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.equal(await jobs(), '0,0,0')
   })
 
-  it('includes the age of the oldest waiting job, and neither control characters nor duplicate metric series', async t => {
+  it('includes the age of the oldest waiting job, and has no control characters or duplicate metric series', async t => {
     const { cluster, node } = await start(t)
     for (const name of ['a\x1b\r', 'a\\x1b\\x0d']) await node.queue(name).put(1)
     await cluster.advance(5500)
@@ -99,7 +99,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.deepEqual(owners, ['1 false', '2 true'])
   })
 
-  it('includes the lock waiters of other nodes while grants are paused', async t => {
+  it('includes the lock waiters of other nodes while lock grants are paused', async t => {
     const { cluster, node } = await start(t, 2)
     // The pause lasts for the lease of this session.
     await (await node.lock('earlier')).release()
@@ -122,7 +122,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.deepEqual(seen(), [0, '1 holds, 0 wait'])
   })
 
-  it('limits the waiters listed while grants are paused, and keeps the time of their first attempt', () => {
+  it('limits the waiters listed while lock grants are paused, and keeps the time of their first attempt', () => {
     const paused = new PausedRequests({ now: () => 0 })
     const request = { owner: { nodeId: 1, pid: 1 }, kind: LockKind.LOCK, name: 'l', pid: 1 }
     for (const since of [1, 2])
@@ -131,7 +131,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.deepEqual([list.length, list.at(-1)?.since], [PAUSED_REQUESTS_MAX, 1])
   })
 
-  it('includes the metrics of the client listener, even while names are hidden', async t => {
+  it('includes the metrics of the listener for network clients, even while resource names are hidden', async t => {
     const { node } = await start(t)
     listenerSourceOf(node).read = () => ({
       socket: undefined,
@@ -168,7 +168,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.deepEqual([queueSeries?.rows.length, queueSeries?.unlabelled], [QUEUE_LABELS_MAX, 2])
   })
 
-  it('finds contended locks and elections among more locks than it scans, and after a restore', () => {
+  it('finds contended locks and elections even if there are too many locks to scan them all', () => {
     const [table, restored] = [0, 1].map(() => new LockTable({ given() {}, ended() {} })) as [LockTable, LockTable]
     let number = 0
     const acquire = (name: string, pid: number, kind: LockKindCode = LockKind.LOCK) =>

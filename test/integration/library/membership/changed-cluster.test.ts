@@ -36,7 +36,7 @@ describe('a cluster whose node list has changed', { skip: unless('loopback netwo
     await eventually('the list has the new addresses', () => `${addressesOf(two)}` === `${expected}`)
   })
 
-  it('can be restored while a replaced host with the id of the restored node is running', async t => {
+  it('can be restored from a backup on a new host while the old host with the same node id is running', async t => {
     const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
     const old = await site.found(1, 2, 3)
     const backup = join(site.volume('backups'), 'nightly')
@@ -52,7 +52,7 @@ describe('a cluster whose node list has changed', { skip: unless('loopback netwo
     assert.equal(await nodes[2]!.map('orders').get('first'), 1)
   })
 
-  it('is restored on the given nodes, and accepts no node list from a host that was removed', async t => {
+  it('is restored from a backup on the given nodes, and accepts no node list from a removed host', async t => {
     const { site, one, stopAll } = await changedCluster(t)
     const backup = join(site.volume('backups'), 'nightly')
     await one.backup(backup)

@@ -129,7 +129,7 @@ describe('connect() of the network client', () => {
 })
 
 describe('the session of a network client', () => {
-  it('is notified at once that lock grants are paused, which a ready node also reports', async () => {
+  it('is notified immediately that lock grants are paused', async () => {
     const node = await start()
     await eventually(async () => /^corosync_lock_grant_pause_seconds [1-9].*/m.test(await node.health.metrics()))
     await eventually(async () => (await node.health.readiness()).isOk)
@@ -170,7 +170,7 @@ describe('the session of a network client', () => {
     assert.equal(await client.map('m').increment('n'), 1)
   })
 
-  it('is refused with the reason below feature level 5, and opens after the upgrade', async t => {
+  it('is refused with an explanation by an older cluster (below feature level 5), and opens after the upgrade', async t => {
     process.env.COROSYNC_MAX_FEATURE_LEVEL = '4'
     t.after(() => delete process.env.COROSYNC_MAX_FEATURE_LEVEL)
     const node = await start()

@@ -298,7 +298,7 @@ describe('server discovery and settings reload in network clients', { concurrenc
     for (const [name, run] of Object.entries(TABLE)) it(`${client} ${name}`, { skip }, t => run(new Site(t, client)))
   }
 
-  it('servers learned by the lease renewal thread reach the main thread, which has only older lists', async t => {
+  it("the client's main thread uses servers that its lease renewal thread has discovered", async t => {
     const site = new Site(t, "the client's lease renewal thread")
     const [a, b, c] = [await site.server(), await site.server(), await site.server()]
     site.writeFile([a])

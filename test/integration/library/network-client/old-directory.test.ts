@@ -12,7 +12,7 @@ import { newStateFolder } from '../../../support/library/loopback.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
-it('writes that were lost by putting back an old state directory are reported, and can be restored', {
+it('writes that were lost because an old copy of the state directory was put back are reported, and can be restored', {
   timeout: 100_000,
 }, async t => {
   const folder = newStateFolder('corosync-old-directory-')

@@ -62,7 +62,7 @@ async function levelsOf(cluster: Cluster) {
   return [...new Set((await cluster.upgradeStatus()).map(each => each.featureLevel))]
 }
 
-describe('a state directory written at a later feature level', { timeout: 280_000 }, () => {
+describe('a state directory written by a later release (with a higher feature level)', { timeout: 280_000 }, () => {
   it('makes calls fail with an error that names the version of this node', async t => {
     const options = (await site(t, [1])).options(1)
     const { length, image } = restoredImage(new Uint8Array(), 1, FEATURE_LEVEL + 1)
@@ -83,8 +83,11 @@ describe('a state directory written at a later feature level', { timeout: 280_00
   })
 })
 
-describe('a cap on the feature level (max_feature_level)', { timeout: 280_000, concurrency: true }, () => {
-  it('refuses calls under several locks while it is 6, even for a connected client', async t => {
+describe('the setting that holds back a cluster upgrade (max_feature_level)', {
+  timeout: 280_000,
+  concurrency: true,
+}, () => {
+  it('keeps calls under several locks disabled while it is set to 6, even for a connected client', async t => {
     const { options, backup } = await site(t, [1])
     const socket = `${backup}.sock`
     const node = await startNode({ ...options(1, 6), listen: { socket } })
@@ -141,7 +144,7 @@ describe('a cap on the feature level (max_feature_level)', { timeout: 280_000, c
     )
   })
 
-  it('survives a restore, is lifted when the setting is removed, and never lowers the level', async t => {
+  it('survives a restore, ends when it is removed, and never downgrades the cluster', async t => {
     const { start, options, backup } = await site(t, [1])
     const first = await start(1, 4)
     await first.map('orders').set('a', 1)
@@ -169,7 +172,7 @@ describe('a cap on the feature level (max_feature_level)', { timeout: 280_000, c
     assert.equal(allowedLevel('4', { [HOLD_VARIABLE]: '5' }), 4)
   })
 
-  it('is refused unless it is a supported level', async t => {
+  it('is refused unless its value is a supported feature level', async t => {
     for (const value of ['3', '0', '-4', '4.0', '0.1.0', 'yes', ' ']) {
       assert.throws(() => allowedLevel(4, { [HOLD_VARIABLE]: value }), /COROSYNC_MAX_FEATURE_LEVEL must be/)
     }
@@ -178,7 +181,7 @@ describe('a cap on the feature level (max_feature_level)', { timeout: 280_000, c
 })
 
 describe('a node that was just partitioned', () => {
-  it('refuses to finalize an upgrade, and does not raise the feature level after the merge', async t => {
+  it('refuses to finalize a cluster upgrade, and does not finalize it after the partition heals', async t => {
     process.env[HOLD_VARIABLE] = '4'
     t.after(() => delete process.env[HOLD_VARIABLE])
     const cluster = await createTestCluster({ nodes: 3 })

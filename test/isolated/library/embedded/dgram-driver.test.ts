@@ -28,7 +28,7 @@ async function driverOf(node: FakeNode, partial: Partial<DriverOptions> & Pick<D
 
 const addresses = ['127.0.0.1', '127.0.0.2']
 
-describe('the node:dgram driver', () => {
+describe('the portable (node:dgram) network driver', () => {
   it('starts the node with the stored ring sequence number', async () => {
     const ringId = new MemoryRingId()
     ringId.sequence = 12
@@ -37,7 +37,7 @@ describe('the node:dgram driver', () => {
     assert.equal(node.startedWith, 12)
   })
 
-  it('holds the input, timers and output of its node until the ring id is stored', {
+  it('holds back the input, timers and output of its node until the ring id is stored', {
     skip: unless('loopback network'),
   }, async t => {
     const port = await freePort()
@@ -71,7 +71,9 @@ describe('the node:dgram driver', () => {
     assert.deepEqual(back, [1, 2, 3])
   })
 
-  it('exchanges messages with the native loop in both directions, in order', { skip: unless('binding') }, async () => {
+  it('exchanges messages in order with a node on the native engine, in both directions', {
+    skip: unless('binding'),
+  }, async () => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const driver = await driverOf(a, { transport: unicastTransport(1, addresses, port) })

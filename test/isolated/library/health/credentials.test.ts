@@ -54,7 +54,7 @@ describe('the status server with an access token', () => {
     }
   })
 
-  it('answers health probes without the token, but gives no reasons', async t => {
+  it('answers health probes that lack the token, but omits the reasons for a failure', async t => {
     const { ask } = await serve(t, TOKEN)
     assert.equal(await ask('/livez'), '200 ok\n')
     assert.equal(await ask('/readyz'), '503 failed; the reasons require credentials\n')

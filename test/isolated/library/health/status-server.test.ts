@@ -158,7 +158,7 @@ describe('the status server', () => {
     assert.ok(asked <= 1 + (performance.now() - began) / FRESH_MS, `${asked} times`)
   })
 
-  it('notifies subscribed browser pages of a change, and explains it', async () => {
+  it('notifies subscribed browser pages of a status change, with an explanation', async () => {
     const stop = new AbortController()
     const answer = await fetch(`${base}/events`, { signal: stop.signal })
     const { value } = await answer.body!.getReader().read()
@@ -207,7 +207,7 @@ describe('the Host header check of the status server', () => {
     }
   })
 
-  it('refuses other names, to prevent DNS rebinding', async () => {
+  it('refuses unknown host names, to prevent DNS rebinding', async () => {
     for (const host of ['evil.example', 'evil.example:9644', 'localhost.evil.example', '127.0.0.1.evil.example']) {
       assert.equal(await ask(host), 403, host)
     }

@@ -39,7 +39,7 @@ describe('the node list file', () => {
     }
   })
 
-  it('is written one list at a time, and a write that hangs counts as failed', async t => {
+  it('is never written concurrently, and a write that hangs counts as failed', async t => {
     const first = (await read(FORMAT_1))!
     const second = { ...first, removedAt: first.list.id }
     t.mock.timers.enable({ apis: ['setTimeout'] })

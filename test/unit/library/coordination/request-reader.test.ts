@@ -52,7 +52,7 @@ describe('a client request above the size limit', () => {
     assert.match(JSON.stringify(decodeFrame(replies[0]!)), /"number":7,.*CS_ERR_TOO_BIG/)
   })
 
-  it('is a protocol error if it has no id to reply to', () => {
+  it('is a protocol error if it has no request id for the reply', () => {
     for (const frame of [encodeCallMessage({ value }), encodeFrame({ kind: 'begin', service: 'x'.repeat(500) })])
       assert.throws(() => [...limitedTo(100).reader.take(frame)], /as its id|exceeds the limit/)
   })

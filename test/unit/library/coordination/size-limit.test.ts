@@ -6,7 +6,7 @@ import { STATE_BYTES_MAX } from '../../../../src/library/coordination/state/size
 import { CoordinationServers } from '../../../support/coordination/shared-hosts.js'
 
 describe('a write that exceeds the size limit of the replicated state', { timeout: 60_000 }, () => {
-  it('fails with an error that names the limit at a client of the coordination server, and succeeds after a delete', async t => {
+  it('gives a client of the coordination server an error that names the limit, and succeeds after a delete', async t => {
     const { shared, run } = await CoordinationServers.start(t)
     const clients = [1, 2, 3].map(node => shared.program(node))
     const [map, other] = clients.map(cluster => cluster.map<string>('m'))

@@ -3,7 +3,7 @@ import { it, mock } from 'node:test'
 import type { MapTracking, Tracking } from '../../../../src/index.js'
 import { stoppedIfUnreachable } from '../../../../src/library/core/event-stream.js'
 
-it('a user-defined Tracking object needs only the properties that release 0.2.0 required', async () => {
+it("a user's own implementation of the Tracking interface needs only the properties that release 0.2.0 required", async () => {
   const stop = mock.fn(async () => {})
   const tracking: Tracking<never> = { stop, async *[Symbol.asyncIterator]() {} }
   const watch: MapTracking<number> = { ...tracking, entries: new Map(), revision: 0, unreadable: new Map() }

@@ -138,7 +138,7 @@ describe('a CPG group handle', () => {
     assert.deepEqual(ends, [undefined])
   })
 
-  it('can be joined only once per process and name, and again after leaving', async () => {
+  it('can join a group only once per process, and again after leaving it', async () => {
     const { cpg, nodes } = clusters(1)
     const { cluster } = nodes[0]!
     const group = await settled(cpg, cluster.cpg.join('g'))
@@ -306,7 +306,7 @@ describe('sending to a CPG group', () => {
   })
 })
 
-describe('sending to a CPG group with the option safe', () => {
+describe('sending to a CPG group with the option "safe"', () => {
   /** A group whose events are not consumed, with controls that report its messages as safe or as possibly missing. */
   async function careful() {
     const { cpg, nodes } = clusters(1)

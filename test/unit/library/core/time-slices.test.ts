@@ -44,7 +44,7 @@ describe('time slices for background work on the event loop', () => {
     assert.deepEqual([(await turn(40)).length, (await turn(1000)).length, (await turn()).length], [5, 12, 2])
   })
 
-  it('grow to get as much time as the application while a backlog lasts', async () => {
+  it('grow until background work gets as much time as the application, while a backlog lasts', async () => {
     const { start, turn } = loop()
     start('a', 2 + 32 * 2 + 10)
     for (let i = 0; i < 32; i++) await turn(10)

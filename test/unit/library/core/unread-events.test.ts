@@ -4,7 +4,7 @@ import { UnreadEvents } from '../../../../src/library/core/unread-events.js'
 import { fc } from '../../../support/properties.js'
 
 describe('the buffer of unread events', () => {
-  it('keeps their order, and excludes the largest event from its byte count', () => {
+  it('keeps the events in order, and excludes the largest event from its byte count', () => {
     const step = fc.oneof(fc.integer({ min: 1, max: 5 }), fc.constant('take' as const))
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), steps => {

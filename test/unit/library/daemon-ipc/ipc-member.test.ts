@@ -29,7 +29,7 @@ async function join(known: number) {
 describe('a replica that joins its CPG group through a daemon', () => {
   const early = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
 
-  it('uses direct acknowledgements if the daemon accepts all join flags', async () => {
+  it('acknowledges disk writes directly to its peers if the daemon accepts all of its CPG join flags', async () => {
     assert.deepEqual(await join(JOIN_SAFETY_FLAGS), { code: CsError.OK, tried: [JOIN_SAFETY_FLAGS], isDirect: true })
   })
 

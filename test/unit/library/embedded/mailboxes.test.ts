@@ -84,7 +84,7 @@ describe('the shared-memory mailboxes between client threads and an embedded nod
     assert.deepEqual(served.flat(), [0, 1, 2, 0, 1, 2])
   })
 
-  it('are reused for later group members, once the executive has released their memory', () => {
+  it('are reused for later CPG group members, once the node has released their memory', () => {
     const { executive, mailboxes, allocated, turn } = node(0)
     for (let i = 0; i < 20; i++) {
       const member = mailboxes.open(() => {})

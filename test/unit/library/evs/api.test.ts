@@ -64,7 +64,7 @@ async function initialize(cluster: Cluster, callbacks?: EvsCallbacksT): Promise<
 }
 
 describe('EVS (extended virtual synchrony) groups', () => {
-  it('deliver each message once, in sending order, to every member of any of its groups (EVS-1)', async () => {
+  it('deliver a message once, in sending order, to every member of any group that it addresses (EVS-1)', async () => {
     const { a, cpg, run } = await programs()
     await run(a.evs.join(['key1', 'key2', 'key3']))
     const expected = ['ring 1,2,3']

@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { ClusterHealthSource } from '../../../../src/library/health/cluster-source.js'
 import { createTestCluster } from '../../../../src/testing.js'
 
-it('the health check reports a forming ring while the daemon does, even if the quorum service still replies', async t => {
+it('the health check reports that a ring is forming whenever the daemon says so, even if the quorum service replies', async t => {
   const cluster = await createTestCluster({ nodes: 1 })
   t.after(() => cluster.close())
   const node = cluster.node(1)

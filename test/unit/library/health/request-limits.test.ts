@@ -81,7 +81,7 @@ for (const kind of ['status server', 'health handler']) {
       }
     })
 
-    it('have a total limit across connections, which spares other clients and is freed when connections close', async t => {
+    it('are limited across all connections, without blocking other clients', async t => {
       const { send, hasParsed, hangUp } = await serve(t, kind)
       const connections = PIPELINED_TOTAL_MAX / PIPELINED_MAX
       for (let i = 0; i < connections; i++) send(get('/events') + get('/readyz').repeat(PIPELINED_MAX))
@@ -104,7 +104,7 @@ it('event stream requests that were queued on a closed HTTP connection do not us
   for (let i = 0; i < 3; i++) assert.match(String(await once(send(get('/events')), 'data')), /^HTTP\/1.1 200/)
 })
 
-it('concurrent status requests share one reading of the node up to a limit, and later ones get a new reading', async () => {
+it('a limited number of concurrent status requests share one query of the node, and a later request starts a new query', async () => {
   let readings = 0
   const read = singleFlight(async () => ++readings)
   const waiting = Array.from({ length: WAITING_REQUESTS_MAX }, read)

@@ -39,7 +39,7 @@ describe('the node list of an embedded node', { skip: unless('loopback network')
     await assert.rejects(one.removeNode(2), { name: 'ClosedError' })
   })
 
-  it('is never created by a joining node', async t => {
+  it('is never created from scratch by a node that is joining an existing cluster', async t => {
     const site = await changingCluster(t, {})
     await assert.rejects(site.join(2, { waitMs: 0 }), /cannot join the cluster of 127.0.0.1 .*no reply/)
     await assert.rejects(site.join(2, { signal: AbortSignal.abort(new Error('enough')) }), /enough/)

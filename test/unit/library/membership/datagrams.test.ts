@@ -21,7 +21,7 @@ const decodeAll = (receiver: MembershipDatagrams, datagrams: readonly Uint8Array
 
 describe('the datagrams that distribute the node list', () => {
   for (const key of [KEY, undefined]) {
-    it(`carry the largest list when reordered, ${key ? 'with' : 'without'} an encryption key`, () => {
+    it(`carry a list of the maximum size even if they arrive out of order, ${key ? 'with' : 'without'} an encryption key`, () => {
       const message = welcome(PROCESSOR_COUNT_MAX)
       const datagrams = new MembershipDatagrams(key).encode(message)
       assert.ok(datagrams.every(({ length }) => length <= SIDE_DATAGRAM_MAX))

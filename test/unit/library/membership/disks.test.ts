@@ -17,7 +17,7 @@ describe('the disk identity of a node', () => {
   const old = report(OLD, OLD, 5)
   const member = report(PEER, NEW, 9)
 
-  it('is superseded once a newer log records another disk for that node', () => {
+  it('is replaced once a newer replicated log records a different disk for that node', () => {
     assert.equal(isSuperseded(3, old, member), true)
     assert.equal(isSuperseded(3, old, report(PEER, OLD, 9)), false)
     // The old directory has lost its vote, but the new one has none yet.
@@ -37,7 +37,7 @@ describe('the disk identity of a node', () => {
     assert.equal(isSuperseded(3, old, { ...member, origin: '1700.1.2' }), false)
   })
 
-  it('is current again after a forced recovery on that disk', () => {
+  it('becomes valid again after a forced recovery on that disk', () => {
     assert.equal(isSuperseded(3, report(OLD, OLD, 6, 1), member), false)
   })
 
@@ -71,7 +71,7 @@ describe('the isolation of a starting node from ring traffic', () => {
     assert.deepEqual([contact.completes(2, PEERS), contact.completes(2, PEERS)], [true, false])
   })
 
-  it('lasts until a peer is seen, unless the node has no disk', () => {
+  it('lasts until the node has heard from a peer, unless the node has no disk', () => {
     assert.equal(asking(false).completes(REPLIES_MS, PEERS), true)
     const contact = asking(true)
     assert.equal(contact.completes(1e9, PEERS), false)

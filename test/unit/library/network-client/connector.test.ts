@@ -118,7 +118,7 @@ describe('a server host name with several addresses', () => {
     assert.deepEqual(site.counts(), [0, 1, 0])
   })
 
-  it('counts as refusing the client if most of its addresses of one IP version refuse', async () => {
+  it('is treated as refusing the client if most of its IPv4 or most of its IPv6 addresses refuse it', async () => {
     const site = new Site()
     await site.set(IPS[0], 'refusing')
     await site.start(9)
@@ -208,7 +208,7 @@ describe('servers that a network client has learned from the cluster', () => {
     assert.deepEqual(site.counts(), [0, 1, 0])
   })
 
-  it('are abandoned when a configured server works again', async () => {
+  it('are no longer used once a configured server works again', async () => {
     const { site } = await siteWith(IPS)
     await site.set(PROXY, 'down')
     assert.ok(site.counts().includes(1))
@@ -230,7 +230,7 @@ describe('servers that a network client has learned from the cluster', () => {
     assert.deepEqual(site.counts(), [1, 0, 0])
   })
 
-  it('do not hide the revocation of a credential, whether or not they can be reached', async () => {
+  it('do not keep the client from learning that its credential is revoked, even if they are unreachable', async () => {
     for (const state of ['frozen', 'refusing'] as const) {
       const { site } = await siteWith(IPS)
       for (const ip of IPS) await site.set(ip, state, 0)

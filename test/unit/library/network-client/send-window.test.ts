@@ -68,7 +68,7 @@ describe('the send window of a network client', () => {
     )
   })
 
-  it('doubles with each round trip, except for one second after an overload notice', async () => {
+  it('doubles with each round trip, except for one second after the server reports overload', async () => {
     const { session, inFlight, roundTrip } = await flooded()
     const sizes = [inFlight.length, await roundTrip()]
     session.overloaded(4)

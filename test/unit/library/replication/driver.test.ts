@@ -13,8 +13,8 @@ async function start(t: TestContext) {
   return { node, maps: mapsOf(node).replica.driver!, queues: queuesOf(node).replica.driver! }
 }
 
-describe('the driver of a replica', () => {
-  it('waits for its own event backlog before a shutdown handover, but not for that of other services', async t => {
+describe('the event loop driver of a replica', () => {
+  it('processes its own queued events before it hands over at shutdown, but does not wait for other services', async t => {
     const { maps, queues } = await start(t)
     const { mock } = t.mock.getter(Group.prototype, 'hasBacklog', function (this: Group) {
       return this.name === maps.name

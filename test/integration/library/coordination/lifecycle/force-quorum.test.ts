@@ -11,7 +11,7 @@ import { CoordinationServers } from '../../../../support/coordination/shared-hos
 import { fakeCluster, quiesce, settled, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
-describe('locks in a new cluster with a missing node', () => {
+describe('locks in a new cluster in which one node has never started', () => {
   it('become available after a forced recovery, which is skipped if it is not needed', async t => {
     skipIdleTime(t)
     const cpg = new FakeCpg()
@@ -25,7 +25,7 @@ describe('locks in a new cluster with a missing node', () => {
     assert.equal(await settled(cpg, begin(b)), false)
   })
 
-  it('fail with an error that names the remedy', async () => {
+  it('fail with an error that tells the operator how to make them available', async () => {
     const fixture = new Fixture('locks')
     const [host] = fixture.hosts
     await fixture.stage.run(async () => {
@@ -67,7 +67,7 @@ describe('a forced recovery while other replicas have not replied', () => {
     return forceReplicaQuorum({ algorithm, timers: { pause } } as never)
   }
 
-  it('is skipped if a reply is merely late', async () => {
+  it('is skipped if the missing reply arrives late and makes the recovery unnecessary', async () => {
     assert.deepEqual([await forceWithAnswerAfter(2000), await forceWithAnswerAfter(8000)], [false, true])
   })
 })

@@ -96,7 +96,7 @@ describe('bulk deletes of map entries', () => {
     })
   }
 
-  it("caused by an owner leaving several maps need no scan, and leave a gap in each map's change history", t => {
+  it('need no full scan when a client with ephemeral entries in several maps leaves', t => {
     const maps = new TimedMaps(4, 10)
     const { table } = maps
     for (let i = 0; i <= RUN_SCAN_MAX + 10; i++) maps.set(`k${i}`, 1, { map: i === 99 ? 'n' : 'm', isEphemeral: true })
@@ -112,7 +112,7 @@ describe('bulk deletes of map entries', () => {
     assert.deepEqual([table.size, table.changesAfter('n', table.revisionOf('n'))], [1, []])
   })
 
-  it('are delivered to a watch before closing the cluster ends that watch', async () => {
+  it('are all delivered to a watch before it ends because the client has closed', async () => {
     const maps = new TimedMaps(4, 10)
     for (const key of KEYS) maps.set(key, 1)
     const watch = maps.watch()
@@ -125,7 +125,7 @@ describe('bulk deletes of map entries', () => {
     assert.deepEqual(keys, [...KEYS, 'before'])
   })
 
-  it('caused by TTL expiry take several commands, and all deletes free their memory', async t => {
+  it('caused by TTL expiry are split into several commands, and free the memory of the entries', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())
     const map = cluster.node(1).map<number>('m')
@@ -141,8 +141,8 @@ describe('bulk deletes of map entries', () => {
   })
 })
 
-describe('the map entries under a prefix with very many keys', () => {
-  it('are sorted incrementally', async () => {
+describe('a very large number of map entries with the same key prefix', () => {
+  it('is sorted in small steps for a listing', async () => {
     const positions = Array.from({ length: 2.5 * SORT_ENTRIES_PER_STEP }, (_, i) => (1 + ((i * 7919) % 100_003)) ** 2)
     let reads = 0
     class Entry {
@@ -169,7 +169,7 @@ describe('the map entries under a prefix with very many keys', () => {
 })
 
 describe('a watch of a large map', () => {
-  it('incrementally loads the entries as they were before its first change', async () => {
+  it('loads the initial entries in steps, as they were before the first change that it reports', async () => {
     const maps = new TimedMaps()
     for (const key of KEYS) maps.set(key, 1)
     const request = { map: 'm', prefix: '', afterRevision: undefined, format: JSON_VALUES }

@@ -18,8 +18,8 @@ function next<Event>(events: AsyncIterable<Event>): Promise<IteratorResult<Event
   return events[Symbol.asyncIterator]().next()
 }
 
-describe('a map call', () => {
-  it('with surplus arguments is refused in strict mode, unless they come from forEach', async () => {
+describe('a call to a map method', () => {
+  it('with too many arguments is refused in strict mode, unless Array.forEach has passed them', async () => {
     const map = mapOn(1, 'surplus')
     await map.set('a', 1)
     await assert.rejects(Reflect.apply(map.clear, map, ['zz']), /map.clear\(\) got surplus arguments. It deletes all/)
@@ -31,7 +31,7 @@ describe('a map call', () => {
     assert.equal(await Reflect.apply(map.delete, map, ['a', undefined]), false)
   })
 
-  it('with surplus arguments causes a warning outside strict mode', async () => {
+  it('with too many arguments causes a warning outside strict mode', async () => {
     const warned = once(process, 'warning')
     checkSurplusArguments('map.clear', ['zz'], [], LENIENT)
     assert.equal((await warned)[0].code, 'COROSYNC_SURPLUS_ARGUMENT')
@@ -54,7 +54,7 @@ describe('a map call', () => {
 })
 
 describe('a map watch', () => {
-  it('ends with the reason of its abort signal, and leaves no listener on the signal', async () => {
+  it('ends with the reason of its AbortSignal, and leaves no listener on that signal', async () => {
     const map = mapOn(1, 'signal')
     const controller = new AbortController()
     const { signal } = controller
@@ -90,7 +90,7 @@ describe('a map watch', () => {
     assert.ok(cluster.now() - start < 15_000)
   })
 
-  it("can re-register an ephemeral entry after a partition, as in the manual's example", async () => {
+  it("lets a client write its ephemeral entry again after a partition, as in the manual's example", async () => {
     const source = encodeURIComponent(exampleOf('docs/reference/coordination.md', 'register'))
     const { register } = await import(`data:text/javascript,${source}`)
     const controller = new AbortController()

@@ -204,8 +204,8 @@ describe('a downtime of the whole cluster', () => {
   })
 })
 
-describe('a new replica whose peers do not reply', () => {
-  it('gets the replicated clock from a peer that saw that clock start earlier, at feature level 4', async t => {
+describe('a new replica whose peers do not answer its clock queries', () => {
+  it('gets the replicated clock from a peer that already knows it, in an older cluster (feature level 4)', async t => {
     process.env[HOLD_VARIABLE] = '4'
     t.after(() => delete process.env[HOLD_VARIABLE])
     // One of these falls between the start of the time and the first reply of its sender.
@@ -282,7 +282,7 @@ describe("the offset of a node's clock from the replicated clock", () => {
     assert.equal(clockOffsetOf(machine, 2), 0)
   })
 
-  it('is stored in snapshots from feature level 5 on, for a limited number of absent nodes', () => {
+  it('is stored in snapshots, for a limited number of absent nodes, in newer clusters (feature level 5 and later)', () => {
     for (const level of [4, 5]) {
       const [machine, copy] = [machineAt(level), machineAt(level)]
       const report = stampedCommand({ reading: 10, timeOfDay: 10 }, controlCommand({ kind: 'ask', id: 3 }))

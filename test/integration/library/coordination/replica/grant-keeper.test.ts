@@ -43,7 +43,7 @@ describe('a durable lock service', () => {
     assert.equal(gate.state.ceiling, gate.state.reserved)
   })
 
-  it('does not mistake a new state for a recovered one while its first fencing token bound is being flushed', async t => {
+  it('does not treat a new cluster as recovered from a crash while its first write to disk is being retried', async t => {
     const { flush } = ReplicaDriver.prototype
     const retried = new Set<unknown>()
     t.mock.method(ReplicaDriver.prototype, 'flush', async function (this: ReplicaDriver<unknown>) {

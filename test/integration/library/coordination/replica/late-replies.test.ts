@@ -25,7 +25,7 @@ describe('a lock that is granted while its client is blocked', () => {
   })
 })
 
-describe('a lock grant whose confirming heartbeat is delayed', () => {
+describe("a lock that is granted while the heartbeat that confirms the client's lease is delayed", () => {
   /** The client waits until its lease is stale. Its next `times` heartbeats take `delayMs` longer. */
   async function lockLate(t: TestContext, fixture: Fixture, delayMs: number, times: number, options = {}) {
     const [a, b] = fixture.hosts
@@ -57,7 +57,7 @@ describe('a lock grant whose confirming heartbeat is delayed', () => {
     })
   })
 
-  it('is renewed immediately after a second outage', async t => {
+  it('has its lease renewed immediately after a second outage', async t => {
     const fixture = new Fixture('locks')
     const { leaseMs } = fixture.stage.setup
     await fixture.play(async () => {
@@ -107,7 +107,7 @@ describe('a lock holder whose renewal is committed late', () => {
   })
 })
 
-describe('a heartbeat that is committed late', () => {
+describe('a lease heartbeat that is committed late', () => {
   it('extends the lease from the time at which it was sent', () => {
     const fixture = new Fixture('locks')
     const [a] = fixture.hosts
@@ -126,7 +126,7 @@ describe('a heartbeat that is committed late', () => {
   })
 })
 
-describe('a replica that has dropped events after an overflow', () => {
+describe('a replica that has missed writes because its event queue overflowed', () => {
   it('does not help form a majority for a state that lacks those writes', () => {
     const fixture = new Fixture('maps')
     const [a, b, c] = fixture.hosts
@@ -148,7 +148,7 @@ describe('a replica that has dropped events after an overflow', () => {
 })
 
 describe('a lock holder whose replica already lacks a majority', () => {
-  it('has its signal aborted as soon as its node is partitioned', () => {
+  it("has the lock's AbortSignal fired as soon as its node is partitioned", () => {
     const fixture = new Fixture('locks')
     const [a, b, c] = fixture.hosts
     const { deployment, setup } = fixture.stage
@@ -209,7 +209,7 @@ describe('a delayed timestamp that starts the replicated clock', () => {
     assert.ok(lifeMs > TTL_MS - 500, `it lives for ${lifeMs} ms`)
   }
 
-  it('does not shorten the first TTLs', async t => {
+  it('does not shorten the TTLs of the first entries written', async t => {
     const fixture = new Fixture('maps', { isAgreedOnly: true })
     await fixture.play(async () => {
       const [a] = fixture.hosts

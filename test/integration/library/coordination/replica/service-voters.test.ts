@@ -15,7 +15,7 @@ import { newStateFolder } from '../../../../support/library/loopback.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 
 describe('a member list with a single node', () => {
-  it('is enough for replicated maps on an embedded node', async t => {
+  it('is enough for an embedded node to use replicated maps', async t => {
     const stateDir = newStateFolder('member-list-')
     const config = join(stateDir, 'corosync.conf')
     const ring = `bindnetaddr: 127.0.0.1\nmcastport: ${await freePort()}\nmember {\nmemberaddr: 127.0.0.1\n}\n`

@@ -91,8 +91,8 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
   })
 }
 
-describe('an unused coordination service after the removal of a slow node', () => {
-  it('holds its election after the services that are in use, or at its first call', t => {
+describe('an unused coordination service after a slow node is removed from the ring', () => {
+  it('postpones its leader election until the services in use have held theirs, or until it is first called', t => {
     const fixture = new Removals('maps', 'embedded')
     const [, b] = fixture.hosts
     return fixture.play(async () => {
@@ -115,7 +115,7 @@ describe('an unused coordination service after the removal of a slow node', () =
 })
 
 describe('an unused coordination service without totem.remove_slow_nodes', () => {
-  it('delays its election only if the ring change has removed no node', () => {
+  it('postpones its leader election after a ring change only if no node has left', () => {
     const fixture = new Fixture('maps', { removesSlowNodes: false, kind: 'embedded', isDurable: true })
     return fixture.play(async () => {
       await Promise.all(fixture.hosts.map(host => fixture.on(host, holdServicesOnVoter)))

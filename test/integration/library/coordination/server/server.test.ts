@@ -299,7 +299,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     await run(b.close())
   })
 
-  it('releases the locks of a client that had reconnected immediately after a refusal', async t => {
+  it('releases the locks of a client that reconnected immediately after a refused connection', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     let isReady = false
     const { calls: _, ...older } = options[0]!

@@ -15,7 +15,7 @@ function warningsOf(t: TestContext) {
   return () => mock.calls.map(call => String(call.arguments[0]))
 }
 
-describe('the suggestion for an unknown option', () => {
+describe('the "did you mean" suggestion for an unknown option', () => {
   it('is found for typos, missing units and the option names of other libraries', () => {
     const valid = ['waitMs', 'signal', 'shared', 'ttlMs', 'stateDir']
     const meant = {
@@ -39,7 +39,7 @@ describe('the suggestion for an unknown option', () => {
 describe('an unknown option to a library call', () => {
   const checks = { waitMs: () => {}, ttlMs: () => {} }
 
-  it('causes one warning per call and option name, which omits the value', t => {
+  it("causes one warning per function and option name, without showing the option's value", t => {
     const warnings = warningsOf(t)
     for (const call of ['first', 'first', 'second'])
       checkOptions<object>({ ttl: 'secret', waitMs: 1 }, checks, call, LENIENT)
@@ -52,7 +52,7 @@ describe('an unknown option to a library call', () => {
     assert.match(warnings().slice(2).join(), /^Unknown option 'color\\x0a' .* nearest valid option is '\w+'; [^\n]*$/)
   })
 
-  it('is detected when the options are a Map or a promise, which have no fields', () => {
+  it('is detected even if the options are passed as a Map or a promise instead of a plain object', () => {
     for (const options of [new Map([['ttlMs', 1]]), Promise.resolve({ ttlMs: 1 })]) {
       assert.throws(() => checkOptions<object>(options, checks, 'lock', STRICT), /must be a plain object/)
     }

@@ -35,8 +35,8 @@ async function statesOf(replicas: Record<string, ReturnType<typeof fakeReplica>>
   return snapshots.map(({ state }) => bytesOf(state)[0])
 }
 
-describe('the snapshots for a backup', () => {
-  it('write no pause marker to a service that has never been used', async () => {
+describe('the snapshots of the coordination services for a backup', () => {
+  it('do not pause a service that has never been used', async () => {
     const queues = fakeReplica(0)
     assert.deepEqual(await statesOf({ maps: fakeReplica(5), queues }), [5, 0])
     assert.equal(queues.algorithm.markers, 0)

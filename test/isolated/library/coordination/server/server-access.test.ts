@@ -44,7 +44,7 @@ async function guardedServer(t: TestContext, options: Partial<AdministratorCheck
 }
 
 describe('access to the availability manager (AMF) through the coordination server', { timeout: 60_000 }, () => {
-  it('is denied on every route to a user who is not listed in uidgid', async t => {
+  it('is denied for every kind of request from a user who is not listed in uidgid', async t => {
     const { shared, run, path, open } = await guardedServer(t)
     await assert.rejects(open('amf'), DENIED)
     await assert.rejects(forceQuorumOnServer(path, 'amf'), DENIED)

@@ -32,7 +32,7 @@ function locks(level = FEATURE_LEVEL) {
 }
 
 describe('the invariant checks of the lock table', () => {
-  it('refuse a second holder until the first one leaves, and affect no other lock', () => {
+  it('refuse a second holder of a lock until the first holder leaves, and affect no other lock', () => {
     const { table, violations, ask, holders } = locks()
     ask(1)
     markAllShared(table)
@@ -44,7 +44,7 @@ describe('the invariant checks of the lock table', () => {
     assert.deepEqual(holders(), [2, 3])
   })
 
-  it('only report a violation at feature level 5, and accept the resulting snapshot', () => {
+  it('report a violation but do not prevent it in an older cluster (feature level 5)', () => {
     const { table, violations, ask } = locks(V0_2_LEVEL)
     ask(1)
     markAllShared(table)
@@ -57,7 +57,7 @@ describe('the invariant checks of the lock table', () => {
     assert.throws(() => new LockTable(IGNORED).restore(table.snapshot()), /an invariant is violated/)
   })
 
-  it('refuse a fencing token that cannot increase, and keep the request', () => {
+  it('block a grant whose fencing token cannot increase any further, and leave the request waiting', () => {
     const { table, violations, ask, holders } = locks()
     ask(1, { clock: Number.MAX_SAFE_INTEGER })
     ask(2)
@@ -111,7 +111,7 @@ describe('the invariant checks of the lock table', () => {
   })
 })
 
-describe('the invariant checks of the session table', () => {
+describe('the invariant checks of the client session table', () => {
   function sessions(owning = new Set<number>()) {
     const violations: string[] = []
     const applied: Uint8Array[] = []
@@ -135,7 +135,7 @@ describe('the invariant checks of the session table', () => {
     assert.deepEqual([write(2), violations], [{ count: 2 }, ['session 1 applies write 1 after 1']])
   })
 
-  it('refuse a new session that would inherit resources, or whose lease exceeds the pause of lock grants', () => {
+  it('refuse a new session that would inherit the resources of another, or whose lease is too long', () => {
     const { table, open } = sessions(new Set([1]))
     assert.throws(() => open(1), { applied: 'no', message: /still owns resources/ })
     assert.throws(() => open(1, 9001), { applied: 'no', message: /pause for only 9000 ms/ })

@@ -112,7 +112,7 @@ describe('a delayed job', () => {
     assert.deepEqual([queue.take(), queue.take(), queue.take(), queue.take()], [3, 2, 1, 4])
   })
 
-  it('schedules a wake-up only while a worker is waiting, and is delivered to that worker', () => {
+  it('starts a timer only while a worker is waiting, and is then delivered to that worker', () => {
     const queue = new Timed()
     const wakeTimes = () => Array.from(queue.table.queues(), ({ wakeAt }) => wakeAt)
     queue.put(1, { delayMs: 100 })
@@ -153,7 +153,7 @@ describe('the retry backoff of a job', () => {
     })
   }
 
-  it('starts at the time of the last command if the worker leaves at an unknown time', () => {
+  it("counts from the queue's latest replicated command if the time of the worker's departure is unknown", () => {
     const queue = new Timed()
     queue.put(1, { backoffMs: 10 })
     queue.take()
@@ -163,7 +163,7 @@ describe('the retry backoff of a job', () => {
     assert.equal(queueState(table, 'q').delayed[0]?.at, START + 10_000)
   })
 
-  it('lets newer jobs be delivered meanwhile, and then puts the job ahead of those still waiting', () => {
+  it('lets newer jobs be delivered first, and puts the job back at the head of the queue when it ends', () => {
     const queue = new Timed()
     for (const value of [1, 2, 3]) queue.put(value)
     queue.take()
@@ -198,7 +198,7 @@ describe('a job with maxAttempts', () => {
   })
 })
 
-describe('dead letters', () => {
+describe('the dead letters of a job queue', () => {
   it('survive a clear of their queue, and can be removed or requeued with a reset attempt count', () => {
     const queue = new Timed()
     for (const value of [1, 2, 3]) queue.put(value)
@@ -251,7 +251,7 @@ describe("a job's deduplication id", () => {
     assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
   })
 
-  it('is all that remains of a cancelled job, from feature level 5 on', () => {
+  it('is all that is stored of a cancelled job in newer clusters (feature level 5 and later)', () => {
     const queue = new Timed()
     queue.put(1, options)
     assert.throws(() => queue.apply(cancelJobCommand('q', 1)), RangeError)
@@ -262,7 +262,7 @@ describe("a job's deduplication id", () => {
     assert.deepEqual([table.legacy.effect(), table.legacy.isUnknownAt?.(4)], ['snapshot', true])
   })
 
-  it('can be forgotten on request from feature level 5 on', () => {
+  it('can be deleted on request in newer clusters (feature level 5 and later)', () => {
     const queue = new Timed()
     queue.put(1, options)
     queue.apply(clearQueueCommand('q'))
@@ -287,8 +287,8 @@ describe("a job's deduplication id", () => {
   })
 })
 
-describe('the TTL of a taken job', () => {
-  it('ends at a fixed time on the replicated clock, which only a renewal extends', () => {
+describe('the TTL of a job that a worker has taken', () => {
+  it('ends at a fixed time on the replicated clock, unless the worker renews it', () => {
     const queue = new Timed()
     queue.put(1)
     queue.take({ ttlMs: 100 })
@@ -300,12 +300,12 @@ describe('the TTL of a taken job', () => {
   })
 })
 
-describe('queues at feature level 1', () => {
+describe('job queues in a cluster of the oldest release (feature level 1)', () => {
   it('refuse newer commands, as an older replica does', () => {
     assert.throws(() => tableAt(1).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
   })
 
-  it('keep the dead letters and delayed jobs of a newer backup while they prepare its restore', () => {
+  it('keep the dead letters and delayed jobs when they restore a backup from a later release', () => {
     const queue = new Timed()
     queue.put(1, { maxAttempts: 1 })
     queue.put(2, { delayMs: 5 })
@@ -317,7 +317,7 @@ describe('queues at feature level 1', () => {
   })
 })
 
-describe('a job at feature level 6', () => {
+describe('a queue job in a cluster of release 0.3.0 or later (feature level 6)', () => {
   function withJob(options: PutOptions, level = 6): Timed {
     const queue = Object.assign(new Timed(), { level })
     queue.put(1, options)
@@ -345,7 +345,7 @@ describe('a job at feature level 6', () => {
     assert.deepEqual(withJob({}).backoffs('returned', 3), [0, 0, 0])
   })
 
-  it('lets the next job pass after its second lost lease, which older replicas learn from a snapshot', () => {
+  it('is overtaken by the next job once it has lost its worker twice', () => {
     const queue = withJob({})
     queue.put(2)
     for (const isSecond of [false, true]) {
@@ -382,14 +382,14 @@ describe('a job at feature level 6', () => {
     assert.equal(queueState(restored, 'q').dead[0]?.lastErrorDetails, 'é')
   })
 
-  it('keeps its count of lost workers in each snapshot after a restore at a lower level', () => {
+  it('remembers how many workers it has lost, even if its snapshot is restored in an older cluster', () => {
     const queue = withJob({})
     queue.backoffs('abandoned', 1)
     queue.table = tableAt(5, tableAt(4, queue.table.snapshot()).snapshot())
     assert.deepEqual(queue.backoffs('abandoned', 1), [1000])
   })
 
-  it('counts its waiting time from its put, or from the end of its delay', () => {
+  it('counts its waiting time from when it was enqueued, or from the end of its delay', () => {
     const waitAt = ({ table }: Timed, ms: number) => table.byName.get('q')!.oldestWaitMs(START + ms * 1000, 0)
     const [plain, delayed] = [withJob({}), withJob({ delayMs: 100 })]
     assert.deepEqual([waitAt(plain, 70), waitAt(delayed, 70), waitAt(delayed, 130)], [70, 0, 30])

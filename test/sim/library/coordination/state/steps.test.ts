@@ -84,7 +84,7 @@ for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
       }
     })
 
-    it('is encoded, restored and emptied in steps of bounded work', t => {
+    it('is serialized, restored and cleared in small steps of bounded work', t => {
       let work = 0
       const count = (): void => void work++
       const background = new LateBackground()

@@ -138,7 +138,7 @@ class History {
   }
 }
 
-describe('replicas whose voters follow the configuration', { concurrency: SEEDS.length }, () => {
+describe('replicas whose voters are taken from a changing configuration file', { concurrency: SEEDS.length }, () => {
   for (const seed of SEEDS) {
     it(`keep one state with all acknowledged commands, and converge on the last configured voters (seed ${seed})`, () =>
       new History(seed).run())

@@ -207,7 +207,7 @@ async function staleReplica(): Promise<[Ring, Process, Process, Process]> {
 }
 
 describe('a follower replica with durable storage', () => {
-  it('defers applying a single entry until its next write has started, but applies a batch immediately', async () => {
+  it('applies a single entry only after its next disk write has started, but applies a batch immediately', async () => {
     const deferred: (() => void)[] = []
     const [ring, one, two] = await cluster(true, Object.assign(new Ring(), { deferred }))
     await ring.until(() => two.machine.count === 20)
@@ -284,7 +284,7 @@ describe('a state transfer', () => {
     assert.equal(stale.machine.count, 20, 'the last entry is not known to be committed')
   })
 
-  it('drops the backlog when the ring ends during the catch-up', async () => {
+  it('drops the commands that the receiver has not yet applied if the ring changes while it catches up', async () => {
     const [ring, donor, two, stale] = await staleReplica()
     await ring.write(two, 10)
     await ring.until(() => stale.replica.activity === 'catching up')
@@ -323,7 +323,7 @@ describe('a state transfer', () => {
     assert.equal(empty.machine.installs, 1)
   })
 
-  it('slows writers that would overflow the backlog, unless the donor stalls', async () => {
+  it('slows writers that would overflow its buffer of new commands, unless the sender of the state stalls', async () => {
     const [ring, one, two] = await cluster(false)
     const empty = await ring.create(3)
     ring.form(one, two, empty)
@@ -375,7 +375,7 @@ describe('the receiver of a state transfer that decodes slowly', () => {
     }
   })
 
-  it("does not keep the donor's snapshot view open once it stops responding", async () => {
+  it("does not keep the sender's snapshot open once it stops responding", async () => {
     const [ring, donor] = await slowTransfer()
     for (let tick = 0; tick < RECEIVER_TIMEOUT_TICKS; tick++) {
       assert.equal(donor.machine.openViews, 1)

@@ -44,7 +44,7 @@ function statesOf(table: LockTable): unknown {
 }
 
 describe('a lock', () => {
-  it('counts its time to live from the replicated clock right after the upgrade to feature level 6', () => {
+  it('measures its time to live on the replicated clock right after a cluster upgrade (to feature level 6)', () => {
     const deadlineAfterSwitch = (level: number) => {
       const locks = new Table()
       locks.table.advance(5000)
@@ -99,7 +99,7 @@ describe('a lock', () => {
     assert.equal(restored.table.holder(LockKind.LOCK, 'c'), undefined)
   })
 
-  it('is independent of the election with the same name', () => {
+  it('is independent of a leader election with the same name', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     assert.equal(locks.ask(2, 1, 'a', { kind: LockKind.ELECTION }), 2)
@@ -125,7 +125,7 @@ describe('a lock', () => {
 })
 
 describe('fencing tokens', () => {
-  it('increase with every grant of any lock, follow the wall clock, and still increase if it goes back', () => {
+  it('increase with every lock grant, and follow the wall clock unless that clock goes back', () => {
     const locks = new Table()
     const fences = [
       locks.ask(1, 1, 'a', { clock: 1000 }),
@@ -137,8 +137,8 @@ describe('fencing tokens', () => {
   })
 })
 
-describe('lock owners that leave', () => {
-  it('release their locks immediately, and are granted no others', () => {
+describe('lock owners that leave the cluster', () => {
+  it('release their locks immediately, and are not granted the locks that they were waiting for', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     locks.ask(2, 1, 'a')
@@ -206,7 +206,7 @@ describe('a snapshot of the lock state machine', () => {
     assert.deepEqual(statesOf(copy.table), statesOf(locks.table))
   })
 
-  it('is rejected without effect if it is truncated or has another version', () => {
+  it('is rejected without effect if it is truncated or has an unsupported format version', () => {
     const locks = new Table()
     locks.ask(1, 1, 'a')
     const snapshot = locks.table.snapshot()
@@ -239,14 +239,14 @@ describe('the value that an election leader publishes', () => {
     return table
   }
 
-  it('is refused below feature level 5, and is subject to the same grant checks as a lock request', () => {
+  it('is refused in an older cluster (below feature level 5)', () => {
     const table = tableAt(4)
     assert.throws(() => table.apply(campaign(value), owner(1)), RangeError)
     assert.ok(table.gated.isRequest(campaign(value)))
     assert.deepEqual(table.gated.tokens!.clamp(campaign(value, 9), 5), campaign(value, 5))
   })
 
-  it('is included in snapshots, except in those for older clients', () => {
+  it('is included in snapshots, except in those sent to clients of older releases', () => {
     const [table, copy, older] = [tableAt(5), tableAt(5), tableAt(4)]
     for (const node of [1, 2, 3]) {
       table.apply(campaign(node === 2 ? undefined : value), owner(node))

@@ -79,7 +79,7 @@ describe('replicated maps on three nodes', () => {
   })
 })
 
-describe('maps before the upgrade to feature level 4', () => {
+describe('replicated maps in an older cluster (below feature level 4)', () => {
   it('refuse newer operations, count downtime towards TTLs, and keep those TTLs after the upgrade', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(

@@ -52,7 +52,7 @@ describe('a map value that is not valid JSON', { timeout: 120_000 }, () => {
     })
   }
 
-  it("does not hide a watch's resync flag when it is skipped", async () => {
+  it('does not make a watch that skips it miss the notice that it was resynchronised', async () => {
     const request = { map: 'm', prefix: '', afterRevision: undefined, format: JSON_VALUES }
     const watcher = new MapWatchers().add(
       request,

@@ -13,7 +13,7 @@ import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 import { ownerOn, TimedMaps } from '../../../../support/coordination/timed-maps.js'
 
 describe('many watches of one map', () => {
-  it('are processed only for the writes, owner departures and clears that match their prefix', async t => {
+  it('are each processed only for the changes that match their key prefix', async t => {
     const maps = new TimedMaps()
     for (const prefix of ['', 'a', 'ab', 'ab', 'abc', 'b']) maps.watch(undefined, prefix)
     const { mock } = t.mock.method(MapWatcher.prototype, 'changed')
@@ -26,7 +26,7 @@ describe('many watches of one map', () => {
     assert.equal(visited.join(' '), '/ /a /ab /ab / /a /ab /ab / /b / /b')
   })
 
-  it('get few progress notifications after rare writes, and can all resume after many writes', async t => {
+  it('get few progress notifications while writes are rare, and can all resume after many writes', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())
     const node = cluster.node(1)

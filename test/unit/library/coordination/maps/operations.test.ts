@@ -114,7 +114,7 @@ describe('a map transaction', () => {
   })
 })
 
-describe('the map state machine at feature level 1', () => {
+describe('the map state machine in a cluster of the oldest release (feature level 1)', () => {
   it('rejects newer commands, assigns no version to deletes, and writes the first snapshot format', () => {
     const maps = new TimedMaps(1)
     assert.throws(() => maps.increment('a'), /unknown command: 5/)

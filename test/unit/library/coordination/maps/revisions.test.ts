@@ -100,7 +100,7 @@ describe('a map watch', () => {
     assert.throws(() => behind.watch(version), RevisionUnavailableError)
   })
 
-  it('on an idle map continues and resumes, even if busy maps push changes out of the history', async () => {
+  it('on an idle map can still resume after busy maps have filled the shared change history', async () => {
     const [maps, behind] = [new TimedMaps(4, 2), new TimedMaps(4, 2)]
     const flood = () => {
       for (let i = 0; i < 3; i++) maps.set('n', i, { map: 'busy' })
@@ -122,7 +122,7 @@ describe('a map watch', () => {
     for (const lost of [unwritten, version + 1]) assert.throws(() => behind.watch(lost), RevisionUnavailableError)
   })
 
-  it('cannot resume in a map that has been dropped from the change history', () => {
+  it('cannot resume if the change history no longer has any record of its map', () => {
     const maps = new TimedMaps(4, 2)
     const { version } = maps.set('a', 1)
     for (let i = 0; i < 6; i++) maps.set('n', i, { map: `other ${i}` })
@@ -186,7 +186,7 @@ describe('a map watch', () => {
   })
 })
 
-describe('the change history of the maps', () => {
+describe('the history of map changes, from which watches resume,', () => {
   it('keeps a bounded number of changes', () => {
     const maps = new TimedMaps()
     const versions = Array.from({ length: 2 * HISTORY_CHANGES_MAX + 5 }, () => maps.increment('n').version)

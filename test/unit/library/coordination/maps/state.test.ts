@@ -71,7 +71,7 @@ describe('a map', () => {
     assert.equal(maps.change('a', '3', { expected: seen }).isDone, false)
   })
 
-  it('assigns versions that follow the wall clock, and still increase if it goes back', () => {
+  it('assigns increasing entry versions that follow the wall clock, unless that clock goes back', () => {
     const maps = new Maps()
     const clocks = [50, 50, 90, 10]
     assert.deepEqual(
@@ -82,7 +82,7 @@ describe('a map', () => {
 })
 
 describe('map entries', () => {
-  it('are deleted when their owner leaves if they are ephemeral, unless they have been overwritten since', () => {
+  it('that are ephemeral are deleted when their owner leaves, unless they have been overwritten', () => {
     const maps = new Maps()
     maps.change('a', '1', { isEphemeral: true })
     maps.change('b', '1', { isEphemeral: true })
@@ -124,7 +124,7 @@ describe('a snapshot of the map state machine', () => {
     assert.equal(copy.content, '\uFEFF\uFEFFmarks=1 c=1')
   })
 
-  it('is rejected without effect if it is truncated or has another version', () => {
+  it('is rejected without effect if it is truncated or has an unsupported format version', () => {
     const maps = new Maps()
     maps.change('a', '1')
     const snapshot = maps.table.snapshot()

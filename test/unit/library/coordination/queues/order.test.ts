@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { JobOrder, type JobRow, mergeRows } from '../../../../../src/library/coordination/queues/order.js'
 import { Prng } from '../../../../../src/sim/prng.js'
 
-it('the sorted job index behaves like a sorted array, and its copies are unaffected by later changes', () => {
+it('the sorted index of a job queue behaves like a sorted array, and its copies ignore later changes', () => {
   const random = new Prng(1, 'order')
   const order = new JobOrder()
   const rows: JobRow[] = []
@@ -30,7 +30,7 @@ it('the sorted job index behaves like a sorted array, and its copies are unaffec
   }
 })
 
-it('a large sorted job index counts by rank, and deletes by id without affecting its copy', () => {
+it('the sorted index of a large job queue counts jobs by position, and deletes jobs without changing a copy', () => {
   const order = new JobOrder()
   for (let rank = 0; rank < 1000; rank++) order.add((rank * 7) % 1000, 1000 - rank)
   const copy = order.copy()

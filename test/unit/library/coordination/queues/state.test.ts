@@ -57,7 +57,7 @@ describe('a job queue', () => {
     assert.deepEqual(queues.told, ['1 gets 1', '2 gets 2', '3 gets 3'])
   })
 
-  it('lists a delivery only once in a release command for older replicas, even if it is given twice', async () => {
+  it('removes duplicate deliveries from a command that returns jobs, for replicas of the oldest release', async () => {
     const queues = new Queues()
     queues.put(1)
     queues.take(1, 1)
@@ -126,7 +126,7 @@ describe('a job queue', () => {
 })
 
 describe('a snapshot of the queue state machine', () => {
-  it('contains the complete state, and is rejected if it is corrupt or has another version', () => {
+  it('contains the complete state, and is rejected if it is corrupt or has an unsupported format version', () => {
     const queues = new Queues()
     queues.put(1, 2, 3, 4)
     queues.take(1, 1, { ttlMs: 9 })

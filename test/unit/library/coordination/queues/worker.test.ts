@@ -36,12 +36,12 @@ async function runBlocking(blockMs: number) {
   return events
 }
 
-it('a queue worker renews its lease between blocking handlers, and starts no handler for a lost job', async () => {
+it('a queue worker renews its lease between handlers that block the event loop, and skips a job that it has lost', async () => {
   assert.deepEqual(await runBlocking(15_000), ['held', 'held', 'held'])
   assert.deepEqual(await runBlocking(25_000), ['lost', 'unseen', 'unseen'])
 })
 
-it('a queue worker starts jobs in order, even if one waits behind a blocking handler', async () => {
+it('a queue worker starts jobs in order, even if a handler blocks the event loop', async () => {
   const starts = new HandlerStarts()
   const started: number[] = []
   const timers = { now: () => 1000 * started.length } as never

@@ -21,7 +21,7 @@ describe('a queue worker', () => {
   })
   after(() => cluster.close())
 
-  it('that closes uses up an attempt of the job it holds, but not of a job still in flight to it', async () => {
+  it('that closes uses up an attempt only for the job that it holds, not for one that it has not yet received', async () => {
     for (const value of ['seen', 'unseen']) await queueOn(1, 'close').put(value, { maxAttempts: 1 })
     const seen = await queueOn(2, 'close').take()
     const taking = assert.rejects(queueOn(2, 'close').take(), { name: 'ClosedError' })
@@ -61,7 +61,7 @@ describe('a queue worker', () => {
     })
   }
 
-  it('gets no new job after a shutdown signal, and can still finish its current job', async () => {
+  it('gets no new job once it is asked to shut down, and can still finish its current job', async () => {
     for (const value of ['a', 'b']) await queueOn(1, 'signal').put(value, { maxAttempts: 1 })
     const queue = queueOn(2, 'signal')
     const running = await queue.take()
@@ -89,7 +89,7 @@ describe('a queue worker', () => {
     await cluster.restart(2)
   })
 
-  it('gets an error for arguments that would be ignored, and keeps its job', async () => {
+  it('gets an error if it passes surplus or misplaced arguments to a job method, and keeps its job', async () => {
     const queue = queueOn(1, 'mistakes')
     await queue.put('x')
     const job = await queue.take()
@@ -116,7 +116,7 @@ describe('a queue worker', () => {
     await assert.rejects(job.done(), { name: 'OwnershipLostError', message: /done\(\) was already called/ })
   })
 
-  it('skips an undecodable job without losing it, and has newer operations refused, at feature level 1', async t => {
+  it('skips an undecodable job without losing it in a cluster of the oldest release (feature level 1)', async t => {
     const { replica } = queuesOf(cluster.node(1))
     const local = replica.clients.replica!
     const submit = local.submit.bind(local)
@@ -142,7 +142,7 @@ describe('a queue worker', () => {
     await bad.done()
   })
 
-  it('gets a delayed job on time after a restart, and uses up an attempt by crashing', async () => {
+  it("gets a delayed job on time after a restart, and uses up one of the job's attempts if it crashes", async () => {
     const start = cluster.now()
     await queueOn(1, 'crash').put('late', { delayMs: 40_000 })
     await queueOn(1, 'crash').put('poison', { maxAttempts: 1 })
@@ -156,7 +156,7 @@ describe('a queue worker', () => {
 })
 
 describe('a queue replica that has left the membership', () => {
-  it('keeps the jobs that it holds, but neither it nor its clients get new jobs', () => {
+  it('keeps the jobs that it holds, but gets no new jobs for itself or its clients', () => {
     const [table, copy] = [new QueueTable(IGNORED), new QueueTable(IGNORED)]
     const machine = new ConnectedMachine(
       table,

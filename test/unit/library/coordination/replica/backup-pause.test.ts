@@ -37,7 +37,7 @@ describe('the log entry that pauses a service for a backup', () => {
     assert.equal(typeof machine.apply(COMMAND, OTHER), 'number')
   })
 
-  it("delays only a replica's own commands while that replica replays its log", async () => {
+  it("delays only the local replica's own commands, not those of others, during a log replay", async () => {
     const machine = afterMarker(false)
     assert.equal(typeof machine.apply(COMMAND, OTHER), 'number')
     assert.ok((await machine.apply(COMMAND, OWN)) >= PAUSE_MS)
@@ -47,7 +47,7 @@ describe('the log entry that pauses a service for a backup', () => {
     assert.ok((await afterMarker(false, OWN).apply(COMMAND, OTHER)) >= PAUSE_MS)
   })
 
-  it('delays a snapshot for another replica', async () => {
+  it('delays a state transfer to another replica', async () => {
     const began = performance.now()
     await afterMarker(true).openSnapshot?.()
     assert.ok(performance.now() - began >= PAUSE_MS)

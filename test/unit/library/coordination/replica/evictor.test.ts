@@ -72,7 +72,7 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 1)
   })
 
-  it('waits for an up-to-date member list, which may show that the process has just started', async () => {
+  it('waits for an up-to-date member list, so that it does not evict a process that has just started', async () => {
     const { state, deliver, settle } = await start()
     state.change({ left: [HOLDER] })
     await nextTurn()

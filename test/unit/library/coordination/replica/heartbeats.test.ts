@@ -5,7 +5,7 @@ import { Group } from '../../../../../src/library/core/group.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 
 describe("a replica's lease heartbeat", () => {
-  it('waits until the replica has worked through its event backlog to the current ring', async t => {
+  it('is not sent until the replica has processed its queued events up to the current ring', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
     t.after(() => cluster.close())
     await cluster.node(1).lock('printer')

@@ -10,7 +10,7 @@ import { SLOW_NODES_KEY } from '../../../../../src/library/core/ring-change-time
 import { MemoryNetwork } from '../../../../../src/testing/memory-network.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 
-describe("a lock holder's node that is partitioned for less than the token timeout", () => {
+describe('a lock holder that is partitioned for less than the token timeout', () => {
   it('is removed as slow only once the feature level supports leases, and keeps its lock either way', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(ConnectedMachine.prototype, 'featureLevelChanged', () => {})

@@ -45,7 +45,7 @@ describe('a lease that is renewed in memory, without a disk write,', () => {
     for (let seed = 1; seed <= 400; seed++) runLeaseHistory(seed)
   })
 
-  it('rejects its oldest pending renewal when too many are waiting', async () => {
+  it('rejects its oldest pending renewal when too many renewals are waiting', async () => {
     const { ring, leases } = follower()
     ring.isInSync = false
     const [oldest] = Array.from({ length: LEASE_REQUESTS_MAX + 1 }, () => leases.renew())
@@ -53,7 +53,7 @@ describe('a lease that is renewed in memory, without a disk write,', () => {
   })
 })
 
-describe('an in-memory lease of a service that follows votequorum', () => {
+describe('an in-memory lease of a service that takes its quorum from votequorum', () => {
   it('is renewed only on a quorate ring, and only if no voter outside that ring can have taken over', async () => {
     for (const [expected, decided, current] of [
       [true, {}, {}],

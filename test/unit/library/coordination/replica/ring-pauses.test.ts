@@ -35,7 +35,7 @@ async function watched(record: 'readable' | 'unreadable' | 'none', delays: numbe
   return { host, clock, pauses, count, unwatch }
 }
 
-describe('the detection of ring pauses', () => {
+describe('the detection of pauses of the Totem ring', () => {
   it('counts an engine delay above the token timeout once, even if a short delay follows', async () => {
     const { host, count } = await watched('readable')
     host.delays.push(TOKEN_MS + 1, TOKEN_MS - 1)
@@ -74,7 +74,7 @@ describe('the detection of ring pauses', () => {
     assert.equal(await count(), 1)
   })
 
-  it('checks again for a caller that arrives during a check', async () => {
+  it('runs a second check for a caller that arrives while a check is running', async () => {
     const { host, count } = await watched('readable')
     const earlier = count()
     host.delays.push(60_000)

@@ -33,12 +33,12 @@ describe('the readiness of a coordination service', () => {
     assert.equal(reasons(3, [1, 2, 3], [1, 2, 3]), 'ok; ok')
   })
 
-  it('does not wait for a non-voter, or a node that has never run, to become a voter', () => {
+  it('does not require a non-voter, or a node that has never run, to become a voter first', () => {
     assert.equal(reasons(4, [1, 2, 3, 4], [1, 2, 3]), 'ok; ok')
     assert.equal(reasons(1, [1, 2], [1, 2]), 'ok; ok')
   })
 
-  it('depends on the state of other nodes only when deciding whether a node may be stopped', () => {
+  it("ignores the other nodes' replicas, except in the check whether a node is safe to stop", () => {
     assert.match(reasons(1, [1, 2, 3], [1, 2]), /^ok; node 3 must vote/)
     assert.match(reasons(1, [1, 2], [1, 2, 3]), /^ok; node 3 must store/)
     assert.match(reasons(1, [1, 2, 3], [1, 2, 3], true, [3]), /^ok; node 3 must store/)

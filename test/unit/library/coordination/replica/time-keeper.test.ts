@@ -41,7 +41,7 @@ async function timeAfterLateStart(usedMs?: number, storedMicros = START_MICROS):
   return (keeper.clock.now()! - START_MICROS) / 1000
 }
 
-describe('the replicated service clock, when it is started late after a full cluster stop', () => {
+describe('the replicated clock, when it is started late after a restart of the whole cluster,', () => {
   it('counts the delay as downtime', async () => {
     assert.equal(await timeAfterLateStart(), 8000)
   })

@@ -9,7 +9,7 @@ import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { SERVER_CALLS } from '../../../../../src/library/operations/server-calls.js'
 import { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 
-describe('a client of the coordination server without a copy of the state', { timeout: 120_000 }, () => {
+describe('a client of the coordination server that holds no replica', { timeout: 120_000 }, () => {
   const stores = new StoreCluster('remote')
   before(() => stores.start(SERVER_CALLS))
   after(() => stores.close())
@@ -24,7 +24,7 @@ describe('a client of the coordination server without a copy of the state', { ti
     }
   })
 
-  it('can write an oversized map key in order, and stays connected when reading it fails', async () => {
+  it('can write a very long map key, and stays connected when a read of that key is refused as too big', async () => {
     const map = stores.on(1).map('long')
     const long = 'k'.repeat(1 << 20)
     await Promise.all([map.set('a', 1, { ephemeral: true }), map.set(long, 2), map.set('b', 3)])

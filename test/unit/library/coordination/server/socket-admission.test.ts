@@ -59,7 +59,7 @@ it('the coordination server admits users by the same uidgid keys as the daemon, 
   }
 })
 
-it('the coordination server checks its socket mode against a client as the kernel does', {
+it('the coordination server applies the permission bits of its socket to a client as the kernel does', {
   skip: unless('binding'),
 }, async t => {
   const member = { peerGroups: () => Uint32Array.of(process.getegid!()) }
@@ -68,7 +68,7 @@ it('the coordination server checks its socket mode against a client as the kerne
   await assert.rejects(askServerStatus((await serve(t, member, 0o646)).path), DENIED)
 })
 
-it('the coordination server keeps its socket mode if peer groups are unreadable, and refuses unidentified clients', {
+it("the coordination server refuses unidentified clients, and keeps its socket permissions if it cannot read a client's groups", {
   skip: unless('binding'),
 }, async t => {
   const { list, mode, lines } = await serve(t, { peerGroups: unsupported })

@@ -11,7 +11,7 @@ import { encodeCheckpointCommand } from '../../../../../src/library/saforum/ckpt
 import { CheckpointTable } from '../../../../../src/library/saforum/ckpt/state.js'
 import { encodeMsgCommand, isMsgBookkeeping } from '../../../../../src/library/saforum/msg/commands.js'
 
-it('a replicated command counts as bookkeeping only if it stores no data, whichever client sends it', () => {
+it('a replicated state machine classifies closing a checkpoint or a connection as housekeeping, but not unlinking a checkpoint', () => {
   const ignore = () => {}
   const table = new CheckpointTable({ began: ignore, ended: ignore })
   const machine = new ConnectedMachine(table, { applied: ignore, left: ignore }, ignore)
@@ -23,7 +23,7 @@ it('a replicated command counts as bookkeeping only if it stores no data, whiche
   assert.equal(machine.isBookkeeping(connectionEndCommand(FIRST_CONNECTION)), true)
 })
 
-it('the bookkeeping check finds the kind of a message queue command after its header, and tolerates malformed ones', () => {
+it('the SA Forum message service tells housekeeping commands from other commands, and does not throw on malformed ones', () => {
   const header = { number: 1, epoch: 1, connection: 1, clock: 1, taken: [4, 5] }
   assert.equal(isMsgBookkeeping(encodeMsgCommand(header, { kind: 'expire', request: 1 })), true)
   const unlink = encodeMsgCommand(header, { kind: 'unlink', name: 'queue' })

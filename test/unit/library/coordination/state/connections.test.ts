@@ -75,7 +75,7 @@ describe('replicated maps', () => {
     assert.equal(maps.apply(set('a', 19_000)).isDone, true)
   })
 
-  it('lose only ephemeral entries in a restart or a restore, and their version numbers continue', () => {
+  it('lose only ephemeral entries in a cluster restart or a restore, and their versions keep increasing', () => {
     const maps = new ServedMachine(create)
     maps.apply(set('kept', 5000, { ttlMs: 9 }))
     maps.apply(set('ephemeral', 1, { isEphemeral: true }), 2)
@@ -120,7 +120,7 @@ describe('replicated job queues', () => {
     assert.equal(queues.table.stored.bytes, 0)
   })
 
-  it('requeue jobs in progress after a restart or a restore, and job ids continue', () => {
+  it('requeue jobs in progress after a cluster restart or a restore, and their job ids keep increasing', () => {
     const queues = new ServedMachine(create)
     for (let i = 0; i < 2; i++) queues.apply(putCommand('q', bytes(1), NOW))
     for (const nodeId of [3, 2, 1]) queues.apply(take, nodeId)
@@ -182,7 +182,7 @@ describe('SA Forum checkpoints', () => {
     assert.equal(served.table.stored.bytes, 0)
   })
 
-  it('keep the start times of retentions and sections across a restart, unless a departure closed them', () => {
+  it('keep the start times of their running retention and expiry timers across a cluster restart', () => {
     const { served, run, open, deadlines } = setUp()
     const checkpoint = open('open', 1)
     const expirationTime = BigInt(NOW + 7_000_000) * 1000n

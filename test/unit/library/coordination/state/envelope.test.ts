@@ -19,7 +19,7 @@ const quota = { bytes: 100, otherBytes: 10, nodeId: 2 }
 const decode = (bytes: Uint8Array, level = FEATURE_LEVEL) => decodeEnvelope(Uint8Array.from(bytes), level)
 
 describe('the envelope of a replicated command', () => {
-  it('encodes each kind of body with and without a timestamp and a quota', () => {
+  it('encodes each kind of command, with and without a timestamp and a storage quota', () => {
     for (const [bytes, body] of [
       [directCommand(command), { kind: 'direct', command }],
       [batchCommand([command, command]), { kind: 'batch', commands: [command, command] }],
@@ -35,7 +35,7 @@ describe('the envelope of a replicated command', () => {
     }
   })
 
-  it('decodes the tags of later feature levels as connection numbers, as older replicas do', () => {
+  it('is decoded in an older cluster as old replicas do, which read newer type tags as connection numbers', () => {
     const isTag = (tag: number, level: number) => {
       const { body } = decode(connectionCommand(tag, 1, command), level)
       return !(body.kind === 'client' && body.connection === tag)
@@ -44,7 +44,7 @@ describe('the envelope of a replicated command', () => {
     assert.deepEqual([1, 4, 5].map(tagsAt), ['01', '01234', '01234567'])
   })
 
-  it('keeps the timestamp of a control command and of a malformed body', () => {
+  it('keeps its timestamp when it is decoded, even if it holds a control command or a malformed command', () => {
     const bodies = [
       controlCommand({ kind: 'evict', number: 1 }),
       batchCommand([command]).subarray(0, -1),

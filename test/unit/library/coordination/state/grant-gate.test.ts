@@ -35,7 +35,7 @@ class Locks extends ServedMachine<LockTable> {
   }
 }
 
-describe('fencing tokens with a reserved ceiling', () => {
+describe('fencing tokens with an upper bound reserved on disk', () => {
   it('follow the clock, and increase by one when the clock jumps back', () => {
     const locks = new Locks()
     locks.open(NOW)
@@ -69,7 +69,7 @@ describe('fencing tokens with a reserved ceiling', () => {
     assert.equal(locks.apply(releaseCommand([1], NOW)).state, 'freed')
   })
 
-  it('are set aside for each waiting lock request at feature level 5', () => {
+  it('are set aside for each waiting lock request in an older cluster (feature level 5)', () => {
     const locks = new ServedMachine(() => new LockTable(IGNORED))
     locks.connected.gate!.level = 5
     locks.gate({ kind: 'reserve', ceiling: 4 })
@@ -111,7 +111,7 @@ describe('fencing tokens with a reserved ceiling', () => {
   })
 })
 
-describe('the pause of lock grants after a recovery', () => {
+describe('the pause of lock grants after a crash recovery', () => {
   it('blocks old waiters and new requests until the resume command for that recovery', () => {
     const locks = new Locks()
     locks.acquire('a', NOW)
@@ -125,7 +125,7 @@ describe('the pause of lock grants after a recovery', () => {
     assert.ok(locks.acquire('a', NOW) > NOW)
   })
 
-  it('is not triggered by an ordinary departure, or by a restart at feature level 1', () => {
+  it('is not triggered when a member merely leaves, or by a restart of the oldest clusters (feature level 1)', () => {
     const locks = new Locks()
     locks.leave(3)
     assert.equal(locks.acquire('a', NOW), NOW)
@@ -135,7 +135,7 @@ describe('the pause of lock grants after a recovery', () => {
     assert.deepEqual(old.connected.snapshot(), Uint8Array.of(0, 0, 0, 0, ...old.table.snapshot()))
   })
 
-  it('applies to SA Forum locks, whose orphan locks survive a restart but not a restore', () => {
+  it('also applies to SA Forum locks, whose orphan locks survive a restart but not a restore', () => {
     const locks = new ServedMachine(() => new LckTable(IGNORED))
     const open = openLckCommand({ number: 1, connection: 1, name: 'tape', isCreating: true, hasCallback: false })
     const wish = { isExclusive: true, isOrphanable: true, isQueued: true, mayWait: true, signal: 0n }

@@ -43,8 +43,8 @@ function service(level = FEATURE_LEVEL, state: OwnedMachine<unknown> = new MapTa
   }
 }
 
-describe('the mark that guards the writes of a lock holder', () => {
-  it('is replaced by the next mark for the same lock, unless both are shared', () => {
+describe('the write permit that fences the writes of a lock holder', () => {
+  it("is replaced by the next holder's permit, unless both hold the lock in shared mode", () => {
     const { place, write } = service()
     place('other', 'kept')
     const marks = [false, true, true, false, true].map((isShared, i) => place('a', `${i}`, isShared).mark)
@@ -67,7 +67,7 @@ describe('the mark that guards the writes of a lock holder', () => {
     assert.deepEqual(second.machine.snapshot(), first.machine.snapshot())
   })
 
-  it('rejects a write under several locks if any of their marks was replaced', () => {
+  it('is checked for every lock of a write under several locks, which fails if any permit was replaced', () => {
     for (const key of 'abc') {
       const { place, write } = service()
       for (const each of 'abc') place(each, each)
@@ -78,7 +78,7 @@ describe('the mark that guards the writes of a lock holder', () => {
     assert.throws(() => service().write(), REFUSED)
   })
 
-  it('is an unknown command for several locks below feature level 7, and cannot hide a credential change', () => {
+  it('cannot cover several locks in an older cluster (below feature level 7)', () => {
     const { place, write } = service(V0_3_LEVEL)
     for (const each of 'ab') place(each, each)
     write('a')
@@ -95,12 +95,12 @@ describe('the mark that guards the writes of a lock holder', () => {
     }
   })
 
-  it('is an unknown command below feature level 6, and cannot hide a credential change', () => {
+  it('is rejected as an unknown command in an older cluster (below feature level 6)', () => {
     assert.throws(() => service(V0_2_LEVEL).place('a', 'x'), RangeError)
     assert.ok(changesCredentials(markedCommand(['x'], clearCommand(CREDENTIALS_MAP))))
   })
 
-  it('is not used if the lock was lost before the mark was committed', async () => {
+  it('is not used if the lock was lost before the permit was committed', async () => {
     let isHeld = true
     const confirm = async () => assert.ok(isHeld, new OwnershipLostError('lost'))
     const claim = {
@@ -117,7 +117,7 @@ describe('the mark that guards the writes of a lock holder', () => {
   })
 })
 
-it('a forced recovery cancels the job deliveries in progress, from feature level 6 on', () => {
+it('a forced recovery cancels the job deliveries in progress in newer clusters (feature level 6 and later)', () => {
   const areHeld = [V0_2_LEVEL, FEATURE_LEVEL].map(level => {
     const queues = new QueueTable({ given: ignore, ended: ignore })
     const { machine, apply } = service(level, queues)

@@ -10,8 +10,8 @@ function timed(micros: number): RetentionStarts {
   return starts
 }
 
-describe('the start time of a retention period', () => {
-  it('is the wall-clock time if the period began before the feature level was raised', () => {
+describe('the start time of an SA Forum retention period', () => {
+  it('is the wall-clock time if the period began before the cluster was upgraded', () => {
     const starts = new RetentionStarts()
     starts.begin(1, 10)
     starts.beginStored(2, 20)

@@ -24,7 +24,7 @@ describe('the revocation of a client session', () => {
     assert.deepEqual([second.sessions.size, second.sessions.revoked], [1, []])
   })
 
-  it('changes nothing below feature level 6', () => {
+  it('has no effect in an older cluster (below feature level 6)', () => {
     const replica = replicaAt(V0_2_LEVEL)
     assert.throws(() => replica.sessions.apply({ kind: 'revoke', id: 2 }, 1), RangeError)
     assert.deepEqual(replica.snapshot(), replicaAt(V0_2_LEVEL).snapshot())

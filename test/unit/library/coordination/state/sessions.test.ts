@@ -50,14 +50,14 @@ describe('the table of client sessions', () => {
     assert.equal(service.table.size, OPEN_SESSIONS_MAX)
   })
 
-  it('skips the numbers that are in use when its counter wraps around', () => {
+  it('skips the session numbers that are in use when its counter wraps around', () => {
     const service = new Service()
     service.open(1)
     service.table.state = { ...service.table.state, lastNumber: 2 ** 31 - 1 }
     assert.deepEqual(service.open(2), { nodeId: 0, pid: 2 })
   })
 
-  it('drops the oldest cached result of a full session, and never applies that write again', () => {
+  it("drops the oldest write result when a session's cache is full, and never applies that write again", () => {
     const service = new Service()
     service.open(1)
     for (const sequence of [1, 2]) service.write(1, sequence, LARGE)
@@ -65,7 +65,7 @@ describe('the table of client sessions', () => {
     assert.deepEqual(service.write(1, 2), LARGE)
   })
 
-  it('caches only small results while full, even after a snapshot, until sessions acknowledge or close', () => {
+  it('caches only small write results while its result cache is full, until clients free space', () => {
     const service = new Service()
     for (let id = 1; id <= RESULT_BYTES_MAX / SESSION_RESULT_BYTES_MAX; id++) {
       service.open(id)
@@ -85,7 +85,7 @@ describe('the table of client sessions', () => {
     assert.deepEqual(service.write(100, 3), LARGE)
   })
 
-  it("shrinks the clients' send windows before it is full, and keeps the result of a write that was sent alone", () => {
+  it('tells clients to keep fewer writes in flight as its cache of write results fills up', () => {
     const service = new Service()
     service.table.level = FEATURE_LEVEL
     const windows = new Set<number | undefined>()

@@ -23,7 +23,7 @@ function stamp({ machine }: OwnersState, reading: number, timeOfDay: number, con
   machine.apply(stampedCommand({ reading, timeOfDay }, command), OBSERVER)
 }
 
-describe('the replicated service clock', () => {
+describe('the replicated clock of a coordination service', () => {
   it('does not go back for a command that was long in flight', () => {
     const state = new OwnersState()
     stamp(state, 9000, 9000)
@@ -76,7 +76,7 @@ describe('an absent replica', () => {
   })
 })
 
-describe('a grant after the eviction of the previous holder', () => {
+describe('a lock or job that is granted after the eviction of its previous holder', () => {
   const request = { number: 1, mayWait: true, pid: 7, ttlMs: 0, clock: 1000 }
 
   /** The holder applies all commands, and the observer the last one. The holder is evicted at 9000. */

@@ -15,7 +15,7 @@ function clusterWith(map?: ListedNodesMap): Cluster {
 
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
-describe('the configured nodes', () => {
+describe('the nodes listed in the configuration', () => {
   it('each hold a replica of the coordination services, unless the configuration disables that', async () => {
     const nodes = await ConfiguredNodes.of(
       clusterWith(new ListedNodesMap({ 1: undefined, 2: 'yes', 3: 'no', 10: 'no' })),
@@ -37,7 +37,7 @@ describe('the configured nodes', () => {
     assert.deepEqual(nodes.lists, { nodes: [1, 2, 3], voters: [1, 3] })
   })
 
-  it('never mix two versions of the configuration file', async () => {
+  it('are never read as a mix of two versions of the configuration file', async () => {
     const map = new ListedNodesMap({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     let keys = 0
     map.beforeKey = () => {
@@ -47,7 +47,7 @@ describe('the configured nodes', () => {
     assert.deepEqual(nodes.lists?.nodes, [4, 5, 6, 7])
   })
 
-  it('notify listeners when this node becomes a voter', async () => {
+  it('are watched, so that listeners are notified when the local node becomes a voter', async () => {
     const map = new ListedNodesMap({ 1: 'no', 2: undefined })
     const nodes = await ConfiguredNodes.of(clusterWith(map))
     const acts: string[] = []

@@ -135,7 +135,7 @@ describe('reconnection after the loss of the daemon', () => {
   })
 })
 
-describe('the option reconnect', () => {
+describe('the option "reconnect"', () => {
   // Options are checked before any connection is made.
   const prefix = `corosync-no-daemon-${process.pid}-`
 

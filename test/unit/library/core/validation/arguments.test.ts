@@ -53,7 +53,7 @@ describe('a message passed to send()', () => {
     )
   })
 
-  it('is rejected if it has another type, and blocks no other message', async () => {
+  it('is rejected if it is neither text nor binary data, and blocks no other message', async () => {
     const { cpg, cluster } = alone()
     const got: string[] = []
     const group = await settled(
@@ -69,7 +69,7 @@ describe('a message passed to send()', () => {
 })
 
 describe('a command submitted to a replica', () => {
-  it('is accepted as bytes, and rejected as any other type', async () => {
+  it('is accepted if it is binary data, and rejected otherwise', async () => {
     const { cpg, cluster } = alone()
     const machine = { apply: (command: Uint8Array) => [...command], snapshot: () => '', restore: () => {} }
     const replica = await settled(cpg, replicate(cluster, 'r', machine))
@@ -79,7 +79,7 @@ describe('a command submitted to a replica', () => {
   })
 })
 
-describe('an invalid argument to a library call', () => {
+describe('a library call with an invalid value', () => {
   const machine = { apply: () => 1, snapshot: () => '', restore: () => {} }
   const { cluster } = alone()
   const { cpg, cmap, stats, cfg, quorum, votequorum } = cluster

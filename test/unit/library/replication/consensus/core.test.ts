@@ -22,7 +22,7 @@ describe('a consensus replica', () => {
     assert.equal(core.changeVoters([1, 2, 3]), 'not now')
   })
 
-  it('reports which voters are missing during a term', () => {
+  it('reports which voters are missing while a term is running', () => {
     const stage = new ReplicaStage(3)
     assert.equal(stage.program(1).core.blockingReason, undefined)
     stage.kill(2).kill(3).settle()
@@ -50,7 +50,7 @@ describe('a consensus replica', () => {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   })
 
-  it('does not mistake a write completion of its old log for one of its new log', () => {
+  it('does not mistake a completed disk write of its old log for a write of its new log', () => {
     const { core } = new ReplicaStage(3, 3, true, true).program(1)
     const { journal, memory } = core
     const { storedLength } = journal
@@ -62,7 +62,7 @@ describe('a consensus replica', () => {
     assert.equal(journal.storedLength, storedLength)
   })
 
-  it('keeps a shared sync request that one of its two callers has cancelled', () => {
+  it('keeps a read barrier that two callers share if only one of them cancels it', () => {
     const stage = new ReplicaStage(3)
     const { core } = stage.program(1)
     const number = core.sync()

@@ -7,7 +7,7 @@ import { Script } from '../../../../support/replication/search/script.js'
 
 const code = await loadCode()
 
-describe('when replicas acknowledge disk writes directly to each other instead of through the ring,', () => {
+describe('when replicas acknowledge disk writes directly to each other instead of through the Totem ring,', () => {
   for (const [name, play] of Object.entries(DIRECT_REPORT_HISTORIES)) it(name, () => void play(code))
 })
 

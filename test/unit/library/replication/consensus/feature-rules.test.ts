@@ -20,27 +20,27 @@ const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
   .filter(name => /^(library|cli|sim|testing)\/.*(?<!feature-rules)\.ts$/.test(name))
   .map(name => ({ name, text: readFileSync(new URL(name, SRC), 'utf8') }))
 
-describe('the rules that depend on the feature level', () => {
-  it('are unchanged for the levels that have been released', () => {
+describe("the behaviours that depend on the cluster's feature level (its agreed protocol version)", () => {
+  it('are unchanged for the levels of earlier releases', () => {
     const counts = [0, 1, 4, 5, 6].map(level => RULES.filter(rule => hasRule(level, rule)).length)
     assert.deepEqual(counts, [0, 0, 18, 45, 60])
   })
 
-  it('all apply at the feature level of this release', () => {
+  it('are all enabled at the level of this release', () => {
     assert.deepEqual(
       RULES.filter(rule => !hasRule(FEATURE_LEVEL, rule)),
       [],
     )
   })
 
-  it('are all used in the source code', () => {
+  it('are each checked somewhere in the source code', () => {
     assert.deepEqual(
       RULES.filter(rule => !sources.some(({ text }) => text.includes(`'${rule}'`))),
       [],
     )
   })
 
-  it('are the only code that compares feature levels', () => {
+  it('are defined in one place, and no other code compares feature levels', () => {
     for (const sample of ['this.#level >= 5', '(a.level ?? BASE_LEVEL) < b', 'x === RULE_LEVELS.sessions'])
       assert.match(sample, COMPARISON)
     const found = sources.flatMap(({ name, text }) =>

@@ -39,13 +39,13 @@ function replayedLevels(inImage: number, firstLevel = 1) {
   return levels
 }
 
-describe('a stored log that spans three feature levels', () => {
-  it('replays each entry at its own level, wherever the snapshot was taken', () => {
+describe('a stored log that spans three protocol versions (feature levels)', () => {
+  it('replays each entry by the rules of the version that wrote it, wherever the snapshot was taken', () => {
     for (let inImage = 0; inImage <= ENTRIES.length; inImage++)
       assert.deepEqual(replayedLevels(inImage), [1, 4, 4, 5, 5])
   })
 
-  it('is refused if it has a level that only development builds used', () => {
+  it('is refused if it has a version that only development builds used', () => {
     assert.throws(() => replayedLevels(0, 3), /of a development build/)
   })
 })

@@ -11,8 +11,8 @@ describe('when replicas join a running replication group,', () => {
   for (const [name, play] of Object.entries(JOINING_HISTORIES)) it(name, () => play(code))
 })
 
-describe('the state machine of the locks', () => {
-  it('is notified of the recovery again, with a new term, when a power cut undid the first one', () => {
+describe('the lock state machine', () => {
+  it('is notified of a second crash recovery, with a new term, if a power cut undid the first recovery', () => {
     const script = new Script([code], MODES.locks, 'restarted').move('start all').until(/: OPEN/)
     const first = script.run('pause disk 1', 'pause disk 2', 'pause disk 3').appliedOn(0)
     const second = script.run('cut power 1', 'cut power 2', 'cut power 3', 'merge', 'start all').appliedOn(0)

@@ -83,7 +83,7 @@ describe('the replicated log', () => {
     )
   })
 
-  it('records the joins and departures of replicas as of its current position', () => {
+  it('knows which replicas have joined and left up to its current position', () => {
     const log = newLog()
     const [one, two] = [FROM, { nodeId: 2, pid: 1, incarnation: 20 }]
     const again = { ...two, incarnation: 21 }

@@ -108,7 +108,7 @@ describe('the messages between consensus replicas', () => {
     )
   })
 
-  it('share the header layout of optimistic replicas, but have a different version number', () => {
+  it('have the same header layout as those of optimistic replication, but a different version number', () => {
     const bytes = encodeGroupMessage(SAMPLES[6]!)
     assert.deepEqual([...bytes.subarray(0, 8)], [0x52, 0x4d, 2, 39, 0x98, 0xba, 0xdc, 0xfe])
   })

@@ -6,7 +6,7 @@ import { Roster } from '../../../../../src/library/replication/consensus/confirm
 const replica = (nodeId: number, incarnation = nodeId) => ({ nodeId, pid: 7, incarnation, isSafe: true })
 
 describe('the membership view of a replica', () => {
-  it('admits replicas that joined earlier, even if the ring change is reported before the members', () => {
+  it('includes replicas that joined earlier, even if the ring change is reported before the group membership', () => {
     const roster = new Roster()
     roster.ringChanged()
     roster.update([1, 2, 3].map(node => replica(node)))

@@ -12,7 +12,7 @@ function reread(seq: number): number | undefined {
 }
 
 describe('the sequence number of a consensus term', () => {
-  it('is the same as in earlier releases, within the range that they can read', () => {
+  it('is the same as in earlier releases, for all values that those releases can read', () => {
     for (const ring of [0, 4, 7_200_000_000, 2 ** 33 - 1])
       for (const view of [0, 1, 2 ** 20 - 1]) assert.equal(termSequence(ring, view), ring * 2 ** 20 + view)
   })

@@ -7,7 +7,7 @@ const ALL = { ring: [1, 2, 3], replicas: [1, 2, 3], excluded: [] }
 const KINDS = ['voters', 'memory', 'nodes', 'witness', 'damaged', 'disk'] as const
 
 describe('the reported reason why commits are blocked', () => {
-  it('names an unresponsive process, and not a condition that its response might have resolved', () => {
+  it('names an unresponsive process, rather than a problem that might vanish once that process responds', () => {
     const text = 'the process on node 1 does not answer: check whether it is busy, blocked or stopped'
     const busy = { kind: 'answers', nodes: [1], text }
     assert.deepEqual(toBlockingReason({ kind: 'memory', nodes: [1, 3], silent: [1] }, ALL), busy)

@@ -47,7 +47,7 @@ class ConfiguredSite extends ReplicaSite {
   }
 }
 
-describe('voters that follow the configuration', () => {
+describe('voters that are taken from the configuration file', () => {
   it('can be three of seven nodes, and commit without the other four', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: 'no', 5: 'no', 6: 'no', 7: 'no' })
     for (const idle of [4, 5, 6, 7]) site.join(idle)
@@ -58,7 +58,7 @@ describe('voters that follow the configuration', () => {
     assert.equal(await site.does(site.replicas.get(1)!.submit('a')), 1)
   })
 
-  it('exclude the lowest node if it is a non-voter, whose client can still use the state', async () => {
+  it('exclude the node with the lowest id if it is a non-voter, and its client can still use the state', async () => {
     const site = new ConfiguredSite({ 1: 'no', 2: undefined, 3: undefined, 4: undefined })
     await site.run(1, 2, 3, 4)
     await site.votes(1, 2, 3, 4)
@@ -67,7 +67,7 @@ describe('voters that follow the configuration', () => {
     assert.equal(await site.does(site.replicas.get(2)!.submit('b')), 2)
   })
 
-  it('report why the state cannot be created, and which setting would help', async () => {
+  it('report why the initial replicated state cannot be created, and which setting would help', async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined, 5: undefined })
     const begins = async (message: RegExp) => {
       const replica = site.replicas.get(1)!
@@ -113,7 +113,7 @@ describe('voters that follow the configuration', () => {
     await site.votes(1, 1, 2)
   })
 
-  it('follow the file of the replica with the lowest node id while the files differ', async () => {
+  it("are those in the file of the replica with the lowest node id while the nodes' files differ", async () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     await site.run(1, 2, 3, 4)
     const files = { 1: undefined, 2: undefined, 3: undefined, 4: 'no' } as const

@@ -89,7 +89,7 @@ describe('a linearizable read', () => {
     return { ring, write, reader, writer, seen, read }
   }
 
-  it('needs no disk and no other replica, and shares a barrier message only if that is still unsent', () => {
+  it('needs no disk write and no reply from other replicas, and reuses only a barrier message not yet sent', () => {
     const { ring, reader, seen, read } = durableRing()
     read()
     read()

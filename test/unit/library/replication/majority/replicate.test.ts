@@ -113,7 +113,7 @@ describe("a replica with quorum 'majority'", () => {
     assert.equal(await settled(cpg, a.replica.submit('z')), 1)
   })
 
-  it('lets commands wait for a slow state transfer', async () => {
+  it('keeps commands waiting, instead of failing them, during a slow state transfer', async () => {
     const [cpg, all] = await writers()
     const [a, , c] = all as [Writer, Writer, Writer]
     await settled(cpg, a.replica.submit('a'))
@@ -223,7 +223,7 @@ describe("a replica with quorum 'majority'", () => {
     assert.deepEqual(told, ['electing 1', 'active 1'])
   })
 
-  it('starts for the first time once all configured nodes are in the ring and a majority run replicas', async () => {
+  it('starts for the first time once all configured nodes are in the ring and most of them run a replica', async () => {
     const cpg = new FakeCpg()
     const nodes = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
     cpg.reconfigure([[1, 2, 3]])

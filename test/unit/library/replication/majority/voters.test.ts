@@ -5,7 +5,7 @@ import type { Replica } from '../../../../../src/library/replication/replicate.j
 import { ReplicaSite } from '../../../../support/replication/replica-site.js'
 
 describe('the voters of a replica group', () => {
-  it('can be replaced by a node with another id', async () => {
+  it('can be replaced by nodes with different ids', async () => {
     const site = new ReplicaSite()
     const [one, two] = (await site.startAll([1, 2, 3])) as [Replica<number>, Replica<number>]
     assert.deepEqual(one.voters, [1, 2, 3])
@@ -48,7 +48,7 @@ describe('the voters of a replica group', () => {
     assert.deepEqual(one.voters, [1, 2, 3])
   })
 
-  it('commit without a non-voter, which holds a replica and may submit', async () => {
+  it('commit without waiting for a non-voter, which still holds a replica and may submit commands', async () => {
     const site = new ReplicaSite()
     const [one, , , four] = (await site.startAll([1, 2, 3, 4])) as [Replica<number>, unknown, unknown, Replica<number>]
     await site.does(one.removeVoter(4))

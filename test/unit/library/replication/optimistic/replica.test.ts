@@ -226,7 +226,7 @@ describe('a group member that is not an optimistic replica', () => {
   })
 
   for (const nodeId of [1, 3])
-    it(`is excluded by the first replicas even if it joined before them, on node ${nodeId}`, () => {
+    it(`is excluded by the first replicas even if it joined before them on node ${nodeId}`, () => {
       const world = new World().start([1, 2, 3])
       const nonMember = joinSilently(world, nodeId, 5)
       const b = world.join(2)
@@ -403,7 +403,7 @@ describe('when partitions of optimistic replicas merge', () => {
     assert.equal(a.discarded[0]?.count, 1)
   })
 
-  it('the side with the lowest member wins if everything else is equal', () => {
+  it('the side with the lowest node id wins if everything else is equal', () => {
     const world = new World().start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     world.settle()
@@ -509,7 +509,7 @@ describe('optimistic replicas with a quorum', () => {
     assertEqual([replicas[0]!, replicas[1]!, replicas[4]!], ['old', 'new'])
   })
 
-  it('recognise their state as the newest even if they received it only by a later transfer', () => {
+  it('recognise their state as the newest even if they got it through a state transfer', () => {
     const world = new World(3).start([1, 2, 3, 4, 5])
     const replicas = [1, 2, 3, 4, 5].map(id => world.join(id))
     world.settle()
@@ -541,7 +541,7 @@ describe('optimistic replicas with a quorum', () => {
     assertEqual([a, d, e], ['old 0', 'old 1', 'old 2', 'new'])
   })
 
-  it('keep the newest quorate state even if its lowest holder was not part of the quorum', () => {
+  it('keep the newest quorate state even if the lowest node that holds it was outside the quorum', () => {
     const nodes = [1, 2, 3, 4, 5, 6, 7]
     const world = new World(4).start(nodes)
     const replicas = nodes.map(id => world.join(id))
@@ -858,7 +858,7 @@ describe('random histories of optimistic replicas', () => {
     )
   })
 
-  it('end in identical states with a quorum', () => {
+  it('end in identical states if the replicas require a quorum', () => {
     fc.assert(
       fc.property(actions(ROUGH), chunks, (list, chunkBytes) => {
         run(3, false, list, chunkBytes)
@@ -885,7 +885,7 @@ describe('random histories of optimistic replicas', () => {
     )
   })
 
-  it('lose no acknowledged command with a quorum, if partitions happen between messages', () => {
+  it('lose no acknowledged command if a quorum is required and no message is in flight at a partition', () => {
     fc.assert(
       fc.property(actions(GENTLE), chunks, (list, chunkBytes) => {
         const { open } = run(3, true, list, chunkBytes)

@@ -30,8 +30,8 @@ function formed(root: number, ...nodes: readonly number[]) {
 const IN_MEMORY = { isDurable: false, hasDirectory: false }
 const abandoned = [{ root: 7, number: 1 }]
 
-describe('the decision whether a partition is the primary component', () => {
-  it('does not count a member that has abandoned the history of earlier primaries', () => {
+describe('the decision whether a partition is the primary component (dynamic quorum)', () => {
+  it('does not count a member that has discarded its record of earlier primary components', () => {
     const { isQuorate, missing } = decidePrimary(
       [report(1, formed(7, 1, 2, 3)), report(2, { ...formed(8, 2), abandoned })],
       9,
@@ -45,17 +45,17 @@ describe('the decision whether a partition is the primary component', () => {
     assert.deepEqual([isQuorate, history!.root], [true, 8])
   })
 
-  it('creates no primary from a client whose host may have a stored voting record', () => {
+  it('is negative for a lone in-memory client whose host may have a voting record on disk', () => {
     assert.equal(decidePrimary([report(1, {}, { ...IN_MEMORY, mayHaveRecord: true })], 9).isQuorate, false)
   })
 
-  it('creates no primary from a new node and a node with a damaged voting record, unless forced', () => {
+  it('is negative for a new node plus a node with a damaged voting record, unless it is forced', () => {
     const damaged = report(1, {}, { mayHaveRecord: true })
     assert.equal(decidePrimary([damaged, report(2)], 9).isQuorate, false)
     assert.equal(decidePrimary([damaged, report(2, {}, { forcesRecovery: true })], 9).isQuorate, true)
   })
 
-  it('lets a stopping agent withdraw the vote of its node, but not a command-line tool', () => {
+  it("lets a failover agent that stops withdraw its node's vote, but does not let a command-line tool do so", () => {
     const nodes = [1, 2].map(id => report(id, formed(7, 1, 2)))
     const attemptBeside = (hasDirectory: boolean) =>
       decidePrimary([...nodes, report(1, { id: 99 }, { ...IN_MEMORY, hasDirectory, isLeaving: true })], 9).attempt

@@ -36,7 +36,7 @@ describe('the ranking of competing primary components', () => {
     assert.deepEqual(outcome(stored, primary([2, 3], { isOfOlderRelease: true })), [2, 1])
   })
 
-  it('prefers a primary with data even to an empty one stored by release 0.3.0', () => {
+  it('prefers a component with data to an empty one, even if release 0.3.0 recorded the empty one', () => {
     assert.deepEqual(outcome(primary([1, 2], { isOfOlderRelease: true, hasData: false }), primary([3], {})), [3, 1])
   })
 

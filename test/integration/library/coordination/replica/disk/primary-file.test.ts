@@ -10,7 +10,7 @@ import {
 } from '../../../../../../src/library/coordination/replica/disk/other-folders.js'
 import { PrimaryFile, prepareFolder } from '../../../../../../src/library/coordination/replica/disk/primary-file.js'
 
-it('the primary component file admits one process at a time, and gets a new record id if it is damaged', async t => {
+it('the file that records the primary component can be opened by one process at a time, and gets a new id if damaged', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const damages: string[] = []
@@ -39,7 +39,7 @@ it('the primary component file admits one process at a time, and gets a new reco
   assert.deepEqual([second.wasDamaged, third.wasDamaged], [false, true])
 })
 
-it('a node finds every other state directory that may hold a primary component decision', async t => {
+it('a node detects other state directories on its host that may hold an earlier primary component record', async t => {
   const parent = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(parent, { recursive: true }))
   const folder = join(parent, 'services-a-1')
@@ -66,7 +66,7 @@ it('a node finds every other state directory that may hold a primary component d
   await assert.rejects(findOtherFolders(join(links[1]!, 'services-a-1')), { code: 'ELOOP' })
 })
 
-it('a state directory from 0.3.0 moves to a new node id under a new identity, and back again', async t => {
+it('a state directory of release 0.3.0 gets a new identity when its node id changes, and the id can be changed back', async t => {
   const parent = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(parent, { recursive: true }))
   const folderOf = (nodeId: number) => join(parent, `services-a-${nodeId}`)
@@ -103,7 +103,7 @@ it('a state directory from 0.3.0 moves to a new node id under a new identity, an
   assert.equal((await open(1)).details.profile!.isOfOlderRelease, false)
 })
 
-it('a node that left the primary component under 0.3.0 gets its former id from its directory name', async t => {
+it('a node whose state directory from release 0.3.0 does not record its former node id reads it from the directory name', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'primary-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const file = (await PrimaryFile.open(folder, await prepareFolder(folder, 1), assert.fail))!

@@ -39,7 +39,7 @@ describe('an embedded node with stored state', () => {
     assert.equal(await run(read), 'paid')
   })
 
-  it('falls back to memory, with one warning, only if the unusable directory is the default and has no state', async t => {
+  it('falls back to in-memory state only if its unusable state directory is the default one and holds no state', async t => {
     const { folder } = await nodeWithState(t)
     const stateDir = dirname(folder)
     const config = join(stateDir, 'corosync.conf')

@@ -93,7 +93,7 @@ function choose(
   return `log of ${choice.best.replica.nodeId}, held by ${choice.holders.map(({ nodeId }) => nodeId).join(' ')}`
 }
 
-describe('the choice of a log in an election', () => {
+describe('the choice of the winning log in a leader election', () => {
   it('prefers the latest term, then the longest log, then the lowest node id', () => {
     assert.equal(choose({ 1: { log: [4, 90] }, 2: { log: [8, 5] }, 3: { log: [8, 6] } }), 'log of 3, held by 3')
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [8, 6] }, 3: { log: [8, 6] } }), 'log of 2, held by 2 3')
@@ -103,12 +103,12 @@ describe('the choice of a log in an election', () => {
     assert.equal(choose({ 2: { log: [4, 9], sure: true } }), 'waits for voters 1 3')
   })
 
-  it('needs a majority that has kept its state, or one replica that was never outside a majority', () => {
+  it('needs a majority that has kept its state, or one replica that is known to be up to date', () => {
     assert.equal(choose({ 1: { log: [4, 9] }, 2: {} }), 'waits for memory 2 3')
     assert.equal(choose({ 1: { log: [4, 9], sure: true }, 2: {} }), 'log of 1, held by 1')
   })
 
-  it('waits a limited time for a slow member before the lock service recovers from the disks', () => {
+  it('waits a limited time for a slow member before the lock service falls back to the logs on disk', () => {
     const directoryIds = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
     const statuses = [1, 3].map(node => {
       const { replica, report } = status(node, { log: [4, 9] })
@@ -129,7 +129,7 @@ describe('the choice of a log in an election', () => {
     assert.equal(chooseWith(false).kind, 'log')
   })
 
-  it('needs only half of an even number of voters to hold the state, unless the voters may be changing', () => {
+  it('needs only half of an even number of voters to hold the state, except during a change of voters', () => {
     const row = { log: [4, 9], voters: [1, 2, 3, 4] } as const
     assert.equal(choose({ 2: row, 3: row, 4: {} }), 'log of 2, held by 2 3')
     assert.equal(choose({ 2: row, 3: {}, 4: {} }), 'waits for memory 1 3 4')
@@ -137,12 +137,12 @@ describe('the choice of a log in an election', () => {
     assert.equal(choose({ 2: changing, 3: changing, 4: {} }), 'waits for memory 1 4')
   })
 
-  it('counts a replica that saw the creation of the state but never held it', () => {
+  it('counts an empty replica towards the majority if it saw the state being created and never held a copy', () => {
     assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true } }), 'log of 1, held by 1')
     assert.equal(choose({ 1: { log: [4, 1] }, 2: { sawBeginning: true, stateId: [1, 1] } }), 'waits for memory 2 3')
   })
 
-  it('ignores a term that only a witness knows, if too few replicas took part in that term', () => {
+  it('ignores a term that only a witness node knows of, if too few replicas took part in that term', () => {
     const witness = { log: [8, 10], isWitness: true } as const
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: witness }), 'log of 1, held by 1')
     // 1 and 3 may have committed something.
@@ -152,7 +152,7 @@ describe('the choice of a log in an election', () => {
     assert.equal(choose({ 1: { log: [4, 9] }, 2: { log: [4, 8] }, 3: changing }), 'waits for witness ')
   })
 
-  it('checks every term that only witnesses know for possible commits, and not just the latest', () => {
+  it('looks for possible commits in every term that only witness nodes know of, not just the latest', () => {
     const voters = [1, 2, 3, 4, 5]
     const row = (seq: number, isWitness = false) => ({ log: [seq, seq] as const, voters, isWitness })
     // 4 has nothing of the last term, but may have committed something with 1 and 5 in the one before.
@@ -209,7 +209,7 @@ describe('a new consensus term', () => {
     assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 0)]), ring)
   })
 
-  it('gets a higher era number after the ring sequence number is reset', () => {
+  it('is still higher than all earlier terms after the ring sequence number is reset', () => {
     assert.deepEqual(nextTerm(ring, [seen(0, 4), seen(0, 400)]), { ...ring, era: 1 })
     assert.deepEqual(nextTerm(ring, [seen(1, 4), seen(0, 400)]), { ...ring, era: 1 })
     assert.deepEqual(nextTerm(ring, [seen(1, 12)]), { ...ring, era: 2 })
