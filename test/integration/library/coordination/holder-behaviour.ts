@@ -11,7 +11,7 @@ export function holderBehaviour(stores: StoreCluster): void {
   const placeLateMark = (name: string) =>
     mapsOf(stores.cluster.node(3)).replica.write('map.mark', { kind: 'lock', name })
 
-  it('reads and writes through a lock, a leadership or a job succeed while it is held, but not afterwards', async () => {
+  it('reads and writes guarded by a lock, a leadership or a job succeed only while the guard is held', async () => {
     const client = stores.on(1)
     const [lock, lead] = [await client.lock('held'), await client.elect('held')]
     await lock.queue('held').put('job')
@@ -35,7 +35,7 @@ export function holderBehaviour(stores: StoreCluster): void {
       assert.deepEqual(await Promise.all(calls), [2, 3, 4, 4])
     }))
 
-  it('a lock callback is not reported as "not applied" when only its last write is refused', async () => {
+  it('the error from a lock callback does not claim that nothing was written if an earlier write succeeded', async () => {
     const work = stores.on(1).lock('half', async lock => {
       await lock.map('half').increment('n')
       await lock.release()
@@ -52,7 +52,7 @@ export function holderBehaviour(stores: StoreCluster): void {
     for (const lock of locks) await lock.release()
   })
 
-  it('pending writes through a lock or a job complete before its release or acknowledgement', async () => {
+  it('pending writes guarded by a lock or a job complete before the lock is released or the job is done', async () => {
     const client = stores.on(1)
     const lock = await client.lock('pending')
     await Promise.all([lock.queue('pending').put(1), lock.release()])
@@ -78,7 +78,7 @@ export function holderBehaviour(stores: StoreCluster): void {
 }
 
 export function signalBehaviour(stores: StoreCluster): void {
-  it('a call with an already aborted signal is not started', async () => {
+  it('a call is not started if its AbortSignal is already aborted', async () => {
     const client = stores.on(1)
     const options = { signal: AbortSignal.abort(new RangeError('too late')) }
     const [map, queue, channel] = [client.map('signal'), client.queue('signal'), await client.channel('signal')]
@@ -112,7 +112,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     await channel.close()
   })
 
-  it('an abort signal fails an in-flight write with an unknown result, and a stream with the abort reason', async () => {
+  it('an AbortSignal fails an in-flight write with ResultUnknownError, and an event stream with AbortError', async () => {
     const controller = new AbortController()
     const { signal } = controller
     const leaders = await stores.on(1).followLeader('signal', { signal })
@@ -122,7 +122,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     await assert.rejects(stores.drain(leaders), { name: 'AbortError' })
   })
 
-  it('an aborted signal never keeps a lock from being released', async () => {
+  it('a lock is released even if release() is given an AbortSignal that is already aborted', async () => {
     const lock = await stores.on(1).lock('signal')
     await assert.rejects(lock.release({ signal: AbortSignal.abort() }), { applied: 'unknown' })
     await stores.on(2).lock('signal', () => {})

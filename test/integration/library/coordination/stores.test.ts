@@ -26,8 +26,8 @@ it('a call that waits for several locks fails when its node closes, and leaves n
 const CLIENTS = {
   local: 'an embedded node',
   remote: 'a client of a coordination server',
-  submitting: 'a client of a 0.1.0 server',
-  replicating: 'a client of a server older than 0.1.0',
+  submitting: 'a client of a server of release 0.1.0',
+  replicating: 'a client of a server older than release 0.1.0',
   tls: 'a TLS network client',
 }
 

@@ -67,9 +67,9 @@ class ClockFixture extends Fixture {
 }
 
 for (const year of WRONG_YEARS) {
-  describe(`the coordination services with a wall clock in the year ${year}`, () => {
+  describe(`the coordination services with a wall clock wrongly set to the year ${year}`, () => {
     for (const kind of ['embedded', 'server'] as const) {
-      it(`work if all nodes have that clock, and after it is corrected (${kind})`, () => {
+      it(`work if all nodes have that clock, and after it is corrected, ${kind === 'embedded' ? 'on embedded nodes' : 'on coordination servers'}`, () => {
         const fixture = new ClockFixture({ kind, isAgreedOnly: kind === 'server' })
         fixture.setClocks(year)
         return fixture.play(async () => {
@@ -108,7 +108,7 @@ for (const year of WRONG_YEARS) {
     }
 
     for (const nodes of [[1], [1, 2, 3]]) {
-      it(`work if the nodes [${nodes}] always boot with that clock, and it is corrected while they run`, () => {
+      it(`work if a ${nodes.length}-node cluster always boots with that clock, and it is corrected at run time`, () => {
         const fixture = new ClockFixture({ nodes })
         return fixture.play(async () => {
           await fixture.assertServices()
@@ -124,13 +124,13 @@ for (const year of WRONG_YEARS) {
   })
 }
 
-describe('fencing tokens from a clock set to the year 2200', () => {
+describe('fencing tokens that were issued while the clock was set to the year 2200', () => {
   for (const [takenIn, restoredIn] of [
     [1970, RIGHT_YEAR],
     [RIGHT_YEAR, 2200],
     [2200, 1970],
   ] as const) {
-    it(`increase after a backup from ${takenIn} is restored in ${restoredIn}`, () => {
+    it(`keep increasing if a backup is taken with the clock in ${takenIn} and restored with the clock in ${restoredIn}`, () => {
       const fixture = new ClockFixture({ services: ['locks'] })
       const [host] = fixture.hosts
       fixture.setClocks(2200)

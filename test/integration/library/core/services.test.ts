@@ -24,8 +24,19 @@ async function alone(votequorum: boolean): Promise<NodeDescription> {
   }
 }
 
+const CHECKS: Record<string, string> = {
+  values: 'store and return cmap values of every type',
+  counting: 'increment and decrement cmap counters',
+  mistakes: 'refuse invalid cmap calls with the matching error codes',
+  iteration: 'iterate over the cmap keys with a given prefix',
+  tracking: 'report changes of cmap keys to their trackers',
+  quorum: 'report the quorum state to its trackers',
+}
+
 for (const engine of ['native', 'dgram'] as const) {
-  describe(`the services of an embedded node on the ${engine} engine`, () => {
+  const engineName = engine === 'dgram' ? 'portable (node:dgram)' : engine
+
+  describe(`the services of an embedded node on the ${engineName} engine`, () => {
     let cluster: Cluster
 
     before(async () => {
@@ -33,8 +44,7 @@ for (const engine of ['native', 'dgram'] as const) {
     })
     after(() => cluster?.close())
 
-    for (const [name, check] of Object.entries(serviceChecks))
-      it(`pass the API conformance test '${name}'`, () => check(cluster))
+    for (const [name, check] of Object.entries(serviceChecks)) it(CHECKS[name] ?? name, () => check(cluster))
 
     it('report the cluster name and the local node', async () => {
       assert.deepEqual(await cluster.cmap.get('totem.cluster_name'), { type: 'str', value: 'embedded' })
@@ -69,7 +79,7 @@ for (const engine of ['native', 'dgram'] as const) {
     })
   })
 
-  describe(`an embedded node without a quorum provider, on the ${engine} engine,`, () => {
+  describe(`an embedded node without a quorum provider, on the ${engineName} engine,`, () => {
     it('has no votequorum service, and ends its trackers when it closes', async () => {
       const cluster = await startNode({ config: await alone(false), engine })
       assert.equal(await cluster.quorum.hasProvider(), false)

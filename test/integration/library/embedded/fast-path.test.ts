@@ -14,7 +14,7 @@ async function count(cluster: Cluster, name: string): Promise<number> {
 
 describe('a replicated map with the low-latency fast path enabled', { skip: unless('loopback network') }, () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`does not wait for the Totem token on the ${engine} engine`, {
+    it(`does not wait for the Totem token on the ${engine === 'dgram' ? 'portable (node:dgram)' : engine} engine`, {
       skip: engine === 'native' && unless('binding'),
     }, async t => {
       const port = await freePort()

@@ -43,7 +43,7 @@ const ringOf = (members: string, ...nodes: { cluster: Cluster }[]) =>
 
 describe('the peer list of an embedded node', { concurrency: true }, () => {
   for (const kind of KINDS) {
-    it(`grows from one node, follows address changes, and shrinks (${kind})`, async t => {
+    it(`grows from one node, follows address changes, and shrinks (${kind.replace(' ', ' engine, ')} transport)`, async t => {
       const port = await freePort()
       const one = await start(t, kind, { nodeId: 1, port, nodes: list(1) })
       const configured = await ConfiguredNodes.of(one.cluster)
@@ -80,7 +80,7 @@ describe('the peer list of an embedded node', { concurrency: true }, () => {
       assert.equal(await one.value('nodelist.node.1.nodeid'), undefined)
     })
 
-    it(`allows out-of-band datagrams with any host, accepts address hints, and drops a removed node (${kind})`, async t => {
+    it(`does not restrict out-of-band datagrams to its peers, and drops a removed node (${kind.replace(' ', ' engine, ')} transport)`, async t => {
       const port = await freePort()
       const nodes = [...list(1), { nodeId: 2, address: '127.0.0.99' }]
       const one = await start(t, kind, { nodeId: 1, port, nodes })

@@ -62,8 +62,9 @@ describe('an encryption setting that would have no effect', () => {
     ['secauth', 'secauth', {}, { secauth: 'on' }],
     ['totem.key', 'key', {}, { totem: ENCRYPTED }],
   ]
-  for (const [i, [path, setting, fields, options]] of cases.entries()) {
-    it(`is refused at ${path}, with an error that names the correct location (case ${i})`, async () => {
+  for (const [path, setting, fields, options] of cases) {
+    const cluster = 'totem' in fields ? ' of an encrypted node' : ''
+    it(`is refused if it is misplaced at options.${path}${cluster}, with an error that names the correct place`, async () => {
       const lines = (await refusalOf(fields, options)).split('\n')
       assert.equal(lines[lines.indexOf(`${path} has no effect`) + 2], `    help: move it to config.totem.${setting}`)
     })

@@ -58,7 +58,7 @@ async function untilMatch(read: () => Promise<string>, pattern: RegExp): Promise
 
 describe('the health endpoint of an embedded node', { concurrency: true }, () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`reflects the start and the shutdown of a second node (${engine})`, async t => {
+    it(`reflects the start and the shutdown of a second node on the ${engine === 'dgram' ? 'portable (node:dgram)' : engine} engine`, async t => {
       const { start } = await site(t, 2, engine)
       const one = await start(1)
       assert.equal(await one.get('/livez'), '200 ok\n')

@@ -123,7 +123,7 @@ function ignoresLearned(file: object, options: object, variables: object): (site
 }
 
 const TABLE: Record<string, (site: Site) => Promise<void>> = {
-  async 'tries a learned server after all configured ones'(site) {
+  async 'tries a discovered server only after all configured servers'(site) {
     const [a, b, c] = [await site.server(), await site.server('down'), await site.server()]
     a.announce([a, c])
     site.writeFile([a, b])
@@ -137,7 +137,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     )
   },
 
-  async 'follows the replacement of all servers, and forgets removed ones'(site) {
+  async 'keeps working while all servers are replaced, and forgets the removed servers'(site) {
     const [a, b, c] = [await site.server(), await site.server(), await site.server()]
     site.writeFile([a])
     await site.start(a)
@@ -155,7 +155,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     assert.equal(b.dials, dials)
   },
 
-  async 'keeps an address that a restarted server, or one of 0.3.0, does not know'(site) {
+  async 'keeps a known server address even if a later server list omits that address'(site) {
     const [a, old, b] = [await site.server(), await site.server('down'), await site.server()]
     a.announce([a, b])
     site.writeFile([a, old])
@@ -168,7 +168,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.reaches(b)
   },
 
-  async 'sends its token to no learned server that it cannot verify'(site) {
+  async 'does not send its access token to a discovered server that it cannot verify'(site) {
     const [a, plain] = [await site.server(), await site.server()]
     const others = [await site.server('up', CERTIFICATES.ofOtherHost), await site.server('up', CERTIFICATES.ofOtherCa)]
     const addresses = [`tcp://${plain.address}`, join(site.folder, 'node.sock'), 'a b', 7, {}]
@@ -183,7 +183,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.reaches(a)
   },
 
-  async 'learns a limited number of servers'(site) {
+  async 'remembers only a limited number of discovered servers'(site) {
     const [a, ...others] = await site.servers(DIRECTORY_SERVERS_MAX + 2, 'down')
     a!.become('up')
     a!.announce(others)
@@ -208,7 +208,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.reaches(b)
   },
 
-  async 'keeps working when the configured addresses and one learned address refuse it'(site) {
+  async 'keeps working when the configured addresses and one discovered address refuse it'(site) {
     const [a, b, c] = [await site.server(), await site.server('down'), await site.server('refusing')]
     a.announce([c])
     site.writeFile([a])
@@ -225,19 +225,19 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.passes(a)
   },
 
-  'learns no servers if the option learnServers is false': ignoresLearned(
+  'discovers no servers if the option learnServers is false': ignoresLearned(
     { learnServers: true },
     { learnServers: false },
     {},
   ),
-  'learns no servers if COROSYNC_LEARN_SERVERS is false': ignoresLearned(
+  'discovers no servers if COROSYNC_LEARN_SERVERS is false': ignoresLearned(
     { learnServers: true },
     {},
     { COROSYNC_LEARN_SERVERS: 'false' },
   ),
-  'learns no servers if its credential file disables that': ignoresLearned({ learnServers: false }, {}, {}),
+  'discovers no servers if its credential file disables discovery': ignoresLearned({ learnServers: false }, {}, {}),
 
-  async 'reloads the servers and the CA, and keeps its token'(site) {
+  async 'reloads the servers and the CA from its credential file, but keeps its access token'(site) {
     const [a, b] = [await site.server(), await site.server('up', CERTIFICATES.ofOtherCa)]
     site.writeFile([a])
     await site.start(a)
@@ -253,7 +253,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     assert.deepEqual([a.dials, b.tokens], [dials, ['first']])
   },
 
-  async 'verifies learned servers with the reloaded CA, and reloads learnServers'(site) {
+  async 'uses a changed CA and learnServers setting from its credential file for discovered servers'(site) {
     const [a, b] = [await site.server(), await site.server('up', CERTIFICATES.ofOtherCa)]
     a.announce([b])
     site.writeFile([a], { learnServers: false })
@@ -263,7 +263,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     await site.reaches(b)
   },
 
-  async 'keeps its settings while the file is invalid'(site) {
+  async 'keeps its settings while its credential file is invalid'(site) {
     const [a, b] = [await site.server(), await site.server()]
     site.writeFile([a])
     await site.start(a)
@@ -279,7 +279,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     assert.equal(b.dials, 0)
   },
 
-  async 'prefers its options to a changed file'(site) {
+  async 'prefers its explicit options to a changed credential file'(site) {
     const [a, b] = [await site.server(), await site.server()]
     site.writeFile([b])
     await site.start(a, { servers: [a.address], ca: first.ca })

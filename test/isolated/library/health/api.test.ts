@@ -25,16 +25,24 @@ function node(ring: Partial<RingStanding> = {}, replicas: ReplicaReading[] = [])
 
 describe('the readiness check of a node', () => {
   const cases: [string, Partial<RingStanding>, string[]][] = [
-    ['two of three nodes', {}, []],
-    ['half of the voters', { voters: [1, 2, 3, 4] }, ['the ring has no majority without nodes 3 4']],
-    ['a majority of nodes, but not of voters', { voters: [3] }, ['the ring has no majority without node 3']],
-    ['one node that the provider calls quorate', { members: [1], isQuorate: true }, []],
-    ['a majority that the provider calls inquorate', { isQuorate: false }, ['the ring has no quorum without node 3']],
+    ['a ring with two of three nodes', {}, []],
+    ['a ring with only half of the voters', { voters: [1, 2, 3, 4] }, ['the ring has no majority without nodes 3 4']],
+    [
+      'a ring with a majority of the nodes but not of the voters',
+      { voters: [3] },
+      ['the ring has no majority without node 3'],
+    ],
+    ['a single node that the quorum provider reports as quorate', { members: [1], isQuorate: true }, []],
+    [
+      'a majority that the quorum provider reports as inquorate',
+      { isQuorate: false },
+      ['the ring has no quorum without node 3'],
+    ],
     ['a ring that is forming', { isForming: true }, ['a new ring is forming']],
-    ['a node that was removed', { nodes: [2], voters: [2] }, ['this node is not in the node list']],
+    ['a node that was removed from the node list', { nodes: [2], voters: [2] }, ['this node is not in the node list']],
   ]
   for (const [name, ring, reasons] of cases) {
-    it(`gives the right result for ${name}, without affecting liveness`, async () => {
+    it(`${reasons.length === 0 ? 'passes' : 'fails'} for ${name}, while the liveness check passes`, async () => {
       const { health } = node(ring)
       assert.deepEqual(await health.readiness(), { isOk: reasons.length === 0, reasons })
       assert.equal(health.liveness().isOk, true)

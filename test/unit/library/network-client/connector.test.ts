@@ -137,7 +137,7 @@ describe('network clients after a rolling restart of the servers', () => {
   }
 
   for (const servers of [['coord'], IPS]) {
-    it(`spread over ${servers} as before, and then stop moving`, async () => {
+    it(`spread over the servers as before, and then stop moving, given ${servers === IPS ? 'a list of IP addresses' : 'one host name'}`, async () => {
       const site = new Site()
       await site.start(45, servers)
       const before = site.counts()

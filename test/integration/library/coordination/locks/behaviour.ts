@@ -33,7 +33,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     assert.equal(first.signal.aborted || held.signal.aborted, false)
   })
 
-  it('a lock names its holder in a timeout error, and skips a waiter that has cancelled', async () => {
+  it('a lock request that times out names the current holder, and a cancelled waiter is skipped', async () => {
     const [a, b, c] = clients()
     const held = await a.lock('a')
     await assert.rejects(b.lock('a', { waitMs: 0 }), {
@@ -103,7 +103,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     )
   })
 
-  it('an election has one leader at a time, and notifies only its own observers', async t => {
+  it('an election has one leader at a time, and does not notify the observers of other elections', async t => {
     const [a, b, c] = clients()
     const [leaders, others] = [await c.followLeader('x'), await c.followLeader('y')]
     const { mock } = t.mock.method(LockTable.prototype, 'holder')
@@ -154,7 +154,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     await assert.rejects(a.lock('callback', {}, idle() as never), /must be a function/)
   })
 
-  it('a lock reports its loss during a callback, even before its timer has fired', async t => {
+  it('a lock counts as lost as soon as its time to live has passed, even before the expiry timer fires', async t => {
     const [a] = clients()
     const outlast = () => stores.cluster.advance(20)
     await assert.rejects(a.lock('late', { ttlMs: 10 }, outlast), /longer than 10 ms/)

@@ -124,7 +124,7 @@ export function lockSetBehaviour(stores: StoreCluster): void {
     }
   })
 
-  it('a write under a multi-lock is retried if the write authorisation of any of its locks was replaced', () =>
+  it('a write under a multi-lock is retried if a competing command invalidates its fencing for one lock', () =>
     stores.on(1).lock(['m1', 'm2'], async lock => {
       const [map, queue] = [lock.map('marked'), lock.queue('marked')]
       await Promise.all([map.increment('n'), queue.put(1)])

@@ -34,7 +34,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await map.get('x'), new Uint8Array())
   })
 
-  it('a map applies all kinds of writes in call order', async () => {
+  it('a map applies writes of different kinds in the order of the calls', async () => {
     const map = mapOn(1, 'order')
     const watch = await mapOn(2, 'order').watch()
     await Promise.all([
@@ -62,7 +62,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.equal(await one.has('x'), false)
   })
 
-  it('a map runs updates of a large value once each and in order, and a stopped watch still gets them', async t => {
+  it('concurrent update() calls on a large map value each run their callback once, in call order', async t => {
     const map = stores.on(1).map<string>('large')
     await map.set('k', ' '.repeat(10_000))
     const watch = await map.watch()
@@ -124,7 +124,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.ok(attempts <= 3 * 30, `${attempts} attempts`)
   })
 
-  it('only one of two map transactions on the same versions succeeds', async () => {
+  it('only one of two map transactions that expect the same entry versions succeeds', async () => {
     await mapOn(1, 'accounts').set('ann', 10)
     const { version } = (await mapOn(2, 'accounts').getEntry('ann'))!
     const move = (id: number, key: string) =>
@@ -191,7 +191,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(map.watch('', { afterRevision: 5 }), RevisionUnavailableError)
   })
 
-  it('a map deletes the ephemeral entries of a partitioned node, whose watch later gets all changes', async () => {
+  it('a partitioned node loses its ephemeral map entries, and its watch catches up after it rejoins', async () => {
     const [one, three] = [mapOn(1, 'watched'), mapOn(3, 'watched')]
     await three.set('here', 1, { ephemeral: true })
     await three.set('stays', 1)
@@ -212,7 +212,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     }
   })
 
-  it('a map accepts a time to live of up to ten years, and rounds it up', async () => {
+  it('a map accepts a time to live of up to ten years, even with a fraction of a millisecond', async () => {
     const map = stores.on(1).map<number>('decade')
     const ttlMs = 3650 * 86_400_000 - 0.5
     await map.set('a', 1, { ttlMs })

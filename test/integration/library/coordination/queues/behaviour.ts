@@ -119,7 +119,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await Promise.all(removed.map(selection => queue.removeDeadLetters(selection))), [0, 2, 1])
   })
 
-  it('a queue can forget the deduplication ids of deleted jobs', async () => {
+  it('a queue can discard the deduplication ids of deleted jobs on request', async () => {
     const queue = queueOn(1, 'forgetful')
     const id = await queue.put('a', { deduplicationId: 'a' })
     await queue.clear()
@@ -128,7 +128,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await queue.clear()
   })
 
-  it('a queue counts a job timeout, and an exception in the consuming loop, as attempts', async () => {
+  it('a queue counts a failed attempt when a job times out or the loop that consumes it throws', async () => {
     const queue = queueOn(1, 'count')
     await queue.put('x', { maxAttempts: 2 })
     await queue.take({ ttlMs: 50 })
@@ -151,7 +151,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.equal((await queue.take()).attempts, 1)
   })
 
-  it('a queue adds only one job for concurrent and late puts with the same deduplication id', async () => {
+  it('a queue adds only one job for several put() calls with the same deduplication id', async () => {
     const put = (nodeId: number) => queueOn(nodeId, 'once').put('x', { deduplicationId: 'a', deduplicationMs: 500 })
     const [id, ...others] = await Promise.all([1, 2, 3].map(put))
     await (await queueOn(1, 'once').take()).done()

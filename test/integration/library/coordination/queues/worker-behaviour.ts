@@ -26,7 +26,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.throws(() => jobs.work({} as never), /handler must be/)
   })
 
-  it('queue.work() retries a job whose handler throws, unless the handler has already ended the attempt', async () => {
+  it('queue.work() retries a job whose handler throws, unless the handler has already settled the job', async () => {
     const jobs = stores.on(1).queue<string>('throwing')
     const errors: unknown[] = []
     await using _ = jobs.work(
@@ -53,7 +53,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.match(stores.log.join('\n'), /'hanging' failed in attempt 1 of job .* the worker was stopped/)
   })
 
-  it('queue.work() counts no attempt for a job that is postponed by a stop or by its holder', async () => {
+  it('queue.work() counts no attempt for a job that is postponed, explicitly or because the worker stops', async () => {
     const jobs = stores.on(1).queue<string>('deployed')
     const worker = jobs.work(job => once(job.signal, 'abort'))
     const id = await jobs.put('x', { maxAttempts: 1 })
@@ -69,7 +69,7 @@ export function workerBehaviour(stores: StoreCluster): void {
     assert.doesNotMatch(stores.log.join('\n'), /'deployed'/)
   })
 
-  it('queue.work() does not acknowledge a job whose handler tried to release it, and refuses a generator', async () => {
+  it('queue.work() does not mark a job as done if its handler called fail() or postpone() with invalid arguments', async () => {
     const jobs = stores.on(1).queue<boolean>('refused')
     await using _ = jobs.work(
       job => void (job.value ? job.postpone(Number.NaN) : job.fail('jam', { delayMs: -1 })).catch(() => {}),

@@ -46,7 +46,7 @@ class DeadlineFixture extends Fixture {
 }
 
 for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
-  describe(`the cluster downtime counted towards TTLs, with one clock off by ${errorMs} ms,`, () => {
+  describe(`the cluster downtime counted towards TTLs, with one clock two hours ${errorMs < 0 ? 'behind' : 'ahead'},`, () => {
     for (const [nodes, back] of [
       [
         [1, 2, 3],
@@ -61,7 +61,7 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
         [1, 2],
       ],
     ] as const) {
-      it(`is exact if the last writer's clock is always wrong, and nodes ${back} of ${nodes} restart`, () => {
+      it(`is exact if the last writer's clock is always wrong, and nodes ${back.join(' and ')} of a ${nodes.length}-node cluster restart`, () => {
         const fixture = new DeadlineFixture([...nodes])
         const [a, b] = fixture.hosts
         a.clockStartMs += errorMs
@@ -144,7 +144,7 @@ describe('a downtime of the whole cluster', () => {
     [1, 'disagree'],
     [2, 'have gone back'],
   ] as const) {
-    it(`causes a warning that the wall clocks ${cause} if ${count} of 2 are an hour behind`, t => {
+    it(`causes a warning that the wall clocks ${cause} if ${count === 1 ? 'one of two clocks is' : 'both clocks are'} an hour behind`, t => {
       const fixture = new DeadlineFixture([1, 2])
       const [a] = fixture.hosts
       let log = ''

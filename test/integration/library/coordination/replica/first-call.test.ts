@@ -14,7 +14,7 @@ describe('the first call on a new cluster', () => {
     ['server', 1],
     ['server', 3],
   ] as const) {
-    it(`waits until the feature level has been agreed (${kind}, node ${nodeId})`, async t => {
+    it(`waits until the feature level has been agreed (the cluster's protocol version), ${kind === 'embedded' ? 'on embedded node' : 'through a coordination server on node'} ${nodeId}`, async t => {
       const { mount } = SimulatedFiles.prototype
       t.mock.method(SimulatedFiles.prototype, 'mount', function (this: SimulatedFiles) {
         return mount.call(this, false)

@@ -36,8 +36,14 @@ class Removals extends Fixture {
   }
 }
 
+const NODES = {
+  embedded: 'a slow embedded node',
+  daemon: 'a slow node with a separate daemon',
+  server: 'a slow node with a coordination server',
+}
+
 for (const kind of ['embedded', 'daemon', 'server'] as const) {
-  describe(`a slow node that is removed from the ring (${kind})`, () => {
+  describe(`${NODES[kind]} that is removed from the ring`, () => {
     it('keeps a lock until its lease ends', () => {
       const fixture = new Removals('locks', kind)
       return fixture.play(async () => {
@@ -201,7 +207,7 @@ describe('a slow node that is removed from the ring', () => {
   })
 
   for (const quorum of ['majority', 'follow'] as const) {
-    it(`is fenced only when the lease of its failover agent has expired (${quorum})`, () => {
+    it(`is fenced only when the lease of its failover agent has expired, if quorum is decided by ${quorum === 'follow' ? 'votequorum' : 'a majority of voters'}`, () => {
       const fixture = new Removals('maps')
       const [a, b] = fixture.hosts
       const model = readModel('service = s {\nnodes = n1\ncomponent = a {\nrun = /a\n}\n}\nnode = n1 {\nfence = /f\n}')

@@ -139,11 +139,16 @@ describe('the retry backoff of a job', () => {
     ['is at most one hour by default', { backoffMs: 3_000_000 }, 'failed', [3_000_000, 3_600_000]],
     ['may start above one hour', { backoffMs: 9_000_000 }, 'failed', [9_000_000, 9_000_000]],
     ['can be turned off', { backoffMs: 0 }, 'failed', [0, 0]],
-    ['applies to a crash if it is set', { backoffMs: 10 }, 'crashed', [10, 20]],
-    ['does not apply to a crash by default', {}, 'crashed', [0, 0]],
-    ['starts at 10 s after a crash if the job has a retry option', { maxAttempts: 9 }, 'crashed', [10_000, 20_000]],
-    ['does not apply to a timeout by default', { maxAttempts: 9 }, 'abandoned', [0, 0]],
-    ['does not apply to putBack', { backoffMs: 10 }, 'returned', [0, 0]],
+    ['applies after a worker crash if backoffMs is set', { backoffMs: 10 }, 'crashed', [10, 20]],
+    ['does not apply after a worker crash by default', {}, 'crashed', [0, 0]],
+    [
+      'starts at 10 s after a worker crash if the job sets maxAttempts',
+      { maxAttempts: 9 },
+      'crashed',
+      [10_000, 20_000],
+    ],
+    ['does not apply by default when the job times out', { maxAttempts: 9 }, 'abandoned', [0, 0]],
+    ['does not apply when the worker returns the job with putBack()', { backoffMs: 10 }, 'returned', [0, 0]],
   ]
   for (const [name, options, outcome, delays] of cases) {
     it(name, () => {

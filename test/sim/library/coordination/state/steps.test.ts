@@ -62,7 +62,7 @@ for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
     return machine
   }
 
-  describe(`the state machine of ${name}`, () => {
+  describe(`the replicated state machine of ${name.replace('sa ', 'SA Forum ')}`, () => {
     it('does not change open snapshot views, and does not depend on the timing of background work', () => {
       const random = new Prng(1, name)
       const background = new LateBackground()

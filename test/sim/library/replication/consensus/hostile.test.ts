@@ -31,13 +31,17 @@ function forge(prng: Prng, message: Uint8Array): Uint8Array {
 
 /** Each kind of replica has messages of its own. */
 const KINDS = [
-  { words: 'with safe delivery', receiver: ConsensusCore.prototype, deliveries: ['direct'] },
-  { words: 'that confirms by message', receiver: ConfirmedDelivery.prototype, deliveries: ['safe', 'agreed'] },
+  { words: 'that uses Totem safe delivery', receiver: ConsensusCore.prototype, deliveries: ['direct'] },
+  {
+    words: 'that uses explicit delivery confirmations',
+    receiver: ConfirmedDelivery.prototype,
+    deliveries: ['safe', 'agreed'],
+  },
 ] as const
 
 for (const { words, receiver, deliveries } of KINDS) {
-  describe(`a replica ${words} that receives forged messages`, () => {
-    it('does not throw', t => {
+  describe(`a replica ${words}`, () => {
+    it('does not throw when it receives forged messages', t => {
       const prng = new Prng(1, 'forged')
       const { deliver } = receiver
       let count = 0

@@ -8,7 +8,7 @@ import { JSON_VALUES } from '../../../../../src/library/core/validation/values.j
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 
 describe('a map value that is not valid JSON', { timeout: 120_000 }, () => {
-  for (const kind of ['an embedded node', 'a client of the server']) {
+  for (const kind of ['an embedded node', 'a client of the coordination server']) {
     it(`is skipped by the watches of ${kind}, and its key is named in read errors`, async t => {
       const nodes = await ClockedNodes.start(t)
       const cluster = kind === 'an embedded node' ? nodes.cluster(1) : await nodes.client(1)

@@ -38,7 +38,7 @@ describe('a queue worker', () => {
   })
 
   for (const isReachable of [true, false]) {
-    it(`stops ${isReachable ? 'once its aborted job is released' : 'even if a release hangs'}`, async t => {
+    it(`${isReachable ? 'finishes stopping once its aborted job is back in the queue' : 'finishes stopping even if the call that returns its aborted job hangs'}`, async t => {
       const queue = queueOn(2, `abort ${isReachable}`)
       const worker = queue.work(job => once(job.signal, 'abort'), { onError: () => {} })
       await queue.put('x')

@@ -52,7 +52,7 @@ describe('the expiry of client sessions', () => {
   })
 
   for (const state of ['active', 'readonly'] as const) {
-    it(`ends a short lease on time if it began after a long one, while the replica was ${state}`, async () => {
+    it(`ends a short lease on time if it began after a long one, while the replica was ${state === 'readonly' ? 'read-only' : state}`, async () => {
       const { replica, open, pass, expectExpiry } = setUp()
       open(1, 60_000)
       await pass(3000)

@@ -93,16 +93,16 @@ describe('a lock or job that is granted after the eviction of its previous holde
 
   for (const [level, since, time] of [
     [FEATURE_LEVEL, 9000, 'the eviction'],
-    [V0_2_LEVEL, 1000, 'the last request'],
+    [V0_2_LEVEL, 1000, 'the latest client request'],
   ] as const) {
-    it(`stamps a lock with the time of ${time} at feature level ${level}, and the next fencing token`, () => {
+    it(`records the time of ${time} as the lock's grant time in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, () => {
       const table = new LockTable(IGNORED)
       failOver(table, level, [acquireCommand({ ...request, kind: LockKind.LOCK, name: 'a', isShared: false })])
       const holder = table.find(OBSERVER, 1)!
       assert.deepEqual([holder.since, holder.fence], [since, 1001])
     })
 
-    it(`stamps a job with the time of ${time} at feature level ${level}`, () => {
+    it(`records the time of ${time} as the job's delivery time in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, () => {
       const table = new QueueTable(IGNORED)
       failOver(table, level, [putCommand('q', Uint8Array.of(1), 1000), takeCommand({ ...request, queue: 'q' })])
       assert.deepEqual(

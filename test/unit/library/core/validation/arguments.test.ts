@@ -178,7 +178,7 @@ describe('a library call with an invalid value', () => {
   ]
 
   for (const [name, ...calls] of mistakes) {
-    it(`is rejected with an error that states the actual and the expected value of \`${name}\``, async () => {
+    it(`is rejected with a TypeError that says what ${name.includes(' ') ? `${name}()` : `the argument "${name}"`} must be`, async () => {
       for (const call of calls) await refused(name, call)
     })
   }

@@ -11,14 +11,14 @@ describe('when replicas acknowledge disk writes directly to each other instead o
   for (const [name, play] of Object.entries(DIRECT_REPORT_HISTORIES)) it(name, () => void play(code))
 })
 
-describe('a replicated write whose direct disk acknowledgements all arrive', () => {
+describe('a replicated write, when no disk acknowledgement between the replicas is lost,', () => {
   const maps = MODES['direct-maps']
   const four = { ...maps, nodes: [1, 2, 3, 4], nonVoter: 4 }
   const cases: readonly (readonly [string, Mode, readonly string[]])[] = [
     ['in a healthy cluster', maps, []],
-    ['beside a member without a directory', { ...four, diskless: 4 }, []],
-    ['beside a frozen member', four, ['stall 4']],
-    ['beside a C daemon', { ...four, agreed: [4] }, []],
+    ['if one member has no state directory', { ...four, diskless: 4 }, []],
+    ['if one member is frozen', four, ['stall 4']],
+    ['if one node runs the C daemon', { ...four, agreed: [4] }, []],
     ['after a C daemon has left', { ...four, agreed: [4] }, ['kill 4']],
   ]
   for (const [name, mode, moves] of cases) {

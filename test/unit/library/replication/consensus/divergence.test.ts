@@ -13,8 +13,14 @@ const code = await loadCode()
 describe('when the logs of replicas have diverged,', () => {
   for (const [name, play] of Object.entries(DIVERGENCE_HISTORIES)) it(name, () => play(code))
 
-  for (const name of ['durable', 'maps', 'locks', 'c-daemon', 'quorum']) {
-    it(`the diverged replica halts and keeps its files (test configuration '${name}')`, () => {
+  for (const [name, words] of Object.entries({
+    durable: 'in a replica group with disks',
+    maps: 'in the map service',
+    locks: 'in the lock service',
+    'c-daemon': 'on nodes that run the C daemon',
+    quorum: 'in a service that takes its quorum from votequorum',
+  })) {
+    it(`the diverged replica halts and keeps its files ${words}`, () => {
       for (const commands of ['XY', 'XYZ', 'VWXYZ']) {
         for (const [odd, how] of [
           [1, undefined],

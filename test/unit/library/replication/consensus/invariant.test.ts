@@ -39,9 +39,9 @@ const VIOLATIONS: Record<string, (journal: Journal) => unknown> = {
   'the uncommitted entries do not end': journal => journal.replace(logOfOneEntry(2)),
 }
 
-describe('the journal of a replica stores nothing more after', () => {
+describe('the journal of a replica', () => {
   for (const [text, violate] of Object.entries(VIOLATIONS)) {
-    it(text, () => {
+    it(`reports the invariant violation "${text} ...", and then writes nothing more to disk`, () => {
       const errors: Error[] = []
       const output: Partial<ConsensusOutput> = { violated: error => errors.push(error) }
       const write = () => assert.fail('written')
@@ -57,7 +57,7 @@ describe('the journal of a replica stores nothing more after', () => {
 
 describe('a replica with a violated log invariant', () => {
   for (const { name, prototype } of [Journal, ReplicaDirectory]) {
-    it(`fails its calls when an entry is missing in its ${name}`, async t => {
+    it(`fails its calls when its ${name === 'Journal' ? 'journal' : 'disk storage'} detects a gap in the log entries`, async t => {
       const cluster = await createTestCluster({ nodes: 1 })
       t.after(() => cluster.close())
       const map = cluster.node(1).map('m')

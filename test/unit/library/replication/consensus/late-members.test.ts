@@ -71,7 +71,7 @@ describe('replicas that join their group one after the other', () => {
     [3, 2, 1],
     [2, 3, 1],
   ]) {
-    it(`discover each other without a timeout, in the join order ${order.join(' ')}`, () => {
+    it(`discover each other without a timeout, when the nodes join in the order ${order.join(', ')}`, () => {
       const group = new Group()
       for (const nodeId of order) group.join(nodeId)
       for (const { nodeId, core } of group.members) core.submit(new TextEncoder().encode(`${nodeId}`))

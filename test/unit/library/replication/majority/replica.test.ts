@@ -116,7 +116,7 @@ describe('a linearizable read', () => {
   })
 
   for (const source of ['reader', 'writer'] as const) {
-    it(`waits for an earlier command from the ${source} replica`, () => {
+    it(`waits for an earlier command from ${source === 'reader' ? 'the same' : 'another'} replica`, () => {
       const { ring, write, seen, read, ...cores } = durableRing()
       cores[source].submit(new Uint8Array(1), () => {}, assert.ifError)
       if (source === 'writer') ring.run()

@@ -50,7 +50,7 @@ const texts = (all: readonly Writer[]) => all.map(({ diary }) => diary.text)
 
 describe("a replica with quorum 'majority'", () => {
   for (const agreed of [[], [2], [1, 2, 3]]) {
-    it(`keeps acknowledged commands across a partition, with C daemons on ${agreed.length} nodes`, () =>
+    it(`keeps acknowledged commands across a partition, when the C daemon runs on ${agreed.length} of the nodes`, () =>
       keepsWhatWasAnswered(agreed))
   }
 
