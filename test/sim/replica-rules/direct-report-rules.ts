@@ -41,7 +41,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   ],
   [
     'an early disk acknowledgement commits an entry before all nodes have received it',
-    'acknowledgements that overtake their entry count only once all nodes have received it',
+    'an acknowledgement that arrives before its log entry counts only once all nodes have that entry',
     rewrite('record-is-not-safe-yet', '{ $it; this.#commitDirect() }'),
   ],
   [
@@ -67,7 +67,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   ],
   [
     "a point-to-point disk acknowledgement is counted as one of the view's ordered messages",
-    "a late direct acknowledgement is not confirmed as one of the view's ordered messages",
+    "a late direct acknowledgement is not counted among the view's totally ordered messages",
     skip('direct-report-has-no-place'),
   ],
   [
@@ -87,7 +87,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   ],
   [
     'point-to-point disk acknowledgements count only after every member has sent a checksum',
-    'a replica counts them even if a frozen peer has sent no log checksum',
+    'a replica counts the acknowledgements even if a frozen peer has sent no log checksum',
     rewrite('steady-needs-all-holders', '{ $it; if (!context.comparison.areAllComparing) return false }'),
   ],
   [
@@ -97,12 +97,12 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   ],
   [
     'a late disk acknowledgement causes a leader change although no write waits for it',
-    'a stalled disk causes a takeover only when a write waits for it',
+    'the peer of a replica with a stalled disk starts a new term only when a write waits for that disk',
     skip('committed-write-needs-no-takeover'),
   ],
   [
     'a failed disk is treated as merely slow, and causes no leader change',
-    'a failed disk causes a takeover even if no write is pending',
+    'the peer of a replica with a failed disk starts a new term even if no write is pending',
     set('withdrawn-report-allows-takeover', 'true'),
   ],
   [
@@ -117,7 +117,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   ],
   [
     'a log that commits in memory sends needless point-to-point disk acknowledgements',
-    'an in-memory commit sends only its command, plus one acknowledgement a second',
+    'a service that commits in memory sends only its commands, plus one acknowledgement a second',
     set('memory-commits-need-no-direct-report', '$1'),
   ],
   [
@@ -127,7 +127,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   ],
   [
     'a liveness check of the voters needlessly waits for the periodic disk acknowledgements',
-    'a probe of the voters requests their acknowledgements only once',
+    'a health check of the voters requests their acknowledgements only once',
     skip('probe-requests-reports'),
   ],
 ]

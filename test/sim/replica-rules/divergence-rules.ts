@@ -24,22 +24,22 @@ export const BROKEN_DIVERGENCE_RULES: readonly (readonly [words: string, history
   ],
   [
     'a minority with a diverged log keeps its term when the majority joins later',
-    'two equal logs outvote a third that belongs to the running term',
+    'two equal logs outvote a third, even if the third is in use in the current term',
     skip('late-conflict-restarts-election'),
   ],
   [
     'a replica forgets in a restart that its log has diverged',
-    'a replica that has halted keeps its log when the others can no longer compare it',
+    'the halted replica keeps its log even after the other replicas have restarted',
     skip('divergence-outlasts-restart'),
   ],
   [
     'a diverged log is overruled only if a majority of replicas can compare it with their own',
-    'a majority continues although only one of its replicas can compare the third',
+    'two of three replicas continue even if only one of them can compare its log with the diverged log',
     set('later-term-outvotes-diverged-log', '() => false'),
   ],
   [
     "a replica counts as in sync although its log differs from its peer's",
-    'a replica that commits by cluster quorum does not take over from a diverged peer',
+    'both replicas of a two-node service that uses votequorum wait, and neither continues alone',
     force('divergence-ends-sync', false),
   ],
   [

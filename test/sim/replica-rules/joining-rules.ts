@@ -27,27 +27,27 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
   },
   {
     words: 'a replica joins a view on the basis of a join request from before its message queue overflowed',
-    history: 'a replica that rejoins after a queue overflow enters no view from before the overflow',
+    history: 'a replica that rejoins after a queue overflow ignores membership views from before the overflow',
     change: skip('view-needs-hello-since-join'),
   },
   {
     words: 'a snapshot after a leader change rolls the state machine back',
-    history: 'a replica keeps a committed write even if the node that took over does not know of the commit',
+    history: 'a replica keeps a committed write even if the new leader does not know of the commit',
     change: force('takeover-keeps-applied-entries', false),
   },
   {
     words: 'an initial state on disk that was never used replaces a newer in-memory state',
-    history: 'an interrupted first start does not replace the state that the others have created since',
+    history: 'a replica whose first start was interrupted does not replace the state that others have created since',
     change: force('empty-directories-start-era', false),
   },
   {
     words: 'a replica votes for an old, unused state although its directory has since held a newer one',
-    history: 'an interrupted first start does not replace the state that the others have created since',
+    history: 'a replica whose first start was interrupted does not replace the state that others have created since',
     change: force('reused-directory-abstains', false),
   },
   {
     words: 'a replica that installs a snapshot overlooks replicas that the sender did not know of',
-    history: 'a new replica counts an up-to-date peer that the sender of its snapshot did not know of',
+    history: 'a new replica treats a peer as up to date even if the sender of its snapshot did not know that peer',
     change: force('matching-follower-is-holder', false),
   },
   {
@@ -57,12 +57,12 @@ export const BROKEN_JOINING_RULES: readonly JoiningRule[] = [
   },
   {
     words: 'a view change restarts election timeouts that have already expired',
-    history: 'a replica that has joined creates the state after one timeout for an absent voter',
+    history: 'the initial state is created after waiting only one timeout for an absent voter',
     change: rewrite('new-view-keeps-timeouts', 'return this.#ownTimeouts'),
   },
   {
     words: 'a node whose replica is still joining counts as absent',
-    history: 'a process that arrives during the new view of a replica does not block the first state',
+    history: 'a process that joins and then freezes does not block the creation of the initial state',
     change: force('arriving-member-is-not-absent', false),
   },
   {

@@ -25,7 +25,7 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
   ],
   [
     'a node counts as partitioned because its replica is excluded from the term',
-    'the locks stay in service while the other nodes restart in turn',
+    'the lock service stays available while the other nodes restart one by one',
     rewrite('exclusion-keeps-certainty', 'this.#continuousPeers.cameAlong(along)'),
   ],
   [
@@ -36,7 +36,7 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
   ['heartbeats do not reset the election timeout', IDLE, force('message-resets-election-timeout', false)],
   [
     'a minority of replicas can depose the leader',
-    'an in-memory term keeps committing if only a minority requests an election',
+    'a service that commits in memory keeps committing if only a minority requests an election',
     skip('replacement-needs-majority'),
   ],
   [
@@ -46,12 +46,12 @@ export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: Hi
   ],
   [
     'the election timeout never backs off',
-    'the election timeout doubles if each snapshot pauses its sender, and is reset later',
+    'the election timeout doubles if taking a snapshot keeps freezing its sender, and is reset later',
     skip('election-timeout-doubles'),
   ],
   [
     'a replica leaves its term before the others learn of the new election',
-    'a write that precedes the request for an election is kept',
+    'a write that is submitted before a replica requests an election is not lost',
     rewrite('holders-leave-term-together', 'this.#beginRound(next)'),
   ],
 ]

@@ -34,7 +34,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'the log with the most copies wins an election, rather than the latest',
-    shown: 'three of five nodes commit a command, all are partitioned, and the other two rejoin one of the three',
+    shown: 'a command commits on three of five nodes, and only one of those three later joins the other two',
     change: set(
       'best-log-wins',
       `statuses.filter(other => sameLog(other.report.point, status.report.point)).length >
@@ -104,7 +104,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'entries are appended to the log after a gap in the delivered messages',
-    shown: 'messages are delivered after a gap in the sequence',
+    shown: 'messages are delivered after a gap in the message sequence numbers',
     change: skip('stop-log-at-gap'),
   },
   {
@@ -184,7 +184,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a witness node votes although it lost its log in a restart',
-    shown: 'a restarted witness node meets a stale replica',
+    shown: 'a restarted witness node forms a ring with a stale replica',
     change: set(
       'restarted-replicas-abstain',
       'answers.filter(({ replica, report }) => report.remembers || !keepsState(replica))',
@@ -197,7 +197,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a newly joined replica accepts any term, even an invalid one, that starts at its own log position',
-    shown: 'a replica joins a running term and receives a second start message for it',
+    shown: 'a replica joins a running term and receives a duplicate start message for that term',
     change: force('late-follower-was-member', true),
   },
   {
@@ -207,7 +207,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a replica waits for a term that was never validly started',
-    shown: 'a replica joins a running term and receives a start message of another epoch',
+    shown: 'a replica joins a running term and receives a conflicting start message for that term',
     change: set('leave-void-term', 'known === undefined'),
   },
   {

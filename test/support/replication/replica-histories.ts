@@ -39,7 +39,7 @@ function openTwice(stage: ReplicaStage, era: number): ReplicaStage {
 }
 
 export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
-  'three of five nodes commit a command, all are partitioned, and the other two rejoin one of the three': () => {
+  'a command commits on three of five nodes, and only one of those three later joins the other two': () => {
     const stage = new ReplicaStage(5).submit(1, 'a').rings([1, 2, 3], [4, 5]).submit(1, 'b')
     assert.deepEqual(stage.shown, ['1 2 3: a b', '4 5: a, waits for voters 1 2 3'])
     stage.rings([1], [2], [3], [4], [5]).rings([3, 4, 5])
@@ -142,7 +142,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.equal(others, '2/2 3: a, waits for memory 1 2')
   },
 
-  'messages are delivered after a gap in the sequence': () => {
+  'messages are delivered after a gap in the message sequence numbers': () => {
     const stage = new ReplicaStage(3).submit(1, 'a')
     const { log } = stage.program(1).core.memory
     const { length } = log.point
@@ -259,20 +259,20 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.start(2).start(3).shown, ['1 2 3: a'])
   },
 
-  'a replica returns with exactly the log from which the current term started': () => {
+  'a replica rejoins with the log as it was at the start of the current term': () => {
     const stage = durable(3).submit(1, 'a').kill(3).rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2: a'])
     stage.start(3).submit(1, 'b')
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'a replica joins a running term and receives a second start message for it': () => {
+  'a replica joins a running term and receives a duplicate start message for that term': () => {
     // Node 3 has the earlier log, without 'b'.
     const stage = durable(3).submit(1, 'a').cutPower(3).kill(3)
     assert.deepEqual(openTwice(stage, 0).submit(1, 'c').shown, ['1 2 3: a b c'])
   },
 
-  'a replica joins a running term and receives a start message of another epoch': () => {
+  'a replica joins a running term and receives a conflicting start message for that term': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').kill(3)
     assert.deepEqual(openTwice(stage, 1).submit(1, 'c').shown, ['1 2 3: a b c'])
   },

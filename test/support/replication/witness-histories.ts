@@ -22,7 +22,7 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
   },
 
-  'a restarted witness node meets a stale replica': () => {
+  'a restarted witness node forms a ring with a stale replica': () => {
     const stage = withWitness(3).submit(1, 'a').rings([1, 3], [2]).submit(1, 'b').rings([1], [3]).restart(3)
     stage.rings([2, 3])
     assert.deepEqual(stage.shown, [

@@ -91,10 +91,12 @@ export const DIRECT_REPORT_HISTORIES = {
       .wait(3)
       .assertSent([]),
 
-  'an in-memory commit sends only its command, plus one acknowledgement a second': (code: ReplicaCode) =>
+  'a service that commits in memory sends only its commands, plus one acknowledgement a second': (code: ReplicaCode) =>
     new ReportScript(code, locks).run('write 1').assertSent(['COMMAND 1']).wait(3).assertSent(fromAll('STORED')),
 
-  'a replica whose disk lags sends an acknowledgement or a checksum, not both': (code: ReplicaCode) =>
+  'a replica whose disk lags periodically sends an acknowledgement or a log checksum, but not both': (
+    code: ReplicaCode,
+  ) =>
     new ReportScript(code, locks)
       .run('write 1')
       .run('pause disk 3', 'write 1')
@@ -112,7 +114,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('resume disk 2')
       .assertSent(['STORED 2']),
 
-  'a probe of the voters requests their acknowledgements only once': (code: ReplicaCode) =>
+  'a health check of the voters requests their acknowledgements only once': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('write 1')
       .forgetSent()
@@ -154,7 +156,9 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 3')
       .assertApplied(3, 'a b c '),
 
-  'a replica whose own acknowledgement went through the ring requests the others that way too': (code: ReplicaCode) =>
+  'a replica that acknowledged through the ring asks its peers to acknowledge through the ring too': (
+    code: ReplicaCode,
+  ) =>
     new ReportScript(code, maps)
       .run('write 1')
       .run('pause direct 3', 'pause disk 3', 'write 3')
@@ -170,7 +174,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('report timeout 1')
       .assertSent(['STORED_REQUEST 1']),
 
-  'a replica counts them even if a frozen peer has sent no log checksum': (code: ReplicaCode) =>
+  'a replica counts the acknowledgements even if a frozen peer has sent no log checksum': (code: ReplicaCode) =>
     new ReportScript(code, maps)
       .run('kill 3')
       .wait(2)
@@ -190,7 +194,9 @@ export const DIRECT_REPORT_HISTORIES = {
       .give(3, 'flush')
       .assertSent(['STORED_REQUEST 3', 'STORED 1', 'STORED 2']),
 
-  'a stalled disk causes a takeover only when a write waits for it': (code: ReplicaCode) =>
+  'the peer of a replica with a stalled disk starts a new term only when a write waits for that disk': (
+    code: ReplicaCode,
+  ) =>
     new ReportScript(code, twoNodes)
       .run('write 1')
       .forgetSent()
@@ -199,7 +205,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('pause disk 2', 'write 1')
       .assertSent(['OPEN 1'], /OPEN/),
 
-  'a failed disk causes a takeover even if no write is pending': (code: ReplicaCode) =>
+  'the peer of a replica with a failed disk starts a new term even if no write is pending': (code: ReplicaCode) =>
     new ReportScript(code, twoNodes)
       .run('write 1')
       .run('pause disk 2')
@@ -220,7 +226,9 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('resume direct 1')
       .assertApplied(1, 'a b c '),
 
-  'acknowledgements that overtake their entry count only once all nodes have received it': (code: ReplicaCode) =>
+  'an acknowledgement that arrives before its log entry counts only once all nodes have that entry': (
+    code: ReplicaCode,
+  ) =>
     new ReportScript(code, maps)
       .run('pause read 3', 'pause disk 3', 'write 1')
       .run('resume read 3')
@@ -276,7 +284,7 @@ export const DIRECT_REPORT_HISTORIES = {
   'acknowledgements fall back to the ring if a member runs the C daemon': (code: ReplicaCode) =>
     new ReportScript(code, { ...maps, agreed: [3] }).run('write 1').assertSent(fromAll('STORED'), /STORED/),
 
-  "a late direct acknowledgement is not confirmed as one of the view's ordered messages": (code: ReplicaCode) =>
+  "a late direct acknowledgement is not counted among the view's totally ordered messages": (code: ReplicaCode) =>
     new ReportScript(code, { ...maps, agreed: [3] })
       .run('kill 3')
       .run('ring 123 safe')

@@ -78,7 +78,7 @@ export const DIVERGENCE_HISTORIES = {
     cluster.start([1, 2, 3]).assertOutcomes('serves abcd', 'serves abcd', 'serves abcd')
   },
 
-  'two equal logs outvote a third that belongs to the running term': (code: ReplicaCode) => {
+  'two equal logs outvote a third, even if the third is in use in the current term': (code: ReplicaCode) => {
     const others = runOf(code, maps, 1, 'bcd')
     const cluster = new DivergedCluster([code], maps).write(2, 'VWXYZ').stop([1, 3])
     cluster.takeDisk(1, others).takeDisk(3, others).start([1, 3]).assertOutcomes('serves abcd', 'halted', 'serves abcd')
@@ -113,7 +113,7 @@ export const DIVERGENCE_HISTORIES = {
     cluster.forceRecovery(0).settle().assertOutcomes('serves aVWXYZ', 'serves aVWXYZ', 'serves aVWXYZ')
   },
 
-  'a replica that has halted keeps its log when the others can no longer compare it': (code: ReplicaCode) => {
+  'the halted replica keeps its log even after the other replicas have restarted': (code: ReplicaCode) => {
     const odd = runOf(code, locks, 2, 'XY')
     const cluster = new DivergedCluster([code], locks).write(1, 'bcd').stop([2]).takeDisk(2, odd).start([2])
     cluster.assertOutcomes('serves abcd', 'halted', 'serves abcd')
@@ -122,7 +122,9 @@ export const DIVERGENCE_HISTORIES = {
     assert.equal(cluster.storedStateOf(2), 'aXY')
   },
 
-  'a majority continues although only one of its replicas can compare the third': (code: ReplicaCode) => {
+  'two of three replicas continue even if only one of them can compare its log with the diverged log': (
+    code: ReplicaCode,
+  ) => {
     const odd = runOf(code, locks, 2, 'XY')
     const cluster = new DivergedCluster([code], locks).write(1, 'bcd').stop([2]).newRing()
     // Node 3 gets a snapshot, and later misses a write.
@@ -130,7 +132,7 @@ export const DIVERGENCE_HISTORIES = {
     cluster.move('start 2', 'start 3').newRing().assertOutcomes('serves abcde', 'halted', 'serves abcde')
   },
 
-  'a replica that commits by cluster quorum does not take over from a diverged peer': (code: ReplicaCode) => {
+  'both replicas of a two-node service that uses votequorum wait, and neither continues alone': (code: ReplicaCode) => {
     const cluster = new DivergedCluster([code], {
       ...locks,
       nodes: [1, 2],

@@ -40,7 +40,9 @@ export const JOINING_HISTORIES = {
       .run()
       .finish(),
 
-  'a replica that rejoins after a queue overflow enters no view from before the overflow': (code: ReplicaCode) =>
+  'a replica that rejoins after a queue overflow ignores membership views from before the overflow': (
+    code: ReplicaCode,
+  ) =>
     new Script([code], memory, 'running')
       .move('ring 12|3 safe')
       .until(/^1: VIEW/)
@@ -49,7 +51,7 @@ export const JOINING_HISTORIES = {
       .run('resume send 2')
       .finish(),
 
-  'a replica that rejoins after a queue overflow is not added to an outdated view': (code: ReplicaCode) =>
+  'a replica that rejoins after a queue overflow is not added to an outdated membership view': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       // Node 1 extends the view for node 3, but does not send that yet. Node 2 steps in, and node 3 starts a new view.
       .run('pause send 1', 'overflow 3')
@@ -60,16 +62,16 @@ export const JOINING_HISTORIES = {
       .until(/^1: VIEW.*extended/)
       .finish(),
 
-  'a replica keeps a committed write even if the node that took over does not know of the commit': (
-    code: ReplicaCode,
-  ) =>
+  'a replica keeps a committed write even if the new leader does not know of the commit': (code: ReplicaCode) =>
     new Script([code], MODES['two-node-locks'], 'running')
       .run('stall 1', 'write 2')
       .run('ring 1|2 lost', 'wake 1', 'pause disk 1')
       .run('merge')
       .finish(),
 
-  'an interrupted first start does not replace the state that the others have created since': (code: ReplicaCode) =>
+  'a replica whose first start was interrupted does not replace the state that others have created since': (
+    code: ReplicaCode,
+  ) =>
     new Script([code], MODES.maps, 'new')
       .move('start all')
       .until(/^1: OPEN/)
@@ -81,7 +83,9 @@ export const JOINING_HISTORIES = {
       .run('write 1')
       .assertServing(0),
 
-  'a new replica counts an up-to-date peer that the sender of its snapshot did not know of': (code: ReplicaCode) =>
+  'a new replica treats a peer as up to date even if the sender of its snapshot did not know that peer': (
+    code: ReplicaCode,
+  ) =>
     new Script([code], durable, 'restarted')
       .run('pause promise 1', 'pause promise 2', 'start 1', 'start 2')
       .run('resume promise 2')
@@ -102,10 +106,10 @@ export const JOINING_HISTORIES = {
       .forceRecovery(0)
       .assertServing(0),
 
-  'a replica that has joined creates the state after one timeout for an absent voter': (code: ReplicaCode) =>
+  'the initial state is created after waiting only one timeout for an absent voter': (code: ReplicaCode) =>
     new Script([code], memory, 'new').run('start 2').run('start 1').run('timeout 1').assertServing(0),
 
-  'a process that arrives during the new view of a replica does not block the first state': (code: ReplicaCode) =>
+  'a process that joins and then freezes does not block the creation of the initial state': (code: ReplicaCode) =>
     new Script([code], memory, 'new')
       .run('start 2')
       .run('start 1')

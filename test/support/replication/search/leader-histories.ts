@@ -51,14 +51,14 @@ export const LEADER_HISTORIES = {
       .run('start 1')
       .run('check majority'),
 
-  'the exit of another replica is still recorded, which releases its locks': (code: ReplicaCode) =>
+  'the exit of another replica is still recorded, so that its locks are released': (code: ReplicaCode) =>
     new Script([code], { ...locks, nodes: [1, 2, 3, 3] }, 'running')
       .run('stall 1', 'kill 3b')
       .wait(ELECTION_TIMEOUT_TICKS + 1)
       .until(/^2: OPEN/)
       .finish(),
 
-  'the locks stay in service while the other nodes restart in turn': (code: ReplicaCode) => {
+  'the lock service stays available while the other nodes restart one by one': (code: ReplicaCode) => {
     const script = new Script([code], locks, 'running').run('stall 1')
     for (const node of [3, 2]) {
       script
@@ -98,7 +98,7 @@ export const LEADER_HISTORIES = {
       .until(/^2: OPEN.*holders 2 3/)
       .finish(),
 
-  'a frozen leader causes no election while there is nothing to do': (code: ReplicaCode) =>
+  'a frozen leader causes no election while no command is pending': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       .run('stall 1', 'write 2')
       .wait(4 * ELECTION_TIMEOUT_TICKS)
@@ -113,7 +113,9 @@ export const LEADER_HISTORIES = {
       .wait(4 * ELECTION_TIMEOUT_TICKS)
       .assertUnsent(/STATUS/),
 
-  'the election timeout doubles if each snapshot pauses its sender, and is reset later': (code: ReplicaCode) => {
+  'the election timeout doubles if taking a snapshot keeps freezing its sender, and is reset later': (
+    code: ReplicaCode,
+  ) => {
     const script = new Script([code], memory, 'running').run('kill 3').move('start 3')
     const pause = () => script.until(/^1: MARKER/).run('stall 1')
     pause().wait(ELECTION_TIMEOUT_TICKS).move('wake 1')
@@ -128,7 +130,7 @@ export const LEADER_HISTORIES = {
       .assertServing(2)
   },
 
-  'an in-memory term keeps committing if only a minority requests an election': (code: ReplicaCode) =>
+  'a service that commits in memory keeps committing if only a minority requests an election': (code: ReplicaCode) =>
     new Script([code], locks, 'running')
       .run('stall 1', 'kill 3')
       .wait(4 * ELECTION_TIMEOUT_TICKS)
@@ -146,7 +148,7 @@ export const LEADER_HISTORIES = {
       .run('wake 1')
       .assertServing(1),
 
-  'a write that precedes the request for an election is kept': (code: ReplicaCode) => {
+  'a write that is submitted before a replica requests an election is not lost': (code: ReplicaCode) => {
     const script = new Script([code], memory, 'running')
       .run('kill 3')
       .move('start 3')

@@ -3,13 +3,13 @@ import { REPLICA_HISTORIES } from '../../../../support/replication/replica-histo
 import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
 
 const DELIVERIES = {
-  'safe delivery': 'direct',
-  'views on safe delivery': 'safe',
+  'Totem safe delivery': 'direct',
+  'group membership views built on Totem safe delivery': 'safe',
   'explicit delivery confirmations': 'agreed',
 } as const
 
 /** Agreed delivery does not report gaps. Messages after a gap are never committed. */
-const NEEDS_SAFE_DELIVERY = 'messages are delivered after a gap in the sequence'
+const NEEDS_SAFE_DELIVERY = 'messages are delivered after a gap in the message sequence numbers'
 
 for (const [words, delivery] of Object.entries(DELIVERIES)) {
   describe(`with ${words}, replicas lose no acknowledged command`, () => {
