@@ -9,7 +9,7 @@ export const ADDRESS_MUTATIONS: readonly TestedMutation[] = [
     'never moves to a secondary address': [
       ['a ring follows a secondary address', force('never-an-additional-address', false)],
     ],
-    'never moves to a floating address': [
+    'never moves to a floating IP that the availability': [
       ['a ring follows a managed floating address', skip('never-a-short-lived-address')],
     ],
   }),

@@ -49,17 +49,17 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'grows so that slow disks no longer': [['the timeout is fixed', set('report-timeout-adapts', '25')]],
   }),
   ...caughtIn('sim/library/replication/majority/steps', {
-    'closes its snapshot view, and leaves': [
+    'releases its snapshot, and leaves': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],
       ['a restart applies uncommitted entries', set('replay-only-committed', 'log.point.length')],
     ],
     'replaces a stored state without loading it': [
       ['a backlog is appended to the files of the old log', force('detached-log-is-not-written', true)],
     ],
-    'does not let a partial log count': [
+    'that is incomplete does not count': [
       ['a partial log votes for its node', skip('partial-log-beside-sibling-abstains')],
     ],
-    'keeps the whole backlog if the ring ends': [
+    'keeps all buffered commands across': [
       ['a partial log wins over witnesses', force('no-partial-log-beside-witness', false)],
     ],
     'is sent one more chunk for each chunk': [['a donor outruns the decoder', skip('donor-waits-for-decoder')]],
@@ -162,17 +162,17 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/library/coordination/state/grant-gate', {
-    'stay below the ceiling until it is raised': [
+    'stay below that bound until it is raised': [
       ['a token follows the clock past the ceiling', set('clamp-to-ceiling', '$1')],
     ],
     'are refused when the reserved range': [['tokens count up past the ceiling', skip('refuse-near-ceiling')]],
-    'ignore a ceiling that they had exceeded': [
+    'ignore a new bound that they have': [
       ['a ceiling below the tokens is confirmed', set('ceiling-is-above-tokens', '$1')],
     ],
-    'continue above the ceiling after a power': [
+    'continue above that bound after a power': [
       ['tokens continue from the last one on disk', rewrite('continue-above-ceiling', 'this.#locks.recover(0)')],
     ],
-    'continue above both the backup and the clock': [
+    'exceed both the tokens in a backup': [
       ['restored tokens ignore the clock', skip('restore-raises-tokens')],
       ['restored tokens ignore the ceiling of the backup', skip('restore-recovers-gate')],
       ['locks outlast a restore', skip('restore-drops-locks')],
@@ -201,7 +201,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'behaves like a sorted map, and its views': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
   ...caughtIn('integration/library/coordination/maps/large', {
-    'equivalent to single deletes': [
+    'give the same results as single deletes': [
       ['ephemeral entries are visible until they are freed', skip('departure-hides-entries')],
       ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],
       ['freeing a deleted entry drops the key of its successor', skip('new-key-frees-hidden-entry')],
@@ -219,44 +219,50 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a snapshot is always a resync', set('watch-replays-history', 'undefined')],
     ],
     'can resume on another replica after any': [['a resumed watch skips the history', skip('resume-replays-history')]],
-    'gets a resync if it falls behind': [
+    'that falls behind the change history': [
       ['a resumed watch continues after a gap', skip('gap-ends-resumed-watch')],
       ['a resync has no mark', set('gap-marks-differences', 'false')],
       ['a gap without differences is silent', skip('gap-marks-next-change')],
       ['a watch can resume in the middle of a resync', set('resync-ends-with-revision', 'toRevision')],
     ],
-    'gets a resync, and cannot resume': [['a watch resumes from any revision', skip('unknown-revision-is-a-gap')]],
-    'state is replaced by another with the same': [
+    'is resynchronised if a merge of partitions': [
+      ['a watch resumes from any revision', skip('unknown-revision-is-a-gap')],
+    ],
+    'state is replaced by a different': [
       ['equal revisions mean equal states', set('history-must-match-state', 'true')],
     ],
     'the restore of a backup': [['a restore keeps the history', skip('restore-drops-history')]],
-    'gets resyncs from snapshots before the feature': [
-      ['the history covers older writes', skip('history-begins-at-switch')],
-    ],
+    'is resynchronised from snapshots': [['the history covers older writes', skip('history-begins-at-switch')]],
     'a bounded number of changes': [
       ['the history has no bound', set('history-bound', 'Infinity')],
       ['dropped changes leave no trace', skip('history-floor-follows')],
     ],
-    'make room for data': [['the history passes the size limit', set('history-within-size-limit', 'Infinity')]],
+    'is trimmed to make room for new entries': [
+      ['the history passes the size limit', set('history-within-size-limit', 'Infinity')],
+    ],
   }),
   ...caughtIn('unit/library/coordination/maps/operations', {
-    'is preserved in a snapshot, and hides': [
+    'survives a snapshot, and makes commands': [
       ['a snapshot has no deadlines', set('deadline-in-snapshot', '0')],
       ['a condition sees an expired entry', set('commands-see-no-expired-entry', 'false')],
     ],
-    'is kept or replaced, together with the entry': [
+    'is kept or replaced by a later write': [
       ['an update drops the expiry', skip('write-keeps-expiry')],
       ['an update drops the owner', set('write-keeps-owner', 'false')],
     ],
-    'counts from the write if that predates': [['older entries get no deadline', skip('old-entries-get-deadlines')]],
-    'sets the expiry only once, and restarts': [
+    'is derived from the time of the write': [['older entries get no deadline', skip('old-entries-get-deadlines')]],
+    'sets the TTL only when it creates': [
       ['each increment restarts the TTL', set('increment-sets-expiry-once', 'false')],
     ],
-    'if all versions match': [['a transaction ignores its conditions', set('transaction-checks-versions', 'true')]],
-    'rejects newer commands, assigns no version': [
+    'applies all of its writes if every': [
+      ['a transaction ignores its conditions', set('transaction-checks-versions', 'true')],
+    ],
+    'rejects the commands of later releases': [
       ['new map commands apply at any level', skip('map-commands-begin-at-switch')],
     ],
-    'replica in sync, and grows by no more': [['older clients count versions themselves', set('legacy-versions', '0')]],
+    'stays in sync with the replica of an older': [
+      ['older clients count versions themselves', set('legacy-versions', '0')],
+    ],
   }),
   ...caughtIn('unit/library/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
@@ -264,7 +270,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
       ['downtime does not count', skip('downtime-counts')],
     ],
-    'hide an expired entry even before its timer': [
+    'hide an expired entry even before the expiry': [
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
@@ -321,7 +327,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('sim/library/coordination/state/steps', {
-    'does not change open snapshot views': [
+    'keeps a snapshot consistent while': [
       ['a view sees later fields', skip('view-saves-object')],
       ['a view sees later bytes', skip('view-saves-bytes')],
       ['a view sees later entries', skip('view-saves-link')],
@@ -333,10 +339,12 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'is the wall-clock time if the period': [
       ['the switch restarts retention times', skip('retention-from-before-the-switch')],
     ],
-    'is the time of the next command if it': [
+    'is taken from the next replicated': [
       ['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')],
     ],
-    'from a backup': [['open handles of a backup count the downtime', skip('restore-starts-retention-later')]],
+    'clock if the restore of a backup': [
+      ['open handles of a backup count the downtime', skip('restore-starts-retention-later')],
+    ],
   }),
   ...caughtIn('sim/library/coordination/full-volumes', {
     'is the lowest value that any node': [['concurrent writers pass the quota', skip('quota-at-apply')]],
@@ -363,7 +371,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('integration/library/coordination/stop-of-all', {
-    'issue higher fencing tokens although': [['the first grant does not wait', skip('first-grant-waits')]],
+    'issue higher fencing tokens even': [['the first grant does not wait', skip('first-grant-waits')]],
   }),
   ...caughtIn('integration/library/coordination/stores', {
     'a multi-lock request takes each name': [
@@ -379,7 +387,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/library/coordination/state/connections', {
     'fill up exactly to the size limit': [['there is no size limit', skip('size-limit')]],
-    'have no size limit at feature level': [
+    'have no size limit in the oldest': [
       ['the limit applies before all replicas have it', force('rules-begin-at-switch', true)],
       ['a state above the limit cannot shrink', set('full-state-may-shrink', '$2')],
     ],
@@ -403,7 +411,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a job is dropped after its last attempt', skip('keep-dead-letter')],
     ],
     'the application never saw': [['every grant is an attempt', set('unseen-grant-is-no-attempt', '$1')]],
-    'do not push a full state over its size': [
+    'do not make a full replicated state': [
       ['errors of jobs pass the size limit', set('job-errors-obey-size-limit', 'true')],
     ],
     'is remembered while the job exists': [
@@ -413,7 +421,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'ends at a fixed time on the replicated': [
       ['a renewed job keeps its deadline', skip('renewal-moves-job-deadline')],
     ],
-    'refuse newer commands, as an older': [
+    'refuse the commands of later releases': [
       ['job options apply before the switch', force('job-options-begin-at-switch', true)],
     ],
     'keeps a restored replica and an older': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
@@ -431,13 +439,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
   ...caughtIn('isolated/library/coordination/lifecycle/backup-snapshots', {
-    'are taken again if one service paused': [
-      ['a late marker is accepted', force('late-marker-repeats-backup', false)],
-    ],
-    'are taken again if another node has meanwhile': [
+    'are taken again if the services may': [['a late marker is accepted', force('late-marker-repeats-backup', false)]],
+    'are taken again if another node uses': [
       ['a first write during a backup is missed', force('unused-service-stays-unused', true)],
     ],
-    'replicas that would not pause': [
+    'are refused while a service has replicas': [
       ['older replicas take part in a backup', force('backup-needs-pausing-replicas', true)],
     ],
   }),
@@ -464,17 +470,17 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a late renewal confirms a grant', skip('late-renewal-is-repeated')],
       ['a grant needs no fresh lease', skip('grant-needs-fresh-lease')],
     ],
-    'has its signal aborted before the lock': [
+    'AbortSignal fired before the lock': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],
     'extends the lease from the time': [
       ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
     ],
-    'does not help form a majority for a state': [['an overflow forgets nothing', skip('overflow-forgets')]],
+    'does not form a majority with a stale': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'mistaken for the current time': [['a late reading counts', force('late-reading-is-repeated', true)]],
   }),
   ...caughtIn('unit/library/coordination/replica/time-keeper', {
-    'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
+    'does not shorten deadlines that an older': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'does not jump if another replica': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
   ...caughtIn('integration/library/availability/agent/guard/guard-cleanups', {
@@ -517,7 +523,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('isolated/library/availability/agent/processes/process-supervisor', {
-    'without its supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
+    'recorded identity, even when the supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
     'is stopped even if it has reset the inherited': [
       ['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')],
     ],
@@ -530,7 +536,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('isolated/library/availability/agent/addresses/address-lifetime', {
-    'ends before the takeover': [
+    'ends before another node takes over': [
       ["the kernel's delay is ignored", set('address-expires-before-takeover', 'endsWithinMs')],
     ],
     'is not refreshed': [['a late refresh reaches the kernel', skip('late-refresh-is-killed')]],
@@ -592,8 +598,8 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/library/coordination/replica/evictor', {
     'waits for an up-to-date member list': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'evicts no holder in a minority partition': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
-    'counts a lease from the last installed': [['a lease counts from before it', skip('lease-counts-from-restore')]],
-    'forgets a process exit when the log': [
+    'lease when a snapshot is installed': [['a lease counts from before it', skip('lease-counts-from-restore')]],
+    'is cancelled when the log shows that a process': [
       ['an earlier exit counts for a later absence', skip('return-forgets-exit')],
     ],
     'does not mistake a lost node for a process': [
@@ -607,18 +613,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
         rewrite('service-time-never-decreases', 'if ($1) return { micros: reading, timeOfDay, isRunning: true }'),
       ],
     ],
-    'ignores an estimate of the time once': [
+    'ignores an estimated time once a replica': [
       ['an estimate overrides a reply', set('estimate-only-without-reply', '$1')],
     ],
-    'is treated as unknown at a departure': [
+    'departure, which may come long after the latest': [
       ['a departure has the time of the last command', skip('departure-has-no-time')],
     ],
-    'is not evicted after its return by a command': [
-      ['an absence outlasts the return', set('return-ends-absence', 'undefined')],
-    ],
+    'that has returned is not evicted': [['an absence outlasts the return', set('return-ends-absence', 'undefined')]],
   }),
   ...caughtIn('unit/engine/node/exited-nodes', {
-    'counts as exited only if it announced': [['a silent node counts as exited', force('exit-needs-proof', true)]],
+    'is recorded as cleanly exited only if it': [['a silent node counts as exited', force('exit-needs-proof', true)]],
   }),
   ...caughtIn('integration/library/backup/cluster', {
     'issues ids above those of a backup': [['the cluster id is the local time', set('restore-floor', 'clock()')]],

@@ -5,9 +5,13 @@ import { force, rewrite, set, skip } from './edits.js'
 
 export const JOB_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/library/coordination/queues/retries', {
-    'when its holder postpones it': [['a postponed job uses an attempt', set('attempt-returns-on-evidence', '$1')]],
-    'is retried with backoff from the second': [['a lost job never backs off', force('repeated-loss-backs-off', true)]],
-    'follows the rules and snapshot format': [
+    'uses up no attempt when its worker': [
+      ['a postponed job uses an attempt', set('attempt-returns-on-evidence', '$1')],
+    ],
+    'is retried with a backoff of up to maxBackoffMs': [
+      ['a lost job never backs off', force('repeated-loss-backs-off', true)],
+    ],
+    'keeps the behaviour and snapshot': [
       ['losses count before the switch', skip('losses-begin-at-switch')],
       ['a job is postponed before the switch', force('postponing-begins-at-switch', true)],
     ],

@@ -23,22 +23,22 @@ export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('sim/engine/kn
     ['a small difference swaps two lossy links', force('swap-needs-more-loss', false)],
     ['a few lost pings prove silence', force('loss-explains-silence', false)],
   ],
-  'is avoided within 70 ms of a ping': [
+  'is avoided within 70 ms of an unanswered': [
     ['a silent link keeps its traffic', skip('avoid-silent-link')],
     ['one outage makes a link lossy', force('outage-is-not-loss', true)],
   ],
   'is still used if the other link goes': [['an avoided link is never used', set('avoided-link-is-last-resort', '[]')]],
-  'is not avoided when the loss comes': [
+  'stays in use when its packet loss': [
     ['a full queue makes a link lossy', force('queueing-explains-loss', false)],
     ['a full queue makes a link silent', skip('queueing-explains-silence')],
     ['a repeated token overtakes bulk data', force('repeat-uses-all-links', true)],
   ],
-  'is avoided only once when the loss': [['congestion is forgotten', skip('congestion-is-remembered')]],
+  'is taken out of use only once when its packet': [['congestion is forgotten', skip('congestion-is-remembered')]],
   'is reconnected only after a delay': [
     ['an earlier release in a crash loop gets early pings', force('older-crash-loop-waits', false)],
     ['a node in a crash loop is not asked to wait', force('ask-crash-loop-to-wait', false)],
   ],
-  'is reconnected at once if all nodes': [
+  'is reconnected at once if no node': [
     ['a clean restart waits', force('clean-stop-is-no-failure', false)],
     ['a node that the majority needs waits', force('needed-peer-does-not-wait', true)],
   ],

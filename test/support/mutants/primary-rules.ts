@@ -72,22 +72,22 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'had left behind': [['a continued history wins', force('continued-history-ranks-last', true)]],
   }),
   ...caughtIn('unit/library/replication/primary/ranking', {
-    'treats a primary stored by release': [['an upgraded cluster counts as new', set('older-release-is-older', '0')]],
-    'prefers a forced recovery to the history': [
+    'treats a component recorded by release': [
+      ['an upgraded cluster counts as new', set('older-release-is-older', '0')],
+    ],
+    'prefers a forcibly recovered component': [
       ['a forced recovery beats an older cluster', set('older-history-wins', '0')],
     ],
     'prefers a cluster restored from a backup': [
       ['an old node blocks a restored cluster', set('restored-history-wins', '0')],
     ],
-    'prefers a primary that has continued': [
+    'prefers a component that kept running': [
       ['an interrupted move defeats its ancestor', set('unformed-descendant-ranks-last', 'false')],
     ],
-    'remembers a defeat that only the losing': [
+    'keeps the outcome of an earlier ranking': [
       ['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')],
     ],
-    'uses the rule of release 0.3.0 while': [
-      ['the releases rank differently', set('older-release-ranks-alike', 'true')],
-    ],
+    'falls back to the rule of release': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
   }),
   ...caughtIn('integration/library/coordination/replica/disk/primary-file', {
     'another daemon': [['a daemon takes the folder of another', set('neighbour-keeps-its-folder', 'false')]],
@@ -100,8 +100,6 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/library/replication/primary/decision', {
     'does not count': [['a former member counts', set('abandoned-history-does-not-count', '[]')]],
-    'ignores a history of earlier primaries': [
-      ['an abandoned history wins', force('abandoned-history-ranks-last', true)],
-    ],
+    'ignores a record of earlier primary': [['an abandoned history wins', force('abandoned-history-ranks-last', true)]],
   }),
 ]

@@ -35,7 +35,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['an old quorum decision counts', force('renewal-needs-current-decision', true)],
       ['a replica renews out of sync', skip('renewal-needs-sync')],
     ],
-    'counts from': [['a merge expires a lease', skip('blocked-follower-assumes-renewals')]],
+    'runs from the departure of its holder': [['a merge expires a lease', skip('blocked-follower-assumes-renewals')]],
   }),
   ...caughtIn('isolated/library/availability/agent/leases/lease', {
     'stays expired': [['a late renewal counts', skip('expired-lease-stays-expired')]],
@@ -53,13 +53,13 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('unit/library/coordination/replica/lease-marker', {
-    'is removed as slow only once the feature': [
+    'keeps its lock, whether or not the cluster': [
       ['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)],
     ],
   }),
   ...caughtIn('unit/engine/node/services-majority', {
     'counts only voters': [['every node counts', set('majority-counts-running-voters', 'nodeIds')]],
-    'passes only if quorum stops the removed': [
+    'only if quorum prevents a removed': [
       ['a pause splits the services', force('removed-follower-cannot-take-over', true)],
     ],
   }),

@@ -12,8 +12,8 @@ export const RETIRED_HOST_MUTATIONS: readonly TestedMutation[] = [
     'a node that can reach two disjoint': [['it accepts neither claim', set('third-node-chooses-outsider', 'false')]],
   }),
   ...caughtIn('unit/library/membership/disks', {
-    'is not superseded by the report of a node': [['an older log counts', set('stale-log-supersedes-no-disk', 'true')]],
-    'is not superseded while the node': [['a new disk is refused', skip('new-disk-is-not-superseded')]],
+    'is not replaced by an outdated report': [['an older log counts', set('stale-log-supersedes-no-disk', 'true')]],
+    'is not treated as outdated while': [['a new disk is refused', skip('new-disk-is-not-superseded')]],
     'is not compared with the disks of an unrelated': [
       ['a restored node is refused', skip('other-state-supersedes-no-disk')],
     ],

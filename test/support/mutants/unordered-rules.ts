@@ -18,7 +18,7 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
         rewrite('barrier-follows-held-events', 'this.#listener.deliver(this.#nodeId, pid, barrier, 0, barrier.length)'),
       ],
     ],
-    'is returned as uncertain if the membership': [
+    'is returned to its sender with an unknown': [
       ['a barrier survives its ring', skip('barrier-returns-at-ring-end')],
       ['an abandoned round completes a read', moveAfter('uncertain-before-barriers', 'abandoned-barrier-is-uncertain')],
     ],
@@ -31,7 +31,7 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
     'is discarded when its sender leaves': [
       ['a barrier returns to another group', force('barrier-ends-with-membership', true)],
     ],
-    'falls back to an ordered receipt if the fast': [
+    'falls back to total ordering if the fast': [
       ['older replicas get a direct receipt', set('ordered-receipt-is-plain', 'this.#order(buf, off, len, answered)')],
     ],
     'waits until the log records before it': [
@@ -46,9 +46,7 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
     ],
     'is not a member': [['a non-member sends receipts', set('direct-receipt-of-member', '$1')]],
     'is dropped while too many events': [['direct receipts fill the memory', skip('held-direct-receipts-are-bounded')]],
-    'is the only kind of message that is accepted': [
-      ['a command bypasses the order', set('only-receipts-are-direct', '$1')],
-    ],
+    'is the only kind of service message': [['a command bypasses the order', set('only-receipts-are-direct', '$1')]],
   }),
   ...caughtIn('unit/library/daemon-ipc/ipc-member', {
     'an older daemon refuses': [['an older daemon gets direct receipts', force('direct-receipts-need-daemon', true)]],

@@ -164,7 +164,7 @@ describe('a knet link that stops answering pings', () => {
     return net
   }
 
-  it('is avoided within 70 ms of a ping, and used again soon after a short outage', () => {
+  it('is avoided within 70 ms of an unanswered ping, and is used again soon after a short outage', () => {
     const net = cut()
     assert.deepEqual(linksUsed(net), [1])
     net.run(200)
@@ -198,13 +198,13 @@ describe('a knet link with bulk traffic', () => {
     }
   }
 
-  it('is not avoided when the loss comes from an overflowing deep queue', () => {
+  it('stays in use when its packet loss comes from the overflow of a large network queue', () => {
     const net = connected(2)
     flood(net, 8000, 0.2, 300)
     assert.deepEqual(logged(net, 'avoided'), [])
   })
 
-  it('is avoided only once when the loss comes from an overflowing shallow queue', () => {
+  it('is taken out of use only once when its packet loss comes from the overflow of a small network queue', () => {
     const net = connected(2)
     flood(net, 20_000, 0.2, 0)
     assert.deepEqual(
@@ -270,7 +270,7 @@ describe('a knet peer in a crash loop', () => {
     })
   }
 
-  it('is reconnected at once if all nodes run this release, it stopped cleanly, or the majority needs it', () => {
+  it('is reconnected at once if no node runs an older release, if it stopped cleanly, or if a majority depends on it', () => {
     const leave = (net: KnetNet) => {
       net.multicast(2, TOKEN)
       net.run(1)

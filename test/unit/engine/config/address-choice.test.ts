@@ -52,7 +52,7 @@ describe('the local address that a running ring binds to', () => {
     assert.deepEqual(history([[at(2)], floating]), ['2', 'label,interface'])
   })
 
-  it('never moves to a floating address of the availability manager, even in maintenance mode', () => {
+  it('never moves to a floating IP that the availability manager controls, even in maintenance mode', () => {
     const longest = nextLifetime({ until: 1e9, expiresBy: 2e9 }, 0, 0)
     assert.equal(longest, FLOATING_LIFETIME_MAX_SECONDS)
     assert.deepEqual(history([[lease(2)], [managed(100)]]), ['2', 'short-lived'])

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { ExitedNodes } from '../../../../src/engine/node/exited-nodes.js'
 
 describe('a node that has left the ring', () => {
-  it('counts as exited only if it announced its leave, and only until it rejoins', () => {
+  it('is recorded as cleanly exited only if it announced its leave, and only until it rejoins', () => {
     const exited = new ExitedNodes()
     const formed = { kind: 'membershipFormed', ring: { nodeId: 1, seq: 4 } } as const
     exited.take({ ...formed, joined: [], left: [2, 3], unannounced: [3] })

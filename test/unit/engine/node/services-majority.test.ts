@@ -38,7 +38,7 @@ describe('the check that the remaining nodes have a majority of the coordination
     assert.equal(majority.remainsWith([1, 3]), false)
   })
 
-  it('with "shared_state: follow" passes only if quorum stops the removed node from taking over', () => {
+  it('passes under "shared_state: follow" only if quorum prevents a removed node from taking over', () => {
     const follow = { shared_state: 'follow', provider: 'corosync_votequorum' }
     assert.equal(majorityOf([1, 2, 3], follow).remainsWith([1, 2]), true)
     assert.equal(majorityOf([1, 2, 3], follow).remainsWith([1, 2, 4]), false)

@@ -131,7 +131,7 @@ describe('a read barrier that bypasses token ordering (fast path)', () => {
     assert.deepEqual(world.one.look(), ['2:20 says write', '1:10 barrier 1'])
   })
 
-  it('is returned as uncertain if the membership changes before it completes', () => {
+  it('is returned to its sender with an unknown outcome if the membership changes before it completes', () => {
     const world = new World()
     world.one.mcast(barrier(1))
     world.ring = world.cluster.form([1])
@@ -205,7 +205,7 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
     })
   }
 
-  it('falls back to an ordered receipt if the fast path is off', () => {
+  it('falls back to total ordering if the fast path is disabled', () => {
     const world = new World()
     world.setFastPath(false)
     const bytes = direct(5)
@@ -290,7 +290,7 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
     ])
   })
 
-  it('is the only kind of message that is accepted on that path', () => {
+  it('is the only kind of service message that nodes accept without ordering', () => {
     const world = new World()
     const { layer, cpg } = world.nodes[0]!
     const others = [record(1), message(41, 1), direct(1, DIRECT_RECEIPT_BYTES_MAX + 1), Buffer.from('RM')]

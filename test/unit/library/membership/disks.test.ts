@@ -25,11 +25,11 @@ describe('the disk identity of a node', () => {
     assert.equal(isSuperseded(3, old, undefined), false)
   })
 
-  it('is not superseded by the report of a node that missed the replacement', () => {
+  it('is not replaced by an outdated report from a node that missed the disk replacement', () => {
     assert.equal(isSuperseded(3, report(NEW, NEW, 9), report(PEER, OLD, 5)), false)
   })
 
-  it('is not superseded while the node waits to become a voter', () => {
+  it('is not treated as outdated while the node waits to become a voter', () => {
     assert.equal(isSuperseded(3, report(NEW, OLD, 5), report(PEER, OLD, 7)), false)
   })
 

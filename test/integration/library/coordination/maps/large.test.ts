@@ -26,7 +26,7 @@ async function changesOf(watch: MapTracking<unknown>): Promise<readonly EntryCha
 }
 
 describe('bulk deletes of map entries', () => {
-  it('are equivalent to single deletes at every stage of the background work', async () => {
+  it('give the same results as single deletes, even while they are still running in the background', async () => {
     let state = 1
     const random = (bound: number): number => {
       state = (state * 48_271) % 2_147_483_647

@@ -86,7 +86,7 @@ describe("a lock that is granted while the heartbeat that confirms the client's 
 })
 
 describe('a lock holder whose renewal is committed late', () => {
-  it('has its signal aborted before the lock is granted to the next holder', () => {
+  it("has the lock's AbortSignal fired before the lock is granted to the next holder", () => {
     const fixture = new Fixture('locks')
     const [a, b] = fixture.hosts
     const { ring } = fixture.stage.deployment
@@ -127,7 +127,7 @@ describe('a lease heartbeat that is committed late', () => {
 })
 
 describe('a replica that has missed writes because its event queue overflowed', () => {
-  it('does not help form a majority for a state that lacks those writes', () => {
+  it('does not form a majority with a stale replica that also lacks those writes', () => {
     const fixture = new Fixture('maps')
     const [a, b, c] = fixture.hosts
     const { deployment } = fixture.stage

@@ -42,7 +42,7 @@ describe('the snapshots of the coordination services for a backup', () => {
     assert.equal(queues.algorithm.markers, 0)
   })
 
-  it('are taken again if another node has meanwhile begun to use an unused service', async () => {
+  it('are taken again if another node uses a service for the first time during the backup', async () => {
     const [maps, queues] = [fakeReplica(5), fakeReplica(0)]
     queues.sync = async () => {
       if (maps.algorithm.markers > 0) queues.algorithm.index = 1
@@ -50,7 +50,7 @@ describe('the snapshots of the coordination services for a backup', () => {
     assert.deepEqual(await statesOf({ maps, queues }), [5, 1])
   })
 
-  it('are taken again if one service paused only after the pause of the others may have ended', async t => {
+  it('are taken again if the services may not all have been paused at the same moment', async t => {
     let now = 0
     t.mock.method(performance, 'now', () => now)
     const [maps, queues] = [fakeReplica(5), fakeReplica(5)]
@@ -70,7 +70,7 @@ describe('the snapshots of the coordination services for a backup', () => {
     assert.equal(maps.algorithm.markers, 2)
   })
 
-  it('are refused while a service has older replicas that would not pause', async () => {
+  it('are refused while a service has replicas of an older release, which cannot pause writes', async () => {
     const maps = fakeReplica(5)
     await assert.rejects(statesOf({ maps, queues: fakeReplica(5, 1) }), /the service 'queues' is not upgraded yet/)
     assert.equal(maps.algorithm.markers, 0)

@@ -225,7 +225,7 @@ describe('the dead letters of a job queue', () => {
     assert.deepEqual([queueNames(queue.table), queue.table.stored.bytes], [[], 0])
   })
 
-  it('do not push a full state over its size limit', () => {
+  it('do not make a full replicated state exceed its size limit', () => {
     const queue = new Timed()
     queue.put(1)
     queue.take()
@@ -306,7 +306,7 @@ describe('the TTL of a job that a worker has taken', () => {
 })
 
 describe('job queues in a cluster of the oldest release (feature level 1)', () => {
-  it('refuse newer commands, as an older replica does', () => {
+  it('refuse the commands of later releases, as a replica of that old release does', () => {
     assert.throws(() => tableAt(1).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
   })
 
@@ -329,7 +329,7 @@ describe('a queue job in a cluster of release 0.3.0 or later (feature level 6)',
     return queue
   }
 
-  it('uses no attempt when its holder postpones it, unless the holder has already lost it', () => {
+  it('uses up no attempt when its worker postpones it, unless the worker has already lost the job', () => {
     const queue = withJob({ maxAttempts: 2 })
     queue.backoffs('failed', 1)
     queue.take()
@@ -343,7 +343,7 @@ describe('a queue job in a cluster of release 0.3.0 or later (feature level 6)',
     assert.match(`${queue.dead}`, /^1 after 2: the worker exited/)
   })
 
-  it('is retried with backoff from the second loss of its worker on, up to maxBackoffMs', () => {
+  it('is retried with a backoff of up to maxBackoffMs once it has lost its worker twice', () => {
     assert.deepEqual(withJob({}).backoffs('abandoned', 4), [0, 1000, 2000, 4000])
     assert.deepEqual(withJob({ backoffMs: 0, maxBackoffMs: 1500 }).backoffs('abandoned', 3), [0, 1000, 1500])
     assert.equal(withJob({}).backoffs('abandoned', 20).at(-1), 3_600_000)
@@ -363,7 +363,7 @@ describe('a queue job in a cluster of release 0.3.0 or later (feature level 6)',
     assert.equal(queue.take(), 2)
   })
 
-  it('follows the rules and snapshot format of 0.2.0 until the upgrade to that level', () => {
+  it('keeps the behaviour and snapshot format of release 0.2.0 until the cluster has been upgraded', () => {
     const queue = withJob({}, 5)
     assert.deepEqual(queue.backoffs('abandoned', 3), [0, 0, 0])
     // Without a snapshot in between, which has no room for losses.

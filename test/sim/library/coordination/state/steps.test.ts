@@ -63,7 +63,7 @@ for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
   }
 
   describe(`the replicated state machine of ${name.replace('sa ', 'SA Forum ')}`, () => {
-    it('does not change open snapshot views, and does not depend on the timing of background work', () => {
+    it('keeps a snapshot consistent while commands continue, whenever its background work runs', () => {
       const random = new Prng(1, name)
       const background = new LateBackground()
       const [late, prompt] = [create(background), create()]

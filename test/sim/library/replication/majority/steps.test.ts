@@ -274,7 +274,7 @@ describe('a state transfer', () => {
     assert.equal(chunksInFlight(), 4)
   })
 
-  it("closes its snapshot view, and leaves the receiver's old state intact, when it is aborted", async () => {
+  it("releases its snapshot, and leaves the receiver's old state intact, when it is aborted", async () => {
     const [ring, donor, two, stale] = await staleReplica()
     await ring.write(two, 10)
     assert.equal(donor.machine.openViews, 1)
@@ -298,7 +298,7 @@ describe('a state transfer', () => {
     assert.equal(restarted.machine.count, 40)
   })
 
-  it('does not let a partial log count in an election if its node has committed more', async () => {
+  it('that is incomplete does not count in an election if another replica on that node has committed more', async () => {
     const [ring, one, two, three] = await cluster(false)
     const sibling = await ring.create(2)
     ring.form(one, two, sibling)
@@ -309,7 +309,7 @@ describe('a state transfer', () => {
     await ring.until(() => three.replica.blockingReason?.kind === 'memory')
   })
 
-  it('catches up in steps when the third voter is a witness, and keeps the whole backlog if the ring ends', async () => {
+  it('keeps all buffered commands across a ring change if the third voter is only a witness', async () => {
     const [ring, one, , witness] = await cluster(false, Object.assign(new Ring(), { witnessNode: 3 }))
     const empty = await ring.create(2)
     ring.form(one, empty, witness)

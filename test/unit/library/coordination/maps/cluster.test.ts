@@ -36,7 +36,7 @@ describe('replicated maps on three nodes', () => {
     assert.ok(replica.driver!.algorithm.index - before <= 5)
   })
 
-  it('hide an expired entry even before its timer has deleted it', async t => {
+  it('hide an expired entry even before the expiry timer has deleted it', async t => {
     for (const node of cluster.nodes) t.mock.method(mapsOf(node).replica, 'submitIfOpen', async () => {})
     const map = mapOn(2, 'short')
     const reads: (() => Promise<unknown>)[] = [

@@ -22,7 +22,7 @@ function randomBelow(): (bound: number) => number {
 }
 
 describe('the expiry time of a map entry', () => {
-  it('is preserved in a snapshot, and hides the entry from commands once it has passed', () => {
+  it('survives a snapshot, and makes commands treat the entry as absent once it has passed', () => {
     const first = new TimedMaps()
     const { version } = first.set('a', 1, { ttlMs: 100 })
     first.set('b', 1, { ttlMs: 100 })
@@ -38,7 +38,7 @@ describe('the expiry time of a map entry', () => {
     assert.deepEqual(maps.content, {})
   })
 
-  it("is kept or replaced, together with the entry's owner, as each write specifies", () => {
+  it('is kept or replaced by a later write, depending on the options of that write', () => {
     const maps = new TimedMaps()
     const lifetime = () => [maps.entry('a').expiresAt, maps.entry('a').isEphemeral, maps.entry('a').owner.nodeId]
     maps.set('a', 1, { ttlMs: 100, isEphemeral: true })
@@ -51,7 +51,7 @@ describe('the expiry time of a map entry', () => {
     assert.deepEqual(lifetime(), [0, false, 3])
   })
 
-  it('counts from the write if that predates the feature level upgrade, or from now if its clock was ahead', () => {
+  it('is derived from the time of the write for entries written before a cluster upgrade', () => {
     const old = new TimedMaps(1)
     old.set('a', 1, { ttlMs: 100 })
     old.set('b', 1, { ttlMs: 100, clock: 2 * MAPS_START })
@@ -71,7 +71,7 @@ describe('the expiry time of a map entry', () => {
 })
 
 describe('a map increment', () => {
-  it('sets the expiry only once, and restarts the count after the entry expires', () => {
+  it('sets the TTL only when it creates the entry, and counts from zero again after the entry expires', () => {
     const maps = new TimedMaps()
     const counts = [0, 60, 39, 1, 99].map(ms => {
       maps.pass(ms)
@@ -98,7 +98,7 @@ describe('a map increment', () => {
 })
 
 describe('a map transaction', () => {
-  it('writes everything if all versions match, and otherwise nothing', () => {
+  it('applies all of its writes if every entry has the expected version, and otherwise none', () => {
     const maps = new TimedMaps()
     const { version } = maps.set('a', 1)
     const writes = [writeOf('a', undefined), writeOf('b', 1), writeOf('c', undefined)]
@@ -115,7 +115,7 @@ describe('a map transaction', () => {
 })
 
 describe('the map state machine in a cluster of the oldest release (feature level 1)', () => {
-  it('rejects newer commands, assigns no version to deletes, and writes the first snapshot format', () => {
+  it('rejects the commands of later releases, and writes the oldest snapshot format', () => {
     const maps = new TimedMaps(1)
     assert.throws(() => maps.increment('a'), /unknown command: 5/)
     assert.throws(() => maps.transact({}, []), /unknown command: 4/)
@@ -129,7 +129,7 @@ describe('the map state machine in a cluster of the oldest release (feature leve
 })
 
 describe('the map state machine under random commands', () => {
-  it("keeps an older client's replica in sync, and grows by no more than each command predicts", () => {
+  it('stays in sync with the replica of an older client, and never grows by more than the estimated size', () => {
     const random = randomBelow()
     const [maps, old] = [new TimedMaps(), new TimedMaps(1)]
     const keyOf = () => 'abcd'[random(4)]!

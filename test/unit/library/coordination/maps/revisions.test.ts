@@ -78,7 +78,7 @@ describe('a map watch', () => {
     assert.equal(textOf(await changesOf(other.watch(watch.revision, 'c'))), 'c:>1 c:1>')
   })
 
-  it('gets a resync if it falls behind the change history, or fails if it was opened at a revision', async () => {
+  it('that falls behind the change history is resynchronised, or fails if it asked for a start revision', async () => {
     const [maps, behind] = [new TimedMaps(4, 2), new TimedMaps(4, 2)]
     const { version } = maps.set('gone', 1)
     behind.copyFrom(maps)
@@ -131,7 +131,7 @@ describe('a map watch', () => {
     assert.equal(copy.watch(copy.watch().revision).entries.size, 1)
   })
 
-  it('gets a resync, and cannot resume, if a merge discards changes that it has seen', async () => {
+  it('is resynchronised if a merge of partitions discards changes that it has seen', async () => {
     const [loser, winner] = [new TimedMaps(), new TimedMaps()]
     winner.set('common', 1)
     loser.copyFrom(winner).pass(1)
@@ -146,7 +146,7 @@ describe('a map watch', () => {
     }
   })
 
-  it("gets a resync if its replica's state is replaced by another with the same revision", async () => {
+  it("is resynchronised if its replica's state is replaced by a different state with the same revision", async () => {
     const [loser, winner] = [new TimedMaps(), new TimedMaps()]
     assert.equal(loser.set('a', 1).version, winner.set('a', 2).version)
     const plain = loser.watch()
@@ -162,7 +162,7 @@ describe('a map watch', () => {
     assert.throws(() => new TimedMaps().copyFrom(maps).watch(version), RevisionUnavailableError)
   })
 
-  it('gets resyncs from snapshots before the feature level upgrade, and revisions after it', async () => {
+  it('is resynchronised from snapshots in an older cluster, and gets revisions once the cluster is upgraded', async () => {
     const [maps, behind] = [new TimedMaps(1), new TimedMaps(1)]
     const watch = behind.watch()
     for (const each of [maps, behind]) each.set('a', 1)
@@ -221,7 +221,7 @@ describe('the history of map changes, from which watches resume,', () => {
     assert.deepEqual([maps.table.changesAfter('m', 0), maps.table.changesAfter('m', version)?.length], [undefined, 2])
   })
 
-  it('is trimmed to make room for data at the size limit', () => {
+  it('is trimmed to make room for new entries when the state reaches its size limit', () => {
     const maps = new TimedMaps()
     maps.set('a', 1)
     maps.table.stored.bytes = STATE_BYTES_MAX

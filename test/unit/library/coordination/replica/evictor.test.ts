@@ -87,7 +87,7 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 0)
   })
 
-  it('counts a lease from the last installed snapshot, which may hide recent requests of the holder', async () => {
+  it("restarts a holder's lease when a snapshot is installed, because the snapshot may hide recent requests", async () => {
     const { state, clock, deliver, settle } = await start()
     deliver(ring(1, 3))
     clock.ms = 60_000
@@ -100,7 +100,7 @@ describe('the eviction of departed lock holders', () => {
     assert.equal(await settle(), 1)
   })
 
-  it('forgets a process exit when the log shows the same process id joining again', async () => {
+  it('is cancelled when the log shows that a process with the same id has joined again', async () => {
     const { state, deliver, settle } = await start()
     deliver(JOINED, left('procdown'), ring(1, 3))
     // The next process held a lock on a ring without this node.

@@ -11,7 +11,7 @@ import { MemoryNetwork } from '../../../../../src/testing/memory-network.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 
 describe('a lock holder that is partitioned for less than the token timeout', () => {
-  it('is removed as slow only once the feature level supports leases, and keeps its lock either way', async t => {
+  it('keeps its lock, whether or not the cluster is new enough to remove its node from the ring as slow', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(ConnectedMachine.prototype, 'featureLevelChanged', () => {})
     const split = t.mock.method(MemoryNetwork.prototype, 'split')

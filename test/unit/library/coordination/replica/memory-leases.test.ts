@@ -71,7 +71,7 @@ describe('an in-memory lease of a service that takes its quorum from votequorum'
     }
   })
 
-  it('counts from the departure of its holder, and again from when the replica becomes writable', () => {
+  it('runs from the departure of its holder, and restarts when the replica becomes writable again', () => {
     const { algorithm, clock, leases, depart } = follower()
     const waits: number[] = []
     const become = (state: string) => () => {

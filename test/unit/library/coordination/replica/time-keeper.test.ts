@@ -46,7 +46,7 @@ describe('the replicated clock, when it is started late after a restart of the w
     assert.equal(await timeAfterLateStart(), 8000)
   })
 
-  it('does not shorten the first deadlines, which older releases set without a clock reading', async () => {
+  it('does not shorten deadlines that an older release has set before the clock was started', async () => {
     assert.equal(await timeAfterLateStart(undefined, 0), 0)
   })
 

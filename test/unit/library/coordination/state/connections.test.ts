@@ -67,7 +67,7 @@ describe('replicated maps', () => {
     assert.equal(utf8Length('aé€😀'), 10)
   })
 
-  it('have no size limit at feature level 1, and can shrink after the upgrade', () => {
+  it('have no size limit in the oldest clusters (feature level 1), and can shrink after an upgrade', () => {
     const maps = new ServedMachine(create, { ...LIMIT, level: 1 })
     maps.apply(set('a', 20_000))
     maps.connected.featureLevelChanged(4)

@@ -43,7 +43,7 @@ describe('fencing tokens with an upper bound reserved on disk', () => {
     assert.equal(locks.connected.gate!.ceilingForClock(NOW + 5), undefined)
   })
 
-  it('stay below the ceiling until it is raised, when the clock of a request or a release jumps ahead', () => {
+  it("stay below that bound until it is raised, even if a client's clock jumps ahead", () => {
     const locks = new Locks()
     const ceiling = locks.open(NOW)
     let notified = 0
@@ -81,7 +81,7 @@ describe('fencing tokens with an upper bound reserved on disk', () => {
     assert.equal(locks.table.holder(LockKind.LOCK, 'a')?.fence, 3)
   })
 
-  it('ignore a ceiling that they had exceeded before it was confirmed', () => {
+  it('ignore a new bound that they have already exceeded by the time it is confirmed', () => {
     const locks = new Locks()
     locks.gate({ kind: 'reserve', ceiling: NOW })
     locks.acquire('a', NOW + HOUR)
@@ -89,7 +89,7 @@ describe('fencing tokens with an upper bound reserved on disk', () => {
     assert.equal(locks.connected.gate!.state.ceiling, 0)
   })
 
-  it('continue above the ceiling after a power cut that lost grants, regardless of the clock', () => {
+  it('continue above that bound after a power cut that lost lock grants, regardless of the clock', () => {
     const locks = new Locks()
     locks.open(NOW)
     const onDisk = locks.connected.snapshot().slice()
@@ -100,7 +100,7 @@ describe('fencing tokens with an upper bound reserved on disk', () => {
     assert.ok(locks.acquire('a', NOW - HOUR) > lost)
   })
 
-  it('continue above both the backup and the clock after a restore, which drops all lock holders', () => {
+  it('exceed both the tokens in a backup and the current clock after that backup is restored', () => {
     const locks = new Locks()
     const ceiling = locks.open(NOW)
     locks.acquire('a', NOW)

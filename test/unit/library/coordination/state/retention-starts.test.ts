@@ -25,7 +25,7 @@ describe('the start time of an SA Forum retention period', () => {
     )
   })
 
-  it('is the time of the next command if it was unknown, even across a snapshot', () => {
+  it('is taken from the next replicated command if the clock was unknown when the period began', () => {
     const starts = timed(100)
     starts.advance(0)
     starts.beginStored(1, 7)
@@ -45,7 +45,7 @@ describe('the start time of an SA Forum retention period', () => {
     assert.deepEqual([...starts.since.entries()], [[2, 50]])
   })
 
-  it("is taken from the new cluster's clock if a restore from a backup closed the handle", () => {
+  it("is taken from the new cluster's clock if the restore of a backup starts the period", () => {
     const starts = timed(100)
     starts.prepareRestore()
     starts.beginStored(1, 0)

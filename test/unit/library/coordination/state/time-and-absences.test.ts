@@ -38,7 +38,7 @@ describe('the replicated clock of a coordination service', () => {
     assert.equal(state.time, 1000)
   })
 
-  it('ignores an estimate of the time once a replica has replied with its reading', () => {
+  it('ignores an estimated time once a replica has reported an actual clock reading', () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)
     stamp(state, 3000, 3000, { kind: 'tell', ids: [] })
@@ -46,7 +46,7 @@ describe('the replicated clock of a coordination service', () => {
     assert.equal(state.time, 3000)
   })
 
-  it('is treated as unknown at a departure, which may come long after the last command', () => {
+  it("is not used to date a member's departure, which may come long after the latest command", () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)
     state.change({ left: [HOLDER] })
@@ -67,7 +67,7 @@ describe('an absent replica', () => {
     assert.equal(state.released.length, 1)
   })
 
-  it('is not evicted after its return by a command that was in flight', () => {
+  it('that has returned is not evicted by an eviction command that was still in flight', () => {
     const state = new OwnersState()
     state.change({ left: [HOLDER] })
     state.change({ joined: [HOLDER] })

@@ -39,7 +39,7 @@ describe('the decision whether a partition is the primary component (dynamic quo
     assert.deepEqual([isQuorate, missing], [false, [2, 3]])
   })
 
-  it('ignores a history of earlier primaries that a quorum has abandoned', () => {
+  it('ignores a record of earlier primary components that a quorum has discarded', () => {
     const others = [2, 3].map(id => report(id, { ...formed(8, 2, 3), abandoned }))
     const { isQuorate, history } = decidePrimary([report(1, formed(7, 1, 2, 3)), ...others], 9)
     assert.deepEqual([isQuorate, history!.root], [true, 8])

@@ -30,7 +30,7 @@ function outcome(...primaries: readonly (readonly NodeReport[])[]): readonly num
 }
 
 describe('the ranking of competing primary components', () => {
-  it('treats a primary stored by release 0.3.0 as older than any primary of a later release', () => {
+  it('treats a component recorded by release 0.3.0 as older than any recorded by a later release', () => {
     const stored = primary([1], { isOfOlderRelease: true })
     assert.deepEqual(outcome(stored, primary([2, 3], { ageMs: 1e12 })), [1, 2])
     assert.deepEqual(outcome(stored, primary([2, 3], { isOfOlderRelease: true })), [2, 1])
@@ -40,7 +40,7 @@ describe('the ranking of competing primary components', () => {
     assert.deepEqual(outcome(primary([1, 2], { isOfOlderRelease: true, hasData: false }), primary([3], {})), [3, 1])
   })
 
-  it('prefers a forced recovery to the history that it continues, but not to an older cluster', () => {
+  it('prefers a forcibly recovered component to its predecessor, but not to an unrelated older cluster', () => {
     const forced = primary([3], { origin: 1, ageMs: 10, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), forced), [3])
     assert.deepEqual(outcome(primary([5], { ageMs: 99 }), forced), [5, 1, 3])
@@ -50,17 +50,17 @@ describe('the ranking of competing primary components', () => {
     assert.deepEqual(outcome(primary([1, 2], { ageMs: 99 }), primary([3], { restoredAt: 5 })), [3, 1])
   })
 
-  it('prefers a primary that has continued to a successor that was attempted but never formed', () => {
+  it('prefers a component that kept running to a successor that was attempted but never formed', () => {
     const attempted = primary([3], { origin: 1, ageMs: 99, ancestors: [{ root: 1, number: 1 }] })
     assert.deepEqual(outcome(primary([1, 2], {}), attempted), [1, 3])
   })
 
-  it('remembers a defeat that only the losing primary has recorded', () => {
+  it('keeps the outcome of an earlier ranking even if only the losing component has recorded it', () => {
     const forced = primary([3], { origin: 1, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { defeated: [9] }), forced), [3, 9])
   })
 
-  it('uses the rule of release 0.3.0 while such a node is present, and replaces no log that the new rule keeps', () => {
+  it('falls back to the rule of release 0.3.0 while a node of that release is present', () => {
     assert.deepEqual(outcome(primary([1], { ageMs: 99 }), primary([2, 3], {}), primary([4]).map(withoutHistory)), [2])
     assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { ageMs: 99 })), [1, 4])
     assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { isOfOlderRelease: true })), [1])

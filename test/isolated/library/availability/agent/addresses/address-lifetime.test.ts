@@ -32,7 +32,7 @@ describe('the kernel lifetime of a floating IP address', () => {
     for (const { leaseMs, tick } of cases) assert.ok(lastExpiry(leaseMs, addressGoneWithinMs(leaseMs), tick) > leaseMs)
   })
 
-  it('ends before the takeover, even if the other nodes do not know of the address yet', () => {
+  it('ends before another node takes over, even if the other nodes do not know of the address yet', () => {
     for (const { leaseMs, tick } of cases) {
       for (const waitMs of [leaseMs + 200, addressGoneWithinMs(leaseMs)]) {
         const expiresAt = lastExpiry(leaseMs, waitMs, tick)

@@ -71,7 +71,7 @@ describe("a process that a component's command has daemonized", { timeout: 240_0
     assert.equal(isAlive(pid), false)
   })
 
-  it('is found without its supervisor, from the recorded identity of the command', {
+  it("is found from the command's recorded identity, even when the supervisor process is gone", {
     skip: unless('linux'),
   }, async t => {
     const { family, ended } = new GuardCleanups(SYSTEM_HOST).spawn(undefined, shell(daemonize('left')))
