@@ -141,7 +141,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'firewall-rolling',
-    title: 'one host after the other answers "administratively prohibited" for 1 s',
+    title: 'one host after the other rejects packets with ICMP "administratively prohibited" for 1 s',
     expected: 'no loss',
     disturb: async ring => {
       for (const node of ring.nodes) {
@@ -260,7 +260,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'cable-short',
-    title: 'the cable of node 2 is out for 3 s',
+    title: 'the cable of node 2 is unplugged for 3 s',
     victim: 2,
     expected: 'no loss',
     disturb: lasting(3000, ring => ring.pullCables([2])),
@@ -273,14 +273,14 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'cable-lasting',
-    title: 'the cable of node 2 is out until the node is removed',
+    title: 'the cable of node 2 is unplugged until the node is removed',
     victim: 2,
     expected: 'victim isolated',
     disturb: isolating(ring => ring.pullCables([2])),
   },
   {
     name: 'cable-lasting-udpu',
-    title: 'the cable of node 2 is out until the node is removed',
+    title: 'the cable of node 2 is unplugged until the node is removed',
     transport: 'udpu',
     victim: 2,
     disturb: isolating(ring => ring.pullCables([2])),
@@ -333,7 +333,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'spare-takes-over',
-    title: 'the first cable of node 2 is out for 10 s',
+    title: 'one of the two cables of node 2 is unplugged for 10 s',
     links: 2,
     victim: 2,
     expected: 'no loss',
@@ -341,7 +341,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'spare-rejected',
-    title: 'all hosts have always rejected the spare link; node 2 is paused for 4 s',
+    title: 'all hosts block the backup link, and node 2 is paused for 4 s',
     links: 2,
     victim: 2,
     expected: 'no loss',
@@ -350,7 +350,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'spare-unplugged',
-    title: 'the spare link of node 2 has never had a cable; its other cable is out for 3 s',
+    title: 'the spare link of node 2 has never had a cable; its other cable is unplugged for 3 s',
     links: 2,
     victim: 2,
     network: ring => ring.pullCables([2], 1),
@@ -358,7 +358,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'votes-cable',
-    title: 'the cable of node 2 is out until the node is removed',
+    title: 'the cable of node 2 is unplugged until the node is removed',
     votes: [1, 1, 3],
     victim: 2,
     disturb: isolating(ring => ring.pullCables([2])),
@@ -386,7 +386,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   },
   {
     name: 'device-cable',
-    title: 'the cable of node 2 is out until the node is removed',
+    title: 'the cable of node 2 is unplugged until the node is removed',
     nodes: 2,
     quorum: 'device',
     victim: 2,

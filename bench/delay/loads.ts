@@ -41,7 +41,7 @@ export async function measureDelayed(systems: readonly ServedClient[], delayMs: 
     return figures
   }
 
-  // Not counted: both systems adapt to the delay, and a new cluster of ours grants no lock until its longest lease ends.
+  // Not counted: both systems adapt to the delay, and our new cluster grants no lock until its longest lease ends.
   await writeAtOnce()
   await atEachServer(1, { kind: 'acquire' })
   return {

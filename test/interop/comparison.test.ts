@@ -30,12 +30,7 @@ const OUTCOMES: Readonly<Record<string, string>> = {
 }
 
 function faultTitle({ title, votes }: Disturbance): string {
-  const fault = title
-    .replace('the first cable', 'one of the two cables')
-    .replace(' is out ', ' is unplugged ')
-    .replace('have always rejected the spare link;', 'block the backup link and')
-    .replace(/answers (".*")/, 'rejects packets with ICMP $1')
-  return votes ? `${fault}, with unequal votes` : fault
+  return votes ? `${title}, with unequal votes` : title
 }
 
 function trialsOf(disturbance: Disturbance): Trial[] {

@@ -22,7 +22,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'c-daemon': 'the map service behind C daemons',
   quorum: "a service that follows the daemon's quorum",
   witness: 'replicas whose last node is a witness',
-  voters: 'replicas on disk whose voters change',
+  voters: 'replicas on disk while nodes are added and removed',
   siblings: 'replicas of which two share a node',
   'new-disk': 'a service in which one replica may restart with an empty disk',
   'two-nodes': 'a service with two voters and one non-voter',
@@ -30,16 +30,14 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'mixed-daemons': 'replicas behind both C daemons and our daemons',
   'c-siblings': 'replicas behind C daemons, two of which share a node',
   concurrent: 'replicas that all write at the same time',
-  'memory-voters': 'in-memory replicas whose voters change',
+  'memory-voters': 'in-memory replicas while nodes are added and removed',
   'first-witness': 'replicas whose first node is a witness',
-  'direct-maps': 'the map service, with disk writes acknowledged outside the ring order',
-  'direct-locks': 'the lock service, with disk writes acknowledged outside the ring order',
-  'direct-quorum': "a service that follows the daemon's quorum, with disk writes acknowledged outside the ring order",
-  'direct-two-nodes':
-    'a service with two voters and one non-voter, with disk writes acknowledged outside the ring order',
-  'direct-voters': 'replicas whose voters change, with disk writes acknowledged outside the ring order',
-  'direct-new-disk':
-    'a service in which one replica may lose its disk, with disk writes acknowledged outside the ring order',
+  'direct-maps': 'the map service (on the fast path)',
+  'direct-locks': 'the lock service (on the fast path)',
+  'direct-quorum': "a service that follows the daemon's quorum (on the fast path)",
+  'direct-two-nodes': 'a service with two voters and one non-voter (on the fast path)',
+  'direct-voters': 'replicas while nodes are added and removed (on the fast path)',
+  'direct-new-disk': 'a service in which one replica may lose its disk (on the fast path)',
 }
 
 /** `odd` joins after the others have opened a term and have committed `missed`, and opens that term again. */

@@ -284,7 +284,7 @@ describe('the source folders (layers) of src/', () => {
     )
   })
 
-  it("keep each feature's API and service independent of whether its store is local or remote", () => {
+  it('have no import from the API of locks, maps or queues into their local or remote implementations', () => {
     const found = files
       .filter(({ file }) => /^library\/coordination\/\w+\/(api|service)$/.test(file))
       .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))

@@ -97,7 +97,7 @@ describe("an entry in the simulator's event log that declares a node failed", ()
     [{ kind: 'failedToReceive' }, 'declares itself failed: it misses messages that the others have received'],
   ]
   for (const [event, text] of cases) {
-    it(`states the reason, such as "${text}" (the numbers are node ids)`, () => {
+    it(`states the reason as "${text}"`, () => {
       assert.deepEqual(told([[7, 1, totem(event)]]), [`7 1 ${text}`])
     })
   }

@@ -487,7 +487,7 @@ export const NAMED_CASES = {
     UP,
   ),
   adviceForAbsence: named(
-    'following the advice of corosync-amf explain ends the wait for a node that may be quorate',
+    'after one of two nodes loses power, the service fails over when the operator runs the advised confirm-down',
     'daemon/two/power-n1,after,follow-advice',
     'advised confirm-down',
     UP,
