@@ -52,7 +52,7 @@ const MODE_TITLES: Readonly<Record<string, string>> = {
 }
 
 for (const [name, mode] of Object.entries(MODES)) {
-  const direct = mode.usesDirectReports ? ', with disk acknowledgements sent outside the ring,' : ''
+  const direct = mode.usesDirectReports ? ' on the fast path' : ''
   describe(`leader election among ${MODE_TITLES[name] ?? name}${direct} is safe and completes`, () => {
     const starting = mode.hasDisks ? 'restarted' : 'new'
     const searches = [
