@@ -18,7 +18,7 @@ const SITUATIONS: Record<string, string> = {
   'founder-exits-with-a-command.json':
     'a replicated state is being created, and its founder exits with a pending command',
   'four-wait-in-a-circle.json': 'four nodes could wait for each other in a cycle to form a ring',
-  'fragments-give-each-other-up.json': 'a lasting one-way link failure separates nodes',
+  'fragments-give-each-other-up.json': 'fragments of a ring could declare each other failed',
   'join-storm.json': 'nodes with different lists of failed nodes could start a storm of join messages',
   'peer-that-began-anew-unheard.json': 'a knet peer restarts unnoticed, and its packet counter goes backwards',
   'refusal-in-a-delayed-join.json': 'a delayed join message lists a live node as failed',

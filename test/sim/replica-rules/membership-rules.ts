@@ -8,7 +8,7 @@ const REPLACED = 'a replaced host returns'
 
 const TABLE: readonly (readonly [words: string, script: string, change: Change])[] = [
   ['the node list in the start options overrides the stored node list', GROWN, force('stored-list-wins', false)],
-  ['a node list received from a peer is not written to disk', GROWN, skip('store-adopted-list')],
+  ['a newly adopted node list is not written to disk', GROWN, skip('store-adopted-list')],
   [
     'a node is dropped from the node list while it is still a voter',
     'one of two nodes is removed while a service lags',

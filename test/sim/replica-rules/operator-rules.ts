@@ -446,12 +446,12 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   ],
   [
     'a voter ignores an interrupted failover that a non-voter has accepted',
-    'the ring changes during a failover that a voter has started',
+    'the ring changes before a voter has processed its own failover',
     set('interrupted-takeover-is-followed', 'isCertain'),
   ],
   [
     'the last replica treats its state as stale after its peer takes over and leaves cleanly',
-    'the ring changes during a failover that a non-voter has started',
+    'the ring changes before a non-voter has processed a failover',
     skip('departure-settles-takeover'),
   ],
   [

@@ -729,11 +729,11 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     play: forgottenTakeover('partitioned'),
   },
 
-  'the ring changes during a failover that a voter has started': {
+  'the ring changes before a voter has processed its own failover': {
     plan: { ...WITH_NON_VOTER, onDisk: [] },
     play: ringEnd.takeoverLateOnVoter,
   },
-  'the ring changes during a failover that a non-voter has started': {
+  'the ring changes before a non-voter has processed a failover': {
     plan: { ...WITH_NON_VOTER, onDisk: [] },
     play: ringEnd.takeoverLateOnNonVoter,
   },

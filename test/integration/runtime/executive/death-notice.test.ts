@@ -164,7 +164,7 @@ describe("the crash notification that the daemon stores for systemd's ExecStopPo
 })
 
 describe('the crash notification that a node prepares for its peers', () => {
-  it('has a new secret each time the node starts, and is addressed to every link of each peer', () => {
+  it('has a new secret at each node start, and is addressed to each peer on every link that both have', () => {
     const addresses = [
       ['a0', 'a1', ''],
       ['b0', '', 'b2'],

@@ -76,7 +76,7 @@ for (const direct of [true, false]) {
     }
 
     for (const { cipher, hash } of COMBINATIONS) {
-      it(`decrypts packets that ${direct ? 'node:crypto' : 'OpenSSL'} protected with ${cipher === 'none' ? 'no cipher' : cipher} and a ${hash} HMAC`, () => {
+      it(`produces packets that ${direct ? 'node:crypto' : 'OpenSSL'} can read, with ${cipher === 'none' ? 'no cipher' : cipher} and a ${hash} HMAC`, () => {
         const [one, other] = [create({ cipher, hash, direct }), create({ cipher, hash, direct: !direct })]
         for (const length of [1, 15, 16, 17, 1446, 65536]) {
           const text = plaintext(length)

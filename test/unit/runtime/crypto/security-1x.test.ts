@@ -64,7 +64,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it(`decrypts packets of any length that ${direct ? 'node:crypto' : 'OpenSSL'} encrypted`, () => {
+    it(`encrypts packets of any length so that ${direct ? 'node:crypto' : 'OpenSSL'} can decrypt them`, () => {
       for (const type of ['sober', 'nss'] as const) {
         const [one, other] = [create({ type, direct }), create({ type, direct: !direct })]
         for (const length of [1, 2, 3, 15, 16, 17, 1338, 8999, 65_000]) {

@@ -52,7 +52,7 @@ for (const direct of [true, false]) {
       })
     }
 
-    it(`decrypts packets that ${direct ? 'node:crypto' : 'OpenSSL'} encrypted, with every cipher and hash`, () => {
+    it(`produces packets that ${direct ? 'node:crypto' : 'OpenSSL'} can read, with every cipher and hash`, () => {
       for (const algorithms of COMBINATIONS) {
         const [one, other] = [create({ ...algorithms, direct }), create({ ...algorithms, direct: !direct })]
         for (const length of [1, 7, 8, 15, 16, 17, 1202, 65_000]) {

@@ -243,7 +243,7 @@ describe("damage detection in a replica's state directory", () => {
     }
   })
 
-  it('ensures that a damaged directory is quarantined despite a crash at any point, and stays reported', async t => {
+  it('ensures that damage is quarantined despite a crash at any point, and reported until repaired', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { contents } = (await written(['c'])).files
     const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }

@@ -92,7 +92,7 @@ describe('the lock on a state directory', { timeout: 4 * WAIT_MS }, () => {
 
   const container = ['-Urnpf', '--kill-child', '--mount-proc']
   const skip = unless('user namespaces')
-  it('keeps out a container that has the same process id, or mounts the volume at another path', {
+  it('keeps out a container that has the same process id and mounts the volume at another path', {
     skip,
   }, async t => {
     const volume = newPath()

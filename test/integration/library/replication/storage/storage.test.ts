@@ -154,7 +154,7 @@ describe('the on-disk storage of a replica', () => {
     }
   })
 
-  it('notifies the application when its files are rewritten after a disk failure', async t => {
+  it('has files that are rewritten after a disk failure, and reports that failure', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let failures = 0
     for (let call = 1, isDone = false; !isDone; call++) {

@@ -378,7 +378,7 @@ describe('an SA Forum client whose coordination server restarts', () => {
   )
 })
 
-it('the module corosync-ts/sa exports the remote-capable variant of each function that takes a handle', () => {
+it('corosync-ts/sa exports the remote-capable variant of each function that takes a server-side handle', () => {
   const routed = Object.entries(ROUTED_API).filter(
     ([name]) => !/^saEvtEvent(Free|PatternFree|Attributes|DataGet)/.test(name),
   )

@@ -261,7 +261,7 @@ describe('a replica of an old release with the optimistic protocol', () => {
     }
   })
 
-  it('must be present before upgraded replicas create the initial state', () => {
+  it('is awaited for a limited time before upgraded replicas create the initial state', () => {
     const stage = new UpgradeStage(3)
     const silent = { deliver() {}, deliverPartial() {}, membershipChanged() {}, ringChanged() {} }
     stage.cpg.nodes.get(2)!.connect(silent).join(new TextEncoder().encode('replicas'), 1, 0)

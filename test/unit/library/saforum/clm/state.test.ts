@@ -163,7 +163,7 @@ describe('the changes between two CLM membership views', () => {
     )
   })
 
-  it('do not list a node that has merely started the CLM service and reported its boot time', () => {
+  it('show no change for a node that has merely started the CLM service and reported its boot time', () => {
     const [{ change }] = changesBetween([node(1)], [{ ...node(1), bootTime: 7 }]) as [NodeChange]
     assert.equal(change, 'none')
   })

@@ -69,7 +69,7 @@ describe('the SA Forum services in a ring with a legacy openais node', () => {
     assert.equal((await sa.saEvtEventPublish(0n)).rc, SA_AIS_ERR_TRY_AGAIN)
   })
 
-  it('refuse all calls while the list of services that openais runs is unreadable', async t => {
+  it('refuse even a message service call while the list of services that openais runs is unreadable', async t => {
     await (await start(t)).publish('?')
     assert.equal((await sa.saMsgQueueUnlink(0n, 'q')).rc, SA_AIS_ERR_TRY_AGAIN)
   })

@@ -486,7 +486,7 @@ describe('an SA Forum event channel', () => {
     assert.ok(mock.callCount() < 5, `${mock.callCount()} channels were looked at`)
   })
 
-  it('fails every call except close after the connection to its node is lost', async () => {
+  it('fails to publish or subscribe, but can be closed, after the connection to its node is lost', async () => {
     const ring = await programs()
     const user = await User.on(ring, ring.a)
     const channel = await user.open()
