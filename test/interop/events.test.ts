@@ -31,7 +31,7 @@ for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
       for (const line of lines) assert.match(line, new RegExp(` ${TRIES}$`))
     })
 
-    it('are queued for a client that sends all its messages before it dispatches any event', async () => {
+    it('keep up with a client that sends large messages and dispatches pending events after each', async () => {
       const path = compileClient('keep-up', ['cpg'])
       for (const [bytes, count] of [
         [300_000, 200],

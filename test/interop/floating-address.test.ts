@@ -105,7 +105,7 @@ describe("the manual's Redis service with a floating IP address", { skip: intero
           assert.match((await site.sh(1, load)).stdout, /can be loaded/)
         })
 
-        it('makes `corosync-amf load` warn that a manually started Redis will be stopped', async () => {
+        it('makes `corosync-amf load` warn that it stops any manually started copy of a new component', async () => {
           const added =
             'service = b {\nnodes = n1\ncomponent = db {\nstart = /bin/true\nstop = /bin/true\nmonitor = /bin/false\n}\n}'
           const edit = `echo '${added}' | cat /etc/corosync/amf.conf - >/run/new`

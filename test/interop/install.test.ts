@@ -222,7 +222,7 @@ describe('the npm package, installed from a git URL,', () => {
     }
   })
 
-  it('connects as a daemon client from within a CommonJS bundle', async () => {
+  it('runs the daemon client from a CommonJS bundle, where it reports that no daemon is reachable', async () => {
     await bundle('client.cjs', 'bundled/client.cjs', 'cjs')
     assert.match(await run('node', 'bundled/client.cjs'), /^ConnectionError .*refused/)
   })

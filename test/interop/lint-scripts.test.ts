@@ -33,7 +33,7 @@ function lint(t: TestContext, files: Record<string, string>, exempt: string[] = 
   return spawnSync(process.execPath, [join(folder, 'scripts/lint-scripts.mjs')], { encoding: 'utf8' })
 }
 
-describe('the linters for shell, Python and JavaScript scripts', { skip: interopSkip() }, () => {
+describe('the linters for shell, Python, Go and JavaScript files', { skip: interopSkip() }, () => {
   it('report errors in new files of each language', t => {
     const { status, stdout } = lint(t, FAULTY)
     for (const finding of [/In a\.sh line 2/, /In launcher line 2/, /a\.py:1:1: F401/, /a\.py:3: error/, /a\.mjs\(1,/])

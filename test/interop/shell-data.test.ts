@@ -36,7 +36,7 @@ describe('access to maps and queues from the shell and Python', { skip: interopS
     assert.equal(output, './backup.sh\n./backup.sh\n./scheduler\n')
   })
 
-  it('shares text, JSON and bytes with Node.js', async () => {
+  it('shares text and JSON between the shell and Node.js, and bytes between the shell and Python', async () => {
     await site.output(`echo 42 | $cs set --ttl 3600 m text; $cs set --json m json '{ "a": 1 }'
       head -c 300000 /dev/urandom > random; $cs set --bytes raw in < random`)
     const seen = await node(`const map = cluster.map('m')

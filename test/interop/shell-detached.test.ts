@@ -67,7 +67,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
   for (const [name, wrapper, end, status, reason] of [
     ['leader', 'elect', 'true', 0, 'the leadership ends'],
     ['option', 'lock --stop-detached', 'true', 0, '--stop-detached is set'],
-    ['killed', 'lock', 'kill -34 $$', 162, 'a real-time signal killed the wrapped command'],
+    ['killed', 'lock', 'kill -34 $$', 162, 'signal 34 killed the command'],
     ['handled', 'lock', 'trap "exit 0" HUP; kill -HUP $PPID; while :; do sleep 0.05; done', 0, 'SIGHUP was forwarded'],
   ] as const) {
     it(`is stopped if ${reason}`, async () => {
@@ -101,7 +101,7 @@ describe('a detached process started under `corosync-services lock`, `take` or `
     assert.ok(await isRunning('nested'))
   })
 
-  it('outlives the inner of two nested lock commands, but dies when the outer lock command is killed', async () => {
+  it('outlives a `lock` command nested in `elect`, but dies when the `elect` command is killed', async () => {
     const program = site.start(`export start='${daemon('inner')}'
       $cs elect outer -- sh -ec '$cs lock -n inner -- sh -c "$start"; echo $PPID; exec sleep 1000'; exit`)
     const [, wrapper] = await printed(program, /(\d+)\n/)

@@ -180,7 +180,7 @@ describe('the user setting of a component', { timeout: 240_000 }, () => {
     assert.deepEqual([await group.ended, group.output()], [0, 'nobody nobody /srv late'])
   })
 
-  it('fails for an unknown user, with an exit code that cannot be mistaken for "stopped"', async () => {
+  it('fails for an unknown user, without an exit code that could be mistaken for "stopped"', async () => {
     const component = componentOf('run = /bin/true\nuser = no-such-user')
     await assert.rejects(
       checkUser(SYSTEM_HOST, component),
