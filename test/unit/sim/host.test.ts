@@ -194,7 +194,7 @@ describe('a configuration change on a simulated host', () => {
     assert.deepEqual(told.slice(1), ['activate 7', 'cleanUp 7', 'link 0 is gone'])
   })
 
-  it('is reverted when all faults end, and is known to a node that restarts', () => {
+  it('is completed (new key) or undone (removed link) when all faults end, and is known to a restarted node', () => {
     const { host, told, services } = new Bench()
     host.configuration.changeKey(7)
     host.configuration.removeLink(0)

@@ -15,7 +15,7 @@ describe('simulator scenarios with unhealthy nodes', () => {
     }
   })
 
-  it('pass all checks, and remove a node before the token timeout only with remove_slow_nodes', () => {
+  it('pass all checks, and remove a slow node before the token timeout only with remove_slow_nodes', () => {
     for (const removesSlowNodes of [false, true]) {
       const kinds = new Set<string>()
       const watch = { event: ({ kind }: { kind: string }) => void kinds.add(kind) }

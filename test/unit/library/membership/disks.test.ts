@@ -62,7 +62,7 @@ describe('the isolation of a starting node from ring traffic', () => {
     return contact
   }
 
-  it('ends when all peers have replied to a query sent after the node read its disk', () => {
+  it('ends when all peers have replied since the node read its disk', () => {
     const contact = asking(true)
     contact.peerReplied(1, 2)
     assert.equal(contact.completes(1, PEERS), false)

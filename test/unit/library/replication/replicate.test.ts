@@ -124,7 +124,7 @@ describe('a replica created with replicate()', () => {
     assert.equal(a.replica.state, 'closed')
   })
 
-  it('closes and reports the error when its state machine fails to take or restore a snapshot', async () => {
+  it('closes and reports the error when its state machine fails to restore a snapshot', async () => {
     const { cpg, nodes } = clusters(2)
     const ends: (Error | undefined)[] = []
     const a = await replica(cpg, nodes[0]!)

@@ -106,7 +106,7 @@ describe('the Totem timeouts that the tuning advice proposes', () => {
     assert.equal(propose({ nodes: 2, totem: { token: 20_000, token_retransmit: 4000 } }).totem?.token, 8000)
   })
 
-  it('omit token_coefficient where it has no effect, as on corosync 1.4 rings or without a nodelist', () => {
+  it('omit token_coefficient on corosync 1.4 rings, and set it to 0 without a nodelist', () => {
     assert.deepEqual(propose({ nodes: 10, wire: '1.4' }).totem, { token: 4000 })
     const { settings } = proposeTimers({ ...factsOf({ nodes: 1 }), nodes: 0, ringNodes: 10 })
     assert.deepEqual(settings?.totem, { token: 4000, token_coefficient: 0 })

@@ -162,7 +162,7 @@ describe('optimistic replicas in one partition', () => {
     assertEqual([a, b], ['good'])
   })
 
-  it('reject pending commands when the submitting replica leaves', () => {
+  it('reject a command that is submitted to a replica that has left', () => {
     const world = new World().start([1, 2])
     const [a, b] = [world.join(1), world.join(2)]
     world.settle()

@@ -179,7 +179,7 @@ describe('the switch of replicas from the old optimistic protocol to consensus',
     assert.deepEqual([states(stage).slice(1), lists(stage).slice(1)], [ACTIVE.slice(1), ['a', 'a']])
   })
 
-  it('loses no acknowledged command if only the replica with the longest history switches', () => {
+  it('keeps the history of the majority if only a partitioned replica with a longer history switches', () => {
     const { stage, nodes } = almost()
     for (const command of ['x', 'y', 'z']) stage.replica(3).submit(command)
     stage.replica(3).pump()

@@ -207,7 +207,7 @@ describe('knet with two links', { skip: unless('binding') }, () => {
 })
 
 describe('a knet node', { skip: unless('binding') }, () => {
-  it('starts at once, even if a peer is down or its address is unavailable', async () => {
+  it('starts at once, even if a peer is down and its own address is unavailable', async () => {
     const port = await freePort()
     const members = [
       { nodeId: 1, addresses: ['192.0.2.1'] },
@@ -237,7 +237,7 @@ describe('a knet node', { skip: unless('binding') }, () => {
     all.turnUntil('the link', () => all.connected(0) === '+ +')
   })
 
-  it('includes pings that could not be sent in its ping count', async () => {
+  it('counts a ping that could not be sent as a ping error, not as a data error', async () => {
     const port = await freePort()
     const members = ['127.0.0.1', '255.255.255.255'].map((address, i) => ({ nodeId: i + 1, addresses: [address] }))
     const all = new Fixture([knetConfig(1, members, [port])])
