@@ -115,7 +115,7 @@ describe('a reloaded legacy configuration file', () => {
 })
 
 describe('a new encryption key in a reload', () => {
-  it('causes one warning if it is weak or readable by other users', { skip: unless('binding') }, async () => {
+  it('is reported only once as weak and readable by other users', { skip: unless('binding') }, async () => {
     const start = configured(text().replace('transport: udpu', 'transport: knet'))
     const path = join(folder, 'corosync.conf')
     const key = join(folder, 'key')

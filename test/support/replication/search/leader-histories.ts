@@ -98,7 +98,7 @@ export const LEADER_HISTORIES = {
       .until(/^2: OPEN.*holders 2 3/)
       .finish(),
 
-  'a frozen leader causes no election while no command is pending': (code: ReplicaCode) =>
+  'a frozen leader causes no election if writes commit without it': (code: ReplicaCode) =>
     new Script([code], durable, 'running')
       .run('stall 1', 'write 2')
       .wait(4 * ELECTION_TIMEOUT_TICKS)

@@ -61,7 +61,7 @@ describe('protocol version detection for an incompatible datagram', () => {
     assert.equal(guess([1, 0x81, 0, 2, 1, 1]), SEALED)
   })
 
-  it('names no version for encrypted packets or random noise', () => {
+  it('does not settle on one version for encrypted packets or random noise', () => {
     const random = [0xd8, 0x41, 0xe2, 0x27]
     assert.equal(guess(random, 37), SEALED)
     assert.equal(guess(random, 36), undefined)

@@ -22,7 +22,7 @@ const CAUSES: readonly [Partial<CommandOutcome>, string][] = [
 ]
 
 describe('processes that detach from a command run by corosync-services', () => {
-  it('keep running if that command exits by itself, with any exit code', () => {
+  it('keep running if that command holds a lock or a job, and exits by itself with any exit code', () => {
     for (const outcome of FINISHED) assert.equal(reasonToStopDetached(outcome), undefined)
   })
 

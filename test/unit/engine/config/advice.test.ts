@@ -88,7 +88,7 @@ describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => 
     assert.match(result.ok ? '' : result.problems[0]!.help, /^if the other nodes run corosync 2, add "wire: 2\.4"/)
   })
 
-  it('is not triggered by a missing or misspelled nodeid, or by "secauth: false"', () => {
+  it('is not triggered by a forgotten or misspelled nodeid in a corosync 3 file, or by "secauth: false"', () => {
     const without = 'node {\nring0_addr: 10.5.0.1\n}\n'
     for (const text of [
       listed('', '', node(1).replace('nodeid', 'node_id')),

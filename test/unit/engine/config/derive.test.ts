@@ -20,7 +20,7 @@ function message(totem: string): string {
 }
 
 describe('the Totem parameters derived from corosync.conf', () => {
-  it('let an idle ring hold its token early, unless seqno_unchanged_const is raised or token_parking is "no"', () => {
+  it('hold an idle token early as token_parking says, by default unless seqno_unchanged_const is set above 4', () => {
     const rotations = 'seqno_unchanged_const: 5'
     const texts = ['', 'seqno_unchanged_const: 4', rotations, `${rotations}\ntoken_parking: yes`, 'token_parking: no']
     assert.deepEqual(
