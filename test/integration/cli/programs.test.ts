@@ -189,7 +189,7 @@ describe('with a running daemon,', { skip: unless('binding') }, () => {
     assert.equal((await runTool(objctl, ['sect'])).stdout, '')
   })
 
-  it('cmapctl loads files with any common editor encoding, and warns about partly parsed numbers', async () => {
+  it('cmapctl loads UTF-8 and UTF-16 files as editors save them, and warns about partly parsed numbers', async () => {
     const file = join(daemon.folder, 'keys')
     const text = 'saved.wait u32 5s\n# remark\nsaved.name str Köln\n'
     const shown = 'saved.name (str) = Köln\nsaved.wait (u32) = 5\n'

@@ -74,7 +74,7 @@ async function expectValue(client: Cluster, value: string | undefined): Promise<
 const expectEmpty = (client: Cluster) => expectValue(client, undefined)
 
 describe('a host with coordination state on disk', { skip: unless('binding') }, () => {
-  it('refuses to start again with empty state, unless recovery is forced', async t => {
+  it('does not serve an empty state in its place, unless recovery is forced', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     await run(['--state-dir', data], store)
     for (const options of [['--memory-only'], ['--state-dir', join(daemon.folder, 'typo')]]) {

@@ -59,7 +59,7 @@ describe('fencing tokens', () => {
     [[1, 2, 3], YEAR_MS],
     [[1, 2, 3], -YEAR_MS],
   ] as const) {
-    it(`keep increasing across repeated restores of a ${nodes.length}-node cluster whose clocks are ${errorMs === 0 ? 'correct' : errorMs > 0 ? 'a year ahead' : 'a year behind'}`, () => {
+    it(`keep increasing across repeated restores of a ${nodes.length}-node cluster with ${errorMs === 0 ? 'correct clocks' : errorMs > 0 ? 'one clock a year ahead' : 'one clock a year behind'}`, () => {
       const fixture = new TokenFixture(nodes)
       return fixture.play(async () => {
         await fixture.grant()

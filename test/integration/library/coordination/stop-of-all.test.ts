@@ -60,7 +60,7 @@ async function threeNodes(t: TestContext) {
 }
 
 describe('the coordination services after a power cut of all nodes', { timeout: 280_000 }, () => {
-  it('issue higher fencing tokens even if the clock was set back, and delay grants while a node is missing', async t => {
+  it('issue higher fencing tokens even if the clock was set back, and wait a while for a missing node', async t => {
     const { first, setClock, cutPower } = await threeNodes(t)
     const beforeMicros = Date.now() * 1000
     const held = await first.lock('printer')

@@ -49,7 +49,7 @@ describe('the readiness of a node', () => {
     assert.deepEqual(absentServerReadings(`${file}.absent`), [])
   })
 
-  it('is lost when the node closes, and so is liveness', async t => {
+  it('is lost when the node is killed, and so is liveness', async t => {
     const cluster = await start(t)
     const { health } = cluster.node(3)
     await cluster.kill(3)

@@ -155,7 +155,7 @@ describe("the usage report of a node's coordination services", () => {
     assert.match(await node.health.metrics(), /^corosync_replica_stale\{name="maps"\} 0$/m)
   })
 
-  it('limits the number of rows, holders, names and labels', async t => {
+  it('limits the number of rows, holders and labels, and the length of names', async t => {
     const { node } = await start(t)
     const long = `${'x'.repeat(NAME_LENGTH_MAX - 1)}😀`
     for (let i = 0; i <= OWNERS_MAX; i++) await node.lock(long, { shared: true })

@@ -155,7 +155,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
     assert.equal(b.dials, dials)
   },
 
-  async 'keeps a known server address even if a later server list omits that address'(site) {
+  async 'keeps a known server address if a later server list names that server without an address'(site) {
     const [a, old, b] = [await site.server(), await site.server('down'), await site.server()]
     a.announce([a, b])
     site.writeFile([a, old])

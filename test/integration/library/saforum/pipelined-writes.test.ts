@@ -114,7 +114,7 @@ describe('pipelined SA Forum checkpoint writes', () => {
     })
   }
 
-  it('fail at once if the error can be detected locally', async t => {
+  it('return a predictable error from the write call that causes it', async t => {
     const { run, writer } = await start(t)
     await writer.write(0, 'a')
     assert.equal(await run(writer.write(WRITE_BATCH_BYTES, 'b')), sa.SA_AIS_ERR_INVALID_PARAM)

@@ -154,7 +154,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       await echoes(client, 10, 1)
     })
 
-    it('delivers events in order, even if they overflow the ring buffer', async () => {
+    it('delivers events in order, even if they exceed the size of its buffer', async () => {
       const { client, listener } = await sharedClient()
       await client.request(message(Ask.EVENTS, 5000, 1000))
       await eventually('all events', () => listener.events.length >= 5000)
@@ -229,7 +229,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       assert.equal(word(await client.request(message(Ask.COUNT)), 24), posted)
     })
 
-    it('delays sends while the ring buffer is full, and keeps their order', async () => {
+    it('delays sends while its buffer is full, and keeps their order', async () => {
       const { server, client, listener } = await pair()
       await client.request(message(Ask.COUNT))
       server.say('busy')

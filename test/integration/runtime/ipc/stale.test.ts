@@ -77,7 +77,7 @@ describe('the shared memory directories of IPC connections', () => {
     assert.equal(readdirSync(dirname(path)).length, 6)
   })
 
-  it('are not cleaned up if their header file was replaced, or if they contain unrelated files', async () => {
+  it('are not removed if their header file was replaced, or if they contain unrelated files', async () => {
     await kill()
     const path = header()
     const foreign = join(dirname(path), 'precious')

@@ -11,7 +11,7 @@ import { CoordinationServers } from '../../../../support/coordination/shared-hos
 import { fakeCluster, quiesce, settled, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
-describe('locks in a new cluster in which one node has never started', () => {
+describe('locks in a new cluster in which not all nodes have started', () => {
   it('become available after a forced recovery, which is skipped if it is not needed', async t => {
     skipIdleTime(t)
     const cpg = new FakeCpg()

@@ -185,7 +185,7 @@ describe('a watch of a large map', () => {
 })
 
 describe('a map value that has been read', () => {
-  it('is shared between listings, not copied, until it changes', () => {
+  it('is shared between listings until it changes, if it is large', () => {
     const maps = new TimedMaps()
     for (const key of ['a', 'b']) maps.set(key, 'x'.repeat(5000))
     const first = maps.table.entries('m').values()

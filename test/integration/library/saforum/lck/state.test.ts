@@ -108,7 +108,7 @@ describe('an SA Forum lock resource', () => {
     assert.equal(locks.table.size, 1)
   })
 
-  it('limits the number of locks on it', () => {
+  it('refuses a lock while the total number of locks is at its limit', () => {
     const locks = new Locks(2)
     const a = locks.open(1, 'r')
     assert.deepEqual(

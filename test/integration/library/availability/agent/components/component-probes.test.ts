@@ -219,7 +219,7 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     assert.equal(count('stops'), 1)
   })
 
-  it('clears a stray copy of a component that an earlier agent found only on a "stopped" monitor exit code', async t => {
+  it('needs a "stopped" monitor exit code to clear a stray copy that an earlier agent found since boot', async t => {
     for (const bootId of [SYSTEM_HOST.bootId, 'earlier']) {
       const edit = (text: string): string => text.replace('monitor_interval', 'monitor_stopped_codes = 3\n$&')
       const { side, node, dn, probe } = standby(t, { monitor: 'false', edit })
@@ -254,7 +254,7 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     })
   }
 
-  it('reports a stray copy of a component whose stop and monitor both fail until an administrator repairs it', async t => {
+  it('reports a stray copy that ran while no node was active until a repair, if its stop and monitor fail', async t => {
     const { side, node, probe, lock, observed, hasCopy, touch } = standby(t)
     lock()
     await probe()

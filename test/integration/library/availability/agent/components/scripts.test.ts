@@ -113,7 +113,7 @@ describe('a component with start and stop scripts', { timeout: 240_000 }, () => 
     cpg.reconfigure([[1, 2, 3]])
   })
 
-  it('logs a failed stop once, and restarts after a later attempt', async t => {
+  it('has a failed stop logged once, and restarts after a later attempt', async t => {
     const { cpg, is, until, has, lines, folder, log } = fixture(t, {
       ...ADDRESS,
       instantiate: 'touch address; echo >> starts',

@@ -102,7 +102,7 @@ describe("the component cleanups that the availability agent's guard process run
     assert.equal(readFileSync(join(FOLDER, 'order'), 'latin1'), 'server\naddress\n')
   })
 
-  it('ignore a failed stop command only if the component was never started', async () => {
+  it('ignore a failed stop command only if no start of the component was attempted', async () => {
     for (const [path, isExcused] of [
       ['/bin/false', false],
       ['/missing', true],

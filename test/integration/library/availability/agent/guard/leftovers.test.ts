@@ -99,7 +99,7 @@ describe('a voting node that the availability model does not list', { timeout: 2
     return output.join()
   }
 
-  it('reports that it runs no component only from its agent or its sole replica, never from a command-line tool', async () => {
+  it('reports that it runs no component from its agent or sole replica, not from a tool beside them', async () => {
     assert.equal(await reportOf(true, [1, 2, 2]), 'idle')
     assert.equal(await reportOf(false, [1, 2]), 'idle')
     assert.equal(await reportOf(false, [1, 2, 2]), '')
