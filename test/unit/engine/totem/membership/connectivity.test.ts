@@ -128,7 +128,7 @@ describe("a C daemon outside the ring that declares the ring's members failed at
     return Array.from({ length: 6 }, () => attempt(ring, ids))
   }
 
-  it('is answered immediately the first time, and then with a backoff of 2, 4 and at most 8 rounds', () => {
+  it('is answered immediately the first two times, and then with a backoff of 2, 4 and at most 8 rounds', () => {
     assert.deepEqual(pausesOf([1, 2]), [0, 0, 2, 4, 8, 8])
   })
 

@@ -200,7 +200,7 @@ describe('two nodes whose combined membership sets do not fit into one join mess
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
   })
 
-  it('stay in separate rings if even their old memberships together would not fit', () => {
+  it('stay in separate rings if the sets would not fit even after one node resets its set to its old ring', () => {
     const full = nonMembers(1000, PROCESSOR_COUNT_MAX - 1)
     const sets = naming(PROCESSOR_COUNT_MAX)
     assert.ok(!sets.startAgainFor(join(3, full, []), OLD_MEMBERS))

@@ -93,7 +93,7 @@ describe('a service group with N+M redundancy', () => {
     return words(plan(site(lines, { units: 6, work: 6 }), units))
   }
 
-  it('gives up spares first, then standbys, then active units as fewer units are available', () => {
+  it('has fewer spares, standbys and active units as fewer units are available', () => {
     assert.equal(levels('u1 u2 u3 u4 u5 u6'), 'u1: w1 w2, u2: w3 w4, u3: w5 w6, u4: (w1 w2 w3), u5: (w4 w5 w6)')
     assert.equal(levels('u1 u2 u3 u4 u5'), levels('u1 u2 u3 u4 u5 u6'))
     assert.equal(levels('u1 u2 u3 u4'), 'u1: w1 w2, u2: w3 w4, u3: w5 w6, u4: (w1 w2 w3 w4 w5 w6)')

@@ -331,7 +331,7 @@ describe('failover between two nodes that can both be quorate', () => {
 })
 
 describe('an availability client from before fencing was introduced', () => {
-  it('is sent no event types that it does not know, and does not apply a confirm-down command by itself', () => {
+  it('is sent no event types that it does not know, and gets a heartbeat in place of a join command', () => {
     const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
     side.lose(1)
     side.expire(`lost ${N1}`)

@@ -11,7 +11,7 @@ describe('the next batch of session heartbeats', () => {
     for (const now of [7000, 7001, 7250, 7489]) assert.equal(now + batchDelayMs(now), 7500)
   })
 
-  it('is sent on a whole second for periodic renewals, and never after a renewal is due', () => {
+  it('falls on a whole second for a periodic renewal, which is submitted no later than it is due', () => {
     for (let due = 7000; due < 9000; due += 37) {
       const sent = due - heartbeatLeadMs(due)
       assert.ok(sent <= due && sent > due - 1000)

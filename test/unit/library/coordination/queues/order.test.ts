@@ -30,7 +30,7 @@ it('the sorted index of a job queue behaves like a sorted array, and its copies 
   }
 })
 
-it('the sorted index of a large job queue counts jobs by position, and deletes jobs without changing a copy', () => {
+it('the sorted index of a large job queue counts jobs up to a sort key, and deletes without changing a copy', () => {
   const order = new JobOrder()
   for (let rank = 0; rank < 1000; rank++) order.add((rank * 7) % 1000, 1000 - rank)
   const copy = order.copy()

@@ -69,7 +69,7 @@ describe('a message passed to send()', () => {
 })
 
 describe('a command submitted to a replica', () => {
-  it('is accepted if it is binary data, and rejected otherwise', async () => {
+  it('is accepted if it is text or binary data, and rejected otherwise', async () => {
     const { cpg, cluster } = alone()
     const machine = { apply: (command: Uint8Array) => [...command], snapshot: () => '', restore: () => {} }
     const replica = await settled(cpg, replicate(cluster, 'r', machine))

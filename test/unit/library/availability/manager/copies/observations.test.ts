@@ -488,7 +488,7 @@ describe('the output of corosync-amf explain', () => {
   })
 })
 
-describe('the stored evidence that a standby runs a stray copy of a component', () => {
+describe('the stored evidence on whether a standby runs a stray copy of a component', () => {
   const DOWN = { state: 'stopped', evidence: 'the node was fenced or confirmed down' }
   const REPORTED = { state: 'unknown', evidence: 'its agent has reported a possible copy' }
   const textOf = (manager: AmfManager) => Buffer.from(manager.snapshot()).toString()
