@@ -44,7 +44,7 @@ for (const [name, network] of NETWORKS) {
       assertRing(watch({ nodes: 5, passive: [0, 3, 4], ...network }, [crash(2)], 1000), [1, 2, 4, 5], 300)
     })
 
-    it('is removed within 0.3 s after each of several restarts', () => {
+    it('is removed within 0.3 s even if it has crashed and restarted before', () => {
       const seen = watch({ nodes: 3, ...network }, [{ atMs: -9000, fault: crash(1, 500) }, crash(1)], 1000)
       assertRing(seen, [1, 3], 300)
     })

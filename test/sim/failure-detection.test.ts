@@ -272,7 +272,7 @@ describe('a node that may have missed join messages', () => {
     for (const { nodeIds } of eventsOf(seen, 'silentProcessors')) assert.deepEqual(nodeIds, [4])
   })
 
-  it('extends the consensus timeout only briefly if it would otherwise lose quorum', () => {
+  it('extends the consensus timeout only briefly if the nodes that it still hears have no quorum', () => {
     const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: LONG }
     const seen = watch({ nodes: 4, quorum: {} }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
     const verdict = eventsOf(seen, 'silentProcessors').find(({ nodeId }) => nodeId === 2)

@@ -90,7 +90,7 @@ export const GATE_RULES: readonly GateRule[] = [
     TWICE,
   ),
   rule(
-    'the confirmation that a node is down stays valid after that node restarts',
+    'a node still trusts the confirmation that its peer is down after its own agent has restarted',
     force('new-agent-may-have-been-confirmed-down', false),
     CASES.oldConfirmation,
     TWICE,
@@ -224,7 +224,7 @@ export const GATE_RULES: readonly GateRule[] = [
     OTHER_RESULT,
   ),
   rule(
-    'a service counts as stopped when its known processes exit, even if it runs elsewhere',
+    'a service counts as stopped when its known processes exit, even if it runs outside those processes',
     force('evidence-processes-exited', true),
     CASES.deadEngine,
     TWICE,

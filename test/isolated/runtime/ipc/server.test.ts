@@ -577,7 +577,7 @@ describe('the IPC server', { skip: unless('binding') }, () => {
       await connect()
     })
 
-    it('stops accepting clients if it cannot poll its listening socket, and resumes later', async () => {
+    it('stops accepting clients while it cannot add sockets to its event loop, and resumes later', async () => {
       const { addFd } = loop
       loop.addFd = () => {
         throw refusal('epoll_ctl')

@@ -96,7 +96,7 @@ export const NAMED_CASES = {
     'exception: misled monitor',
   ),
   joinAtLevel5: named(
-    'in an older cluster, a standby is not fenced because its monitor reaches the active node',
+    'in an older cluster, a standby is not fenced just because its monitor reaches the active node',
     'remote-monitor/fence/boot-copy-n2,after,upgrade',
     STOP,
     UP,
@@ -190,7 +190,7 @@ export const NAMED_CASES = {
     UP,
   ),
   periodicFinding: named(
-    'a stray copy of a service that a periodic check finds is not stopped while another node is active',
+    'a stray copy that a monitor script finds in a periodic check is not stopped while another node is active',
     'daemon/fence/copy-n2',
     'reported copy',
     UP,
