@@ -18,7 +18,7 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
   },
   {
     words: "unconfirmed messages count as received by all replicas when the replica group's membership changes",
-    shown: 'a frozen replica misses a command',
+    shown: 'a replica misses a command',
     deliveries: ['agreed'],
     change: moveAfter('view-end-is-uncertain', 'flush-old-view'),
   },
@@ -42,7 +42,7 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
   },
   {
     words: "an excluded replica casts its node's vote although another replica on that node is still a member",
-    shown: 'a frozen replica misses a command that a second replica on its node commits',
+    shown: 'a replica misses a command that a second replica on its node commits',
     deliveries: ['agreed'],
     change: force('excluded-replica-abstains', false),
   },

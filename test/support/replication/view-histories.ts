@@ -83,7 +83,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a'])
   },
 
-  'a frozen replica misses a command': () => {
+  'a replica misses a command': () => {
     const stage = new ReplicaStage(5).submit(1, 'a').rings([1, 2, 3], [4, 5])
     // 1 and 2 go on without 3, and are too few.
     stage.reach(1, 2).submit(1, 'b').settle()
@@ -102,7 +102,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for memory 1 2', '3: a b, waits for memory 1 2'])
   },
 
-  'a frozen replica misses a command that a second replica on its node commits': () => {
+  'a replica misses a command that a second replica on its node commits': () => {
     const stage = new ReplicaStage(3).start(2, { pid: 2 }).submit(1, 'a').stop(2).rings([1, 2], [3]).settle()
     assert.deepEqual(stage.submit(1, 'b').shown, ['1 2/2: a b', '2: a', '3: a, waits for voters 1 2'])
     stage.kill(2, 2).restart(1).stop(2, false).rings([1, 2, 3]).settle()
