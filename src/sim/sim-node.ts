@@ -4,7 +4,7 @@
 import type { WireGeneration } from '../base/wire/generation.js'
 import type { NodeOutput } from '../engine/node/types.js'
 import type { CpgConnection, CpgListener } from '../engine/services/cpg/types.js'
-import type { FastPathCounts } from '../engine/totem/ordering/fast-path/context.js'
+import type { FastPathCounts } from '../engine/totem/ordering/fast-path/counts.js'
 import type { TotemParameters } from '../engine/totem/parameters.js'
 import type { TotemObserver } from '../engine/totem/types.js'
 import type { KeyPhase } from './host-configuration.js'

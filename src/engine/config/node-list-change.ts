@@ -5,16 +5,8 @@ import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { HOST_NAME_MAX, isHostName, numericAddress } from './addresses.js'
 import type { MapValue } from './map.js'
 import { KNET_NODE_ID_LIMIT } from './nodelist.js'
+import type { PeerNode } from './peer-node.js'
 import type { ReadableMap, TuningFacts } from './tuning.js'
-
-export interface PeerNode {
-  readonly nodeId: number
-  /** The address of link 0: a numeric IP address or a host name. */
-  readonly address: string
-  readonly name?: string
-  /** If false, the node holds no replica of the coordination services. */
-  readonly sharedState?: boolean
-}
 
 export const NODELIST_PREFIX = 'nodelist.node.'
 const NODE_ID_MAX = 0xffff_ffff

@@ -1,7 +1,7 @@
 // Controls which peers an embedded node talks to, and at which addresses. Every call acts on the local node only and
 // sends no ring message, so callers must make the nodes agree.
 
-import type { PeerNode } from '../../engine/config/node-list-change.js'
+import type { PeerNode } from '../../engine/config/peer-node.js'
 
 export type { PeerNode }
 

@@ -12,8 +12,8 @@ import {
   NODELIST_PREFIX,
   nodeListEntries,
   nodeListProblem,
-  type PeerNode,
 } from '../../engine/config/node-list-change.js'
+import type { PeerNode } from '../../engine/config/peer-node.js'
 import { type ReadableMap, tune } from '../../engine/config/tuning.js'
 import { RELOAD_STATUS_KEY, RELOAD_TOTEM_KEY } from '../../engine/services/cfg/reload.js'
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'

@@ -3,7 +3,7 @@
 
 import type { SharedCounts } from '../../base/wire/shared-counts.js'
 import type { TotemStats } from '../../engine/totem/events.js'
-import type { FastPathCounts } from '../../engine/totem/ordering/fast-path/context.js'
+import type { FastPathCounts } from '../../engine/totem/ordering/fast-path/counts.js'
 import type { LinkReading } from './membership-journal.js'
 import type { FormingRing } from './membership-record.js'
 import type { SickReport } from './sickness.js'

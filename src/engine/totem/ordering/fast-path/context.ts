@@ -3,20 +3,7 @@
 import type { ProbeKind } from '../../../../base/wire/generation.js'
 import type { RingEnvironment } from '../../environment.js'
 import type { Ordering } from '../ordering.js'
-
-/** Counters since the start. */
-export interface FastPathCounts {
-  /** Loans of the token that this node has sent messages with. */
-  loans: number
-  /** Sends of this node that direct acknowledgements have made safe. */
-  acknowledgedSends: number
-  /** Rounds that this node has started. */
-  rounds: number
-  /** Direct messages that this node has sent. */
-  directMessages: number
-  /** Waits that took too long, and were left to the token's rotation. */
-  timeouts: number
-}
+import type { FastPathCounts } from './counts.js'
 
 export interface FastPathContext {
   readonly environment: RingEnvironment
