@@ -106,6 +106,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'nodes',
+      what: 'whole nodes: the clients and checkers of `services` and `sessions` on the real engine, with random settings',
+      file: 'dist/test/support/whole-nodes/campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
       name: 'service-rules',
       what: 'the part of `mutations` that random histories catch: leases, the service time, watches and retries',
       file: 'dist/test/support/mutants/campaign.js',

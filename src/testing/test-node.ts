@@ -11,7 +11,7 @@ import type { EngineConnection, EngineListener } from '../library/core/engine-co
 import { EngineError } from '../library/core/errors.js'
 import { applicationRecord } from '../library/embedded/application-log.js'
 import { createInlineNode, type InlineNode } from '../library/embedded/inline-node.js'
-import { configurationText } from '../library/embedded/node-description.js'
+import { configurationText, type NodeDescription } from '../library/embedded/node-description.js'
 import { holdServices, servicesLoaded } from '../library/operations/services.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogRecord } from '../runtime/log/record.js'
@@ -92,7 +92,8 @@ export class TestNode {
     const nodeId = this.#nodeId
     const log: LogSink = (level, subsystem, message) =>
       this.cluster.context.logger?.({ timeMs: scheduler.timeOfDay(), level, subsystem, message })
-    const setup = setupOf(nodeId, nodeIds)
+    const totem = { seqno_unchanged_const: IDLE_ROTATIONS, fast_path: 'yes' }
+    const setup = testSetup({ nodeId, nodes: nodeIds.map(id => ({ nodeId: id })), totem })
     const engine: InlineNode = createInlineNode(setup, listener, {
       output: {
         network: network.interfaceOf(nodeId),
@@ -144,15 +145,20 @@ export class TestNode {
   }
 }
 
+/** A cluster without addresses. */
+export interface TestDescription extends Omit<NodeDescription, 'nodes'> {
+  readonly nodes: readonly Omit<NodeDescription['nodes'][number], 'address'>[]
+}
+
 /**
  * Builds a test node's setup. Its addresses, from the RFC 5737 documentation range, appear only in the configuration
  * map.
  */
-function setupOf(nodeId: number, nodeIds: readonly number[]): ExecutiveSetup {
+export function testSetup(description: TestDescription): ExecutiveSetup {
+  const { nodeId } = description
   const addressOf = (id: number): string => `192.0.2.${id}`
-  const nodes = nodeIds.map(id => ({ nodeId: id, address: addressOf(id) }))
-  const totem = { seqno_unchanged_const: IDLE_ROTATIONS, fast_path: 'yes' }
-  const text = configurationText({ nodeId, nodes, port: PORT, totem })
+  const nodes = description.nodes.map(node => ({ ...node, address: addressOf(node.nodeId) }))
+  const text = configurationText({ ...description, nodes, port: PORT })
   const result = loadConfiguration({
     path: '(test cluster)',
     read: () => new TextEncoder().encode(text),

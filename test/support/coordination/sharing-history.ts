@@ -5,16 +5,21 @@
 import { ClusterError } from '../../../src/library/core/errors.js'
 import type { Client } from './history/deployment.js'
 import { Faults } from './history/faults.js'
+import { GroupWorkload } from './history/groups.js'
+import { GuardedWrites } from './history/guarded-writes.js'
 import { JobWorkload } from './history/jobs.js'
+import { Liveness } from './history/liveness.js'
 import { LockWorkload } from './history/locks.js'
 import { MapWorkload } from './history/maps.js'
 import type { Focus } from './history/setup.js'
-import { type Act, Stage, type Workload } from './history/stage.js'
+import { type Act, Stage, type Tell, type Workload } from './history/stage.js'
 
-const WORKLOADS = { locks: LockWorkload, maps: MapWorkload, queues: JobWorkload } as const
+const WORKLOADS = { locks: LockWorkload, maps: MapWorkload, queues: JobWorkload, events: GroupWorkload } as const
 const FAULTS_MAX = 5
 /** The share of faults that the next one may overlap. */
 const OVERLAP = 0.35
+/** Whole nodes have more, because many protocol events occur only during a fault. */
+const ENGINE_OVERLAP = 0.65
 
 export class SharingHistory {
   readonly #stage: Stage
@@ -24,10 +29,13 @@ export class SharingHistory {
   #isOver = false
 
   /** `tell` gets the story, line by line. */
-  constructor(seed: number, tell?: (line: string) => void, focus?: Focus) {
+  constructor(seed: number, tell?: Tell, focus?: Focus) {
     const stage = new Stage(seed, client => this.#started(client), tell, focus)
     this.#stage = stage
-    this.#workloads = stage.setup.services.map(service => new WORKLOADS[service](stage))
+    const { services, engine } = stage.setup
+    const isGuarded = engine !== undefined && services.includes('locks') && services.includes('maps')
+    const workloads = services.map(service => new WORKLOADS[service](stage))
+    this.#workloads = isGuarded ? [...workloads, new GuardedWrites(stage)] : workloads
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -44,12 +52,13 @@ export class SharingHistory {
     const faults = new Faults(stage, () => {
       for (const workload of this.#workloads) workload.stoppedAll?.()
     })
-    stage.tell(JSON.stringify({ ...setup, faults: undefined }))
+    stage.tell(JSON.stringify({ ...setup, faults: undefined }), true)
     faults.setClocks()
     for (const host of deployment.hosts) {
       await deployment.start(host)
     }
     await stage.until(() => deployment.isSettled, 'the services do not start')
+    const liveness = setup.engine && (await Liveness.start(stage))
     const repairs: Promise<void>[] = []
     for (let left = 1 + prng.int(FAULTS_MAX); left > 0; left--) {
       stage.burst()
@@ -57,10 +66,11 @@ export class SharingHistory {
       // If the clients finish during a fault, no later release makes up for one that was dropped.
       this.#isOver = left === 1 && prng.chance(0.5)
       repairs.push(faults.inject().catch(scheduler.fail))
-      if (!prng.chance(OVERLAP)) await repairs.at(-1)
+      if (!prng.chance(liveness ? ENGINE_OVERLAP : OVERLAP)) await repairs.at(-1)
       await scheduler.sleep(prng.int(prng.pick([50, 5000])))
     }
     await Promise.all(repairs)
+    await liveness?.finish()
     await this.#finish()
   }
 

@@ -1,5 +1,5 @@
 // Runs many random histories on all CPUs. In: the number of seeds and the first seed, or `story` and one seed. Out: a
-// line for each seed that violates a guarantee, totals and an exit status; or the event log of that history.
+// short history for each seed that violates a guarantee, totals and an exit status; or the event log of that history.
 
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -7,6 +7,9 @@ import { availableParallelism } from 'node:os'
 const PROGRESS_SEEDS = 1000
 /** A whole history then fits in the young generation of the heap. */
 const WORKER_OPTIONS = ['--max-semi-space-size=64']
+/** A short history has the settings, this many of the last faults and rings, and this many of the last other lines. */
+const KEY_LINES = 16
+const LAST_LINES = 6
 
 export interface CampaignHistory {
   /** The number of occurrences of each kind of event. */
@@ -14,9 +17,9 @@ export interface CampaignHistory {
   run(): Promise<void> | void
 }
 
-export type HistoryMaker = (seed: number, tell?: (line: string) => void) => CampaignHistory
+export type HistoryMaker = (seed: number, tell?: (line: string, isKey?: boolean) => void) => CampaignHistory
 
-type Answer = { readonly counts: Readonly<Record<string, number>>; readonly fault?: string }
+type Answer = { readonly counts: Readonly<Record<string, number>>; readonly fault?: string; readonly story?: string }
 
 /** `program` is the path of the calling file. */
 export async function runCampaign(program: string, seeds: number, create: HistoryMaker): Promise<void> {
@@ -38,7 +41,21 @@ async function work(create: HistoryMaker, first: number, last: number, step: num
     } catch (error) {
       fault = `seed ${seed}: ${(error as Error).message.split('\n')[0]}`
     }
-    process.send!({ counts: history.counts, ...(fault !== undefined && { fault }) } satisfies Answer)
+    const failure = fault === undefined ? {} : { fault, story: await shortHistory(create, seed) }
+    await new Promise(sent => process.send!({ counts: history.counts, ...failure } satisfies Answer, sent))
+  }
+}
+
+/** Replays a seed that has failed. */
+async function shortHistory(create: HistoryMaker, seed: number): Promise<string> {
+  const lines: { readonly text: string; readonly isKey: boolean }[] = []
+  try {
+    await create(seed, (text, isKey = false) => lines.push({ text, isKey })).run()
+    return '  The seed has passed its replay, so the history is not deterministic.'
+  } catch {
+    const keys = lines.filter(({ isKey }) => isKey)
+    const kept = new Set([...keys.slice(0, 1), ...keys.slice(-KEY_LINES), ...lines.slice(-LAST_LINES)])
+    return lines.flatMap(line => (kept.has(line) ? `  ${line.text}` : [])).join('\n')
   }
 }
 
@@ -52,11 +69,11 @@ function lead(program: string, count: number, first: number): void {
     const worker = fork(program, ['work', `${first + i}`, `${first + count - 1}`, `${step}`], {
       execArgv: WORKER_OPTIONS,
     })
-    worker.on('message', ({ counts, fault }: Answer) => {
+    worker.on('message', ({ counts, fault, story }: Answer) => {
       for (const [name, number] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + number
       if (fault !== undefined) {
         faults++
-        console.log(fault)
+        console.log(`${fault}\n${story}`)
       }
       if (++done % PROGRESS_SEEDS === 0) console.error(`${done} of ${count} histories, ${faults} faults`)
     })
@@ -70,6 +87,6 @@ function lead(program: string, count: number, first: number): void {
 }
 
 async function tell(create: HistoryMaker, seed: number): Promise<void> {
-  await create(seed, console.log).run()
+  await create(seed, line => console.log(line)).run()
   console.log(`seed ${seed}: all promises are kept`)
 }

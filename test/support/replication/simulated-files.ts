@@ -258,15 +258,19 @@ export class SimulatedFiles implements StorageFiles {
 
   // Random histories.
 
-  /** The view of one process, until its crash. With `isImmediate`, calls do not wait for `work`. */
-  mount(isImmediate = false): StorageFiles {
+  /** The view of one process, until its crash. Calls wait for `work`, and report that, unless `isImmediate` is set. */
+  mount(isImmediate = false, waits = (): void => {}): StorageFiles {
     const process = this.#process
     const now = <T>(call: () => Promise<T>): Promise<T> => (process === this.#process ? call() : new Promise(() => {}))
     const later = (call: () => Promise<void>, interrupt = () => {}): Promise<void> =>
       now(
         isImmediate
           ? call
-          : () => new Promise(resolve => this.#pending.push({ interrupt, turns: 0, finish: () => resolve(call()) })),
+          : () =>
+              new Promise(resolve => {
+                this.#pending.push({ interrupt, turns: 0, finish: () => resolve(call()) })
+                waits()
+              }),
       )
     const open = async (name: string, isSynced?: boolean): Promise<StorageFile> => {
       const file = await this.open(name, isSynced)

@@ -69,7 +69,7 @@ export class SessionFaults {
   /** Closes or kills the client. */
   async end(worker: Worker, isKilled: boolean): Promise<void> {
     const { stage } = this.#site
-    stage.report(isKilled ? 'killed clients' : 'closed clients', `${worker.name} ${isKilled ? 'is killed' : 'closes'}`)
+    stage.fault(isKilled ? 'killed clients' : 'closed clients', `${worker.name} ${isKilled ? 'is killed' : 'closes'}`)
     worker.isClosing = true
     if (!isKilled) await stage.deployment.runIn(worker.process, () => worker.client.close())
     worker.process.kill()
@@ -88,7 +88,7 @@ export class SessionFaults {
   /** The client cannot learn that its locks are gone. */
   async #stopAllUnnoticed({ name, process }: Worker, ms: number): Promise<void> {
     const { stage, network } = this.#site
-    stage.report('TCP cuts', `TCP cuts to ${name} for ${ms} ms`)
+    stage.fault('TCP cuts', `TCP cuts to ${name} for ${ms} ms`)
     await Promise.all([network.cut((_, to) => to === process.host, ms), this.nodes.inject('stopAll')])
   }
 
@@ -102,7 +102,7 @@ export class SessionFaults {
     const way = prng.pick(['from', 'to', 'from and to'])
     const route: Route = (from, to) => (way !== 'to' && from === host) || (way !== 'from' && to === host)
     const kind = prng.pick(['cuts', 'cuts', 'delays', 'resets'])
-    stage.report(`TCP ${kind}`, `TCP ${kind} ${way} ${name} for ${ms} ms`)
+    stage.fault(`TCP ${kind}`, `TCP ${kind} ${way} ${name} for ${ms} ms`)
     if (kind === 'cuts') await network.cut(route, ms)
     else if (kind === 'delays') await network.slowDown(route, prng.pick([100, 600, 2500]), ms)
     else network.reset(route)
@@ -110,7 +110,7 @@ export class SessionFaults {
 
   async #isolate({ nodeId }: Host, ms: number): Promise<void> {
     const { stage } = this.#site
-    stage.report('partitions', `node ${nodeId} is partitioned from its peers for ${ms} ms`)
+    stage.fault('partitions', `node ${nodeId} is partitioned from its peers for ${ms} ms`)
     stage.deployment.ring.partition([[nodeId]])
     await stage.scheduler.sleep(ms)
     stage.deployment.ring.partition([])
@@ -119,7 +119,7 @@ export class SessionFaults {
   async #freeze({ name, process }: Worker, ms: number): Promise<void> {
     const { stage } = this.#site
     if (process.isBlocked) return
-    stage.report('frozen clients', `${name} freezes for ${ms} ms`)
+    stage.fault('frozen clients', `${name} freezes for ${ms} ms`)
     stage.scheduler.block(process)
     await stage.scheduler.sleep(ms)
     stage.scheduler.unblock(process, stage.prng.chance(0.5))

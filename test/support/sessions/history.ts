@@ -7,7 +7,9 @@ import { encodeWith } from '../../../src/library/codecs/codecs.js'
 import { loadedReplicas } from '../../../src/library/coordination/lifecycle/service-replica.js'
 import { SESSIONS_STATE, type SessionTable } from '../../../src/library/coordination/state/sessions.js'
 import type { Host } from '../coordination/history/deployment.js'
+import { Liveness } from '../coordination/history/liveness.js'
 import type { Focus } from '../coordination/history/setup.js'
+import type { Tell } from '../coordination/history/stage.js'
 import { SessionFaults } from './faults.js'
 import { SessionJobs } from './jobs.js'
 import { SessionLocks } from './locks.js'
@@ -32,13 +34,13 @@ export class SessionHistory {
   #isOver = false
 
   /** `tell` gets the story, line by line. */
-  constructor(seed: number, tell?: (line: string) => void, focus?: Focus) {
+  constructor(seed: number, tell?: Tell, focus?: Focus) {
     const site = new Site(seed, tell, focus)
     this.#site = site
     this.#faults = new SessionFaults(site, () => this.#spawn())
     this.#workloads = site.transfers
       ? [new SessionTransfers(site)]
-      : site.stage.setup.services.map(service => new WORKLOADS[service](site))
+      : site.stage.setup.services.flatMap(service => (service === 'events' ? [] : new WORKLOADS[service](site)))
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -53,12 +55,13 @@ export class SessionHistory {
   async #script(): Promise<void> {
     const { stage, isTolerable, maxLeaseMs } = this.#site
     const { deployment, prng, scheduler, setup } = stage
-    stage.tell(JSON.stringify({ ...setup, faults: undefined, isTolerable, maxLeaseMs }))
+    stage.tell(JSON.stringify({ ...setup, faults: undefined, isTolerable, maxLeaseMs }), true)
     if (isTolerable) stage.count('histories of tolerable faults')
     this.#faults.nodes.setClocks()
     for (const host of deployment.hosts) await deployment.start(host)
     await this.#recovered()
     await this.#runOn(deployment.hosts[0]!, (workload, cluster) => workload.prepare?.(cluster))
+    const liveness = setup.engine && (await Liveness.start(stage, maxLeaseMs))
     for (let left = prng.pick([2, 3]); left > 0; left--) await this.#spawn()
     const repairs: Promise<void>[] = []
     for (let left = 1 + prng.int(FAULTS_MAX); left > 0; left--) {
@@ -73,6 +76,7 @@ export class SessionHistory {
       await scheduler.sleep(isTolerable ? 2000 : prng.int(prng.pick([50, 3000])))
     }
     await Promise.all(repairs)
+    await liveness?.finish()
     await this.#finish()
   }
 

@@ -11,7 +11,9 @@ export interface Grant {
   readonly worker: Worker
   /** Such as "lock a". */
   readonly name: string
-  readonly held: { readonly signal: AbortSignal; readonly isHeld?: boolean; renew(): Promise<void> }
+  readonly held: { readonly signal: AbortSignal; readonly isHeld: boolean; renew(): Promise<void> }
+  /** The fencing token, or the attempt of a job. */
+  readonly rank: number
   readonly ttlMs: number | undefined
   readonly askedAt: number
 }
@@ -42,6 +44,7 @@ export class Holders {
     stage.tell(`${worker.name} gets ${name}${ttlMs === undefined ? '' : ` for ${ttlMs} ms`}`)
     for (const other of this.#grants) if (other.name === name) this.#checkEnded(other, worker)
     this.#grants.add(grant)
+    const stopObserving = stage.exclusion?.add({ ...grant, who: worker.name, process: worker.process, isShared: false })
     held.signal.addEventListener('abort', () => {
       const line = `${worker.name} loses ${name}: ${held.signal.reason.message}`
       const isByTtl = ttlMs !== undefined && /longer than|have released/.test(line)
@@ -59,6 +62,7 @@ export class Holders {
     if (!held.signal.aborted && worker.client.server !== server) stage.count('holds across a move')
     stage.tell(`${worker.name} releases ${name}`)
     this.#grants.delete(grant)
+    stopObserving?.()
   }
 
   #checkEnded({ worker, name, held }: Grant, next: Worker): void {
@@ -67,9 +71,7 @@ export class Holders {
     const fault = `${name} has two holders: ${next.name} gets it`
     assert.ok(stage.now <= worker.process.stall.to + THAW_MS, `${fault} before the signal of ${worker.name} aborts`)
     // `isHeld` reads the clock of its process.
-    stage.scheduler.current = worker.process
-    const { isHeld } = held
-    stage.scheduler.current = next.process
+    const isHeld = stage.scheduler.readIn(worker.process, () => held.isHeld)
     assert.ok(!isHeld, `${fault} while isHeld is true in ${worker.name}`)
     stage.count('grants beside a frozen holder')
   }

@@ -66,7 +66,14 @@ export class SessionJobs implements SessionWorkload {
     const job = await worker.client.queue<number>(QUEUE).take(options)
     if (job.signal.aborted) return
     const record = this.#delivered(job)
-    await this.#holders.hold({ worker, name: `job ${job.value}`, held: job, ttlMs: options.ttlMs, askedAt })
+    await this.#holders.hold({
+      worker,
+      name: `job ${job.value}`,
+      held: job,
+      rank: job.attempts,
+      ttlMs: options.ttlMs,
+      askedAt,
+    })
     // After a loss, this must return no attempt.
     if (job.signal.aborted) return job.postpone()
     if (stage.prng.chance(0.1)) return job.putBack()

@@ -29,8 +29,15 @@ export class SessionLocks implements SessionWorkload {
     const isLatest = lock.fence > (this.#fences.get(name) ?? 0)
     assert.ok(isLatest, `lock ${name} has two holders: ${worker.name} gets an old token, with ttlMs ${options.ttlMs}`)
     this.#fences.set(name, lock.fence)
-    this.#site.stage.count('grants')
-    await this.#holders.hold({ worker, name: `lock ${name}`, held: lock, ttlMs: options.ttlMs, askedAt })
+    this.#site.stage.occurred('grants', Number(/\d+/.exec(worker.client.server ?? '')))
+    await this.#holders.hold({
+      worker,
+      name: `lock ${name}`,
+      held: lock,
+      rank: lock.fence,
+      ttlMs: options.ttlMs,
+      askedAt,
+    })
     await lock.release()
   }
 

@@ -20,7 +20,7 @@ import type { ClientSettings } from '../../../src/library/network-client/setting
 import { keepReplica } from '../../../src/library/operations/services.js'
 import { Prng } from '../../../src/sim/prng.js'
 import type { FaultName, Focus } from '../coordination/history/setup.js'
-import { Stage } from '../coordination/history/stage.js'
+import { Stage, type Tell } from '../coordination/history/stage.js'
 import { SimulatedProcess } from '../simulation/scheduler.js'
 import { TcpNetwork } from '../simulation/tcp.js'
 
@@ -66,7 +66,7 @@ export class Site {
   readonly #listeners = new Map<SimulatedProcess, (socket: Socket) => void>()
   #lastPid = 0
 
-  constructor(seed: number, tell?: (line: string) => void, focus: Focus = {}) {
+  constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const prng = new Prng(seed, 'sessions')
     this.transfers = focus.transfers
     this.isTolerable = focus.isTolerable ?? prng.chance(0.35)

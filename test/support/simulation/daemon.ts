@@ -13,6 +13,7 @@ import type { ConnectionEvent, MemberConnection } from '../../../src/library/cor
 import type { Prng } from '../../../src/sim/prng.js'
 import type { FakeConnection, FakeNode } from '../library/fake-cpg.js'
 import type { Scheduler, SimulatedProcess } from './scheduler.js'
+import type { Daemon } from './types.js'
 
 /** The share of wake-ups that come a few milliseconds late. */
 const LATE_READ = 0.05
@@ -187,7 +188,7 @@ interface Client {
   ring: RingIdentity | undefined
 }
 
-export class SimulatedDaemon {
+export class SimulatedDaemon implements Daemon {
   readonly node: FakeNode
   readonly options: DaemonOptions
   isFrozen = false
@@ -206,7 +207,10 @@ export class SimulatedDaemon {
     return this.node.alive && !this.isFrozen && !this.isLagging
   }
 
-  /** A cluster handle for the current process. */
+  get ringMembers(): readonly number[] {
+    return this.node.ringMembers
+  }
+
   connect(): Cluster {
     const { scheduler, nodes, isEmbedded } = this.options
     const process = scheduler.current!
@@ -258,7 +262,6 @@ export class SimulatedDaemon {
     }
   }
 
-  /** Ends the memberships that carry the commands of this process, as if too many events were unread. */
   overflow(process: SimulatedProcess): void {
     for (const client of this.#clients) {
       if (client.process !== process) continue

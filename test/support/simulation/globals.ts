@@ -9,6 +9,9 @@ import type { Prng } from '../../../src/sim/prng.js'
 import type { Scheduler, Task } from './scheduler.js'
 import type { SimulatedSockets } from './sockets.js'
 
+/** The host's monotonic clock at virtual time 0. */
+const HOST_UPTIME_MS = 60_000
+
 class SimulatedTimer {
   task: Task
 
@@ -67,6 +70,9 @@ export function replaceGlobals(scheduler: Scheduler, prng: Prng, sockets: Simula
   const host = () => scheduler.current?.host ?? { clockStartMs: 0, wallRate: 1, monotonicRate: 1 }
   replace(Date, { now: () => Math.floor(host().clockStartMs + scheduler.now * host().wallRate) })
   replace(performance, { now: () => (scheduler.now - (scheduler.current?.startedAt ?? 0)) * host().monotonicRate })
+  const hrtime = { bigint: () => BigInt(Math.floor((HOST_UPTIME_MS + scheduler.now * host().monotonicRate) * 1e6)) }
+  replace(process.hrtime, hrtime)
+  replace(Math, { random: prng.float })
   replace(crypto, { randomInt: (a: number, b?: number) => (b === undefined ? prng.int(a) : a + prng.int(b - a)) })
   replace(net, { connect: sockets.connect, createServer: sockets.createServer })
   define(process, 'pid', { get: () => scheduler.current?.pid ?? 0 })

@@ -4,6 +4,7 @@
 import { FakeCpg, type FakeNode } from '../library/fake-cpg.js'
 import { type DaemonOptions, SimulatedDaemon } from './daemon.js'
 import type { Scheduler } from './scheduler.js'
+import type { Ring, RingChange } from './types.js'
 
 /** Multiples of a power of two, so that sums of times are exact. */
 const ROTATION_MS = [0.25, 0.5, 1, 2] as const
@@ -15,16 +16,19 @@ export interface RingOptions extends Omit<DaemonOptions, 'wake'> {
   readonly consensusMs: number
   readonly removesSlowNodes: boolean
   /** New rings have formed. */
-  readonly formed: (rings: readonly (readonly number[])[]) => void
+  readonly changed: (changes: readonly RingChange[]) => void
+  readonly tell: (line: string) => void
 }
 
-export class SimulatedRing {
+export class SimulatedRing implements Ring {
   readonly #options: RingOptions
   readonly #scheduler: Scheduler
   readonly #cpg = new FakeCpg()
   readonly #daemons = new Map<number, SimulatedDaemon>()
   /** Nodes reach each other if they have the same entry, or none. */
   #sides = new Map<number, number>()
+  /** The nodes of the last ring of each node id. A node that has restarted is another one. */
+  readonly #lastRings = new Map<number, readonly FakeNode[]>()
   #isRotating = false
 
   constructor(options: RingOptions) {
@@ -39,10 +43,9 @@ export class SimulatedRing {
     return daemon
   }
 
-  /** `isNoticed` is true if the others learn of it from a leave message or a death notice, not a timeout. */
   kill(daemon: SimulatedDaemon, isNoticed: boolean): void {
     const { node } = daemon
-    const notified = isNoticed && !this.isStalled(node) ? node.component.nodes : []
+    const notified = isNoticed && !this.#isStalled(node) ? node.component.nodes : []
     for (const { id } of notified) this.#daemons.get(id)!.exited.add(node.id)
     daemon.kill()
     this.#formAfter(isNoticed ? 5 : this.#timeoutMs())
@@ -53,13 +56,16 @@ export class SimulatedRing {
     this.#changed()
   }
 
-  /** Nodes that no list names are on one more side. */
   partition(sides: readonly (readonly number[])[]): void {
     this.#sides = new Map(sides.flatMap((nodes, side) => nodes.map(node => [node, side])))
     this.#changed()
   }
 
-  isStalled({ component }: FakeNode): boolean {
+  isStalled({ node }: SimulatedDaemon): boolean {
+    return this.#isStalled(node)
+  }
+
+  #isStalled({ component }: FakeNode): boolean {
     const side = this.#sides.get(component.nodes[0]!.id)
     return component.nodes.some(
       ({ id, alive }) => !alive || !this.#daemons.get(id)!.isRunning || this.#sides.get(id) !== side,
@@ -67,7 +73,7 @@ export class SimulatedRing {
   }
 
   #changed(): void {
-    const isStalled = this.#cpg.alive.some(node => node.component.nodes.length > 1 && this.isStalled(node))
+    const isStalled = this.#cpg.alive.some(node => node.component.nodes.length > 1 && this.#isStalled(node))
     this.#formAfter(isStalled ? this.#timeoutMs() : 1 + this.#options.prng.int(MERGE_MS))
     this.#rotateSoon()
   }
@@ -84,7 +90,7 @@ export class SimulatedRing {
 
   /** Some messages of the old rings reach only some nodes. A node that is left alone may notice that later. */
   #form(): void {
-    const { prng, tokenMs, consensusMs, removesSlowNodes, formed } = this.#options
+    const { prng, tokenMs, consensusMs, removesSlowNodes, changed, tell } = this.#options
     const noticeMs = consensusMs + (removesSlowNodes ? tokenMs : 0)
     const bySide = new Map<number | undefined, number[]>()
     for (const { id } of this.#cpg.alive) {
@@ -103,13 +109,21 @@ export class SimulatedRing {
     }
     this.#cpg.reconfigure(rings, bound => prng.int(bound))
     for (const { exited, node } of this.#daemons.values()) for (const id of node.ringMembers) exited.delete(id)
-    formed(rings)
+    tell(`rings: ${rings.map(nodes => nodes.join(' ')).join(', ')}`)
+    changed([...this.#daemons.values()].map(({ node }) => this.#changeOf(node)))
     this.#rotateSoon()
+  }
+
+  #changeOf({ id, alive, component }: FakeNode): RingChange {
+    const [before, nodes] = [this.#lastRings.get(id) ?? [], alive ? component.nodes : []]
+    this.#lastRings.set(id, nodes)
+    const stayed = nodes.filter(node => before.includes(node)).map(node => node.id)
+    return { nodeId: id, stayed, isResized: nodes.length !== before.length }
   }
 
   readonly #wake = (node: FakeNode, mayHaveToken: boolean): boolean => {
     this.#rotateSoon()
-    if (!mayHaveToken || this.isStalled(node) || this.#options.prng.chance(0.5)) return false
+    if (!mayHaveToken || this.#isStalled(node) || this.#options.prng.chance(0.5)) return false
     node.component.log.push(...node.queue.splice(0))
     return true
   }
@@ -126,7 +140,7 @@ export class SimulatedRing {
     const some = (count: number): number => (count === 0 || prng.chance(0.8) ? count : prng.int(count))
     this.#isRotating = false
     for (const daemon of this.#daemons.values()) daemon.takeRequests()
-    const nodes = prng.shuffled(this.#cpg.alive.filter(node => !this.isStalled(node)))
+    const nodes = prng.shuffled(this.#cpg.alive.filter(node => !this.#isStalled(node)))
     for (const node of nodes) for (let n = some(node.queue.length); n > 0; n--) this.#cpg.number(node)
     for (const node of nodes) {
       for (let n = some(node.component.log.length - node.cursor); n > 0; n--) this.#cpg.deliver(node)

@@ -53,6 +53,8 @@ export class Scheduler {
   now = 0
   /** Undefined while the simulation itself runs. */
   current: SimulatedProcess | undefined
+  /** Called after each task and its promise callbacks. */
+  afterStep: (() => void) | undefined
   /** Sorted, with the next task at the end. */
   readonly #later: Task[] = []
   readonly #due = new Fifo<Task>()
@@ -60,10 +62,34 @@ export class Scheduler {
   #stop: ((error?: unknown) => void) | undefined
 
   after(ms: number, process: SimulatedProcess | undefined, act: () => void, isTimer = false): Task {
-    const task = { at: this.now + ms, process, act, isTimer, isCancelled: false }
-    if (ms === 0) this.#due.push(task)
+    return this.at(this.now + ms, process, act, isTimer)
+  }
+
+  /** A time in the past means now. */
+  at(time: number, process: SimulatedProcess | undefined, act: () => void, isTimer = false): Task {
+    const task = { at: Math.max(time, this.now), process, act, isTimer, isCancelled: false }
+    if (task.at === this.now) this.#due.push(task)
     else this.#later.splice(this.#later.findLastIndex(({ at }) => at > task.at) + 1, 0, task)
     return task
+  }
+
+  /** Lets the running task continue at a later time, and returns true, unless another task is due until then. */
+  continueAt(time: number): boolean {
+    if (this.#due.length > 0 || time >= (this.#later.at(-1)?.at ?? time)) return false
+    if (time > this.now) this.#tasksNow = 0
+    this.now = Math.max(time, this.now)
+    return true
+  }
+
+  /** Calls `read` with the clocks of another process. */
+  readIn<Result>(process: SimulatedProcess, read: () => Result): Result {
+    const { current } = this
+    this.current = process
+    try {
+      return read()
+    } finally {
+      this.current = current
+    }
   }
 
   /** Continues in the current process. */
@@ -112,6 +138,7 @@ export class Scheduler {
   readonly #step = (): void => {
     if (this.#stop === undefined) return
     try {
+      this.afterStep?.()
       const task = this.#next()
       this.current = task.process
       task.act()

@@ -1,26 +1,28 @@
 // The hosts of a history, with their daemons, coordination servers, clients and disks. In: starts, stops and faults.
 // Out: clients, each with a record of what has happened to it, in which the checks look for documented causes.
 
+import { once } from 'node:events'
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { COORDINATION_CALLS } from '../../../../src/library/coordination/handlers/table.js'
 import { storageOf } from '../../../../src/library/coordination/replica/disk/service-storage.js'
 import { CoordinationServer } from '../../../../src/library/coordination/server/server.js'
 import { HAND_OVER_MS } from '../../../../src/library/core/departure.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClosedError, ClusterError } from '../../../../src/library/core/errors.js'
 import { RING_TIMER_KEYS, SLOW_NODES_KEY } from '../../../../src/library/core/ring-change-time.js'
 import { keepReplica } from '../../../../src/library/operations/services.js'
 import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
 import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
+import type { StorageFiles } from '../../../../src/library/replication/storage/files.js'
 import type { Prng } from '../../../../src/sim/prng.js'
-import type { FakeNode } from '../../library/fake-cpg.js'
 import { type ListedNodes, ListedNodesMap } from '../../library/listed-nodes.js'
 import { SimulatedFiles } from '../../replication/simulated-files.js'
-import type { SimulatedDaemon } from '../../simulation/daemon.js'
+import { EngineRing, type EngineRingOptions } from '../../simulation/engine-ring.js'
 import { SimulatedRing } from '../../simulation/ring.js'
 import { type Scheduler, type SimulatedHost, SimulatedProcess } from '../../simulation/scheduler.js'
 import { SimulatedSockets } from '../../simulation/sockets.js'
+import type { Daemon, Ring, RingChange } from '../../simulation/types.js'
 import { Periods } from './periods.js'
-import type { Setup } from './setup.js'
+import type { EngineSetup, Setup } from './setup.js'
 
 /** A holder renews its lease about once a second. */
 export const RENEWAL_MS = 2000
@@ -77,7 +79,7 @@ export class Client {
     const hasNoticed =
       Math.max(this.unserved.last, this.blocked.last, this.host.ringResizedAt) < now - noticeMs &&
       this.cutOff.lasts(noticeMs)
-    return client === this && daemon!.node.ringMembers.length === 1 && hasNoticed
+    return client === this && daemon!.ringMembers.length === 1 && hasNoticed
   }
 
   get name(): string {
@@ -92,6 +94,8 @@ interface Keeper {
   readonly server: CoordinationServer | undefined
   /** True if the process has the state of all services, and has not lost it since. */
   isSettled: boolean
+  /** True if `ready()` has resolved since. Only whole nodes call it. */
+  isReady: boolean
 }
 
 export class Host implements SimulatedHost {
@@ -106,10 +110,10 @@ export class Host implements SimulatedHost {
   monotonicRate = 1
   /** Until this time, the host's processes may not have noticed that their monotonic clocks were suspended. */
   suspendedUntil = Number.NEGATIVE_INFINITY
-  daemon: SimulatedDaemon | undefined
+  daemon: Daemon | undefined
   ringResizedAt = 0
-  /** The nodes of its last ring. A node that has restarted is another one. */
-  ringNodes: readonly FakeNode[] = []
+  /** True if its disk has the state of a voter. */
+  hasStoredState = false
   keeper: Keeper | undefined
   client: Client | undefined
 
@@ -125,13 +129,16 @@ export interface DeploymentOptions {
   readonly prng: Prng
   readonly setup: Setup
   readonly tell: (line: string) => void
+  readonly occurred: EngineRingOptions['occurred']
   /** Called in the process of each new client. */
   readonly started: (client: Client) => void
 }
 
 export class Deployment {
   readonly hosts: readonly Host[]
-  readonly ring: SimulatedRing
+  readonly ring: Ring
+  /** The same ring, if it is real. */
+  readonly engines: EngineRing | undefined
   readonly sockets: SimulatedSockets
   /** Every client that has ever started. */
   readonly clients: Client[] = []
@@ -151,28 +158,30 @@ export class Deployment {
     this.disturbed = new Periods(scheduler)
     const listed = Object.fromEntries(setup.nodes.map(node => [node, undefined]))
     this.hosts = setup.nodes.map(node => new Host(node, listed))
-    const formed = (rings: readonly (readonly number[])[]): void => {
-      tell(`rings: ${rings.map(nodes => nodes.join(' ')).join(', ')}`)
-      for (const host of this.hosts) {
-        const nodes = host.daemon?.node.component.nodes ?? []
-        const stayed = nodes.filter(node => host.ringNodes.includes(node))
-        if (stayed.length < this.#majority) host.client?.cutOff.set(true)
-        if (nodes.length !== host.ringNodes.length) host.ringResizedAt = scheduler.now
-        host.ringNodes = nodes
+    const changed = (changes: readonly RingChange[]): void => {
+      for (const { nodeId, stayed, isResized } of changes) {
+        const host = this.hosts.find(host => host.nodeId === nodeId)!
+        if (!this.isMajority(stayed)) host.client?.cutOff.set(true)
+        if (isResized) host.ringResizedAt = scheduler.now
       }
       this.review()
     }
-    this.ring = new SimulatedRing({ ...setup, scheduler, prng, isEmbedded: setup.kind === 'embedded', formed })
+    const { engine } = setup
+    this.engines = engine && new EngineRing({ ...options, ...engine, description: describe(setup, engine), changed })
+    const isEmbedded = setup.kind === 'embedded'
+    this.ring = this.engines ?? new SimulatedRing({ ...setup, scheduler, prng, isEmbedded, changed, tell })
   }
 
   get isSettled(): boolean {
     return this.hosts.every(({ keeper, client }) => keeper?.isSettled && client !== undefined)
   }
 
-  /** The number of nodes that is sure to include a majority of the voters, of which there are at least three. */
-  get #majority(): number {
-    const { nodes, changesVoters } = this.#setup
-    return changesVoters ? nodes.length - 1 : Math.floor(nodes.length / 2) + 1
+  /** True if these nodes are sure to include a majority of the voters, of which there are at least three. */
+  isMajority(members: readonly (number | Host)[]): boolean {
+    const { nodes, voters, changesVoters } = this.#setup
+    if (changesVoters) return members.length >= nodes.length - 1
+    const present = members.filter(member => voters.includes(typeof member === 'number' ? member : member.nodeId))
+    return 2 * present.length > voters.length
   }
 
   // Starting processes.
@@ -195,13 +204,16 @@ export class Deployment {
   #spawn(host: Host, pid: number | undefined, main: (cluster: Cluster) => void): Promise<void> {
     const { tokenMs, consensusMs, removesSlowNodes } = this.#setup
     const process = new SimulatedProcess(pid ?? ++this.#lastPid, host, this.#scheduler.now)
-    return this.runIn(process, () => {
+    return this.runIn(process, async () => {
       const cluster = host.daemon!.connect()
-      host.listed.serve(cluster, {
-        [`${RING_TIMER_KEYS}token`]: tokenMs,
-        [`${RING_TIMER_KEYS}consensus`]: consensusMs,
-        [SLOW_NODES_KEY]: removesSlowNodes ? 'yes' : 'no',
-      })
+      if (this.engines !== undefined) await once(cluster, 'ring')
+      else {
+        host.listed.serve(cluster, {
+          [`${RING_TIMER_KEYS}token`]: tokenMs,
+          [`${RING_TIMER_KEYS}consensus`]: consensusMs,
+          [SLOW_NODES_KEY]: removesSlowNodes ? 'yes' : 'no',
+        })
+      }
       cluster.context.logger = ({ message }) => this.#options.tell(`process ${process.pid} logs: ${message}`)
       cluster.context.departure.handOverMs = HAND_OVER_MS
       main(cluster)
@@ -226,27 +238,37 @@ export class Deployment {
     const simulated = { credentialsOf: () => ({ pid: 0, uid: 0, gid: 0 }), heldBytesMax: Number.POSITIVE_INFINITY }
     const options = { ...calls, ...simulated, path: host.socketPath, mode: 0, replicaOf, log: this.#options.tell }
     const server = isServer ? new CoordinationServer(options) : undefined
-    host.keeper = { process, cluster, server, isSettled: false }
+    host.keeper = { process, cluster, server, isSettled: false, isReady: false }
     this.#options.tell(`process ${process.pid} starts the replicas of node ${host.nodeId}`)
     storageOf(cluster).useMemory()
-    if (this.#setup.isDurable) this.#mountDisks(host, cluster)
+    if (this.#setup.isDurable && this.#setup.voters.includes(host.nodeId)) this.#mountDisks(host, cluster)
     this.settle(host.keeper)
     if (!isServer) this.#addClient(host, cluster)
   }
 
   #mountDisks({ disks, nodeId }: Host, cluster: Cluster): void {
     const { prng } = this.#options
+    const syncMs = this.#setup.engine?.syncMs
+    const mount = (files: SimulatedFiles): StorageFiles => {
+      if (syncMs === undefined) return files.mount(true)
+      const { process } = this.hosts[nodeId - 1]!.keeper!
+      return files.mount(false, () =>
+        this.#scheduler.after(prng.exponential(syncMs), process, () => files.work(prng, 1)),
+      )
+    }
+    storageOf(cluster).isResponsibleFor = () => syncMs !== undefined
     storageOf(cluster).open = (service, name, batchMs) => {
       const files = disks.get(service) ?? new SimulatedFiles()
       disks.set(service, files)
       const self = { nodeId, pid: process.pid, incarnation: prng.int(FIRST_WITNESS) }
-      return ReplicaDirectory.open(files.mount(true), { name, self, isSynced: true, replacesDamaged: true, batchMs })
+      return ReplicaDirectory.open(mount(files), { name, self, isSynced: true, replacesDamaged: true, batchMs })
     }
   }
 
   /** Marks the keeper as settled when it has the state of all services. */
   settle(keeper: Keeper): void {
     keeper.isSettled = false
+    keeper.isReady = false
     const sync = async (service: string): Promise<void> => {
       for (;;) {
         try {
@@ -262,6 +284,13 @@ export class Deployment {
       await Promise.all(this.#setup.services.map(sync))
       keeper.isSettled = true
       this.review()
+      if (this.engines === undefined) return
+      await keeper.cluster.ready().catch(error => {
+        if (!(error instanceof ClosedError)) throw error
+      })
+      keeper.isReady = true
+      const host = this.hosts.find(host => host.keeper === keeper)
+      if (host !== undefined) host.hasStoredState = host.disks.size > 0
     })
   }
 
@@ -340,10 +369,10 @@ export class Deployment {
   /** To be called after each fault and each repair. */
   review(): void {
     const { nodes } = this.#setup
-    const majority = this.#majority
     for (const { client, daemon, keeper } of this.hosts) {
       if (client === undefined || daemon === undefined) continue
-      const ring = daemon.node.ringMembers
+      const ring = daemon.ringMembers
+      const isStalled = this.ring.isStalled(daemon)
       const working = this.hosts.filter(
         ({ nodeId, keeper }) =>
           ring.includes(nodeId) &&
@@ -353,24 +382,34 @@ export class Deployment {
       const isServed = keeper !== undefined && working.includes(client.host)
       client.serverBlocked.set(keeper?.server !== undefined && keeper.process.isBlocked)
       client.unserved.set(daemon.isFrozen || client.serverBlocked.holds)
-      client.unreachable.set(client.unserved.holds || ring.length < majority || this.ring.isStalled(daemon.node))
+      client.unreachable.set(client.unserved.holds || !this.isMajority(ring) || isStalled)
       // Locks on disk are dropped when too many nodes of a ring have restarted.
       const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
-      const mayDropLocks = this.#setup.isDurable && knowing.length < majority
+      const mayDropLocks = this.#setup.isDurable && !this.isMajority(knowing)
       client.interrupted.set(mayDropLocks && !this.isSettled)
-      client.cutOff.set(client.isEnding || ring.length < majority || mayDropLocks)
-      client.stalled.set(!isServed || working.length < majority || this.ring.isStalled(daemon.node))
+      client.cutOff.set(client.isEnding || !this.isMajority(ring) || mayDropLocks)
+      client.stalled.set(!isServed || !this.isMajority(working) || isStalled)
     }
     for (const { blocked, process } of this.clients) blocked.set(process.isBlocked)
     this.disturbed.set(
       this.hosts.some(
         ({ daemon, keeper, client }) =>
-          daemon?.node.ringMembers.length !== nodes.length ||
-          this.ring.isStalled(daemon.node) ||
+          daemon?.ringMembers.length !== nodes.length ||
+          this.ring.isStalled(daemon) ||
           keeper?.process.isBlocked ||
           client?.process.isBlocked ||
           (client?.stalled.holds && keeper?.isSettled),
       ),
     )
+  }
+}
+
+function describe(setup: Setup, { usesFastPath, heldLevel }: EngineSetup): EngineRingOptions['description'] {
+  return {
+    nodes: setup.nodes.map(nodeId => ({ nodeId, sharedState: setup.voters.includes(nodeId) })),
+    token: setup.tokenMs,
+    removeSlowNodes: setup.removesSlowNodes,
+    totem: { token_coefficient: 0, fast_path: usesFastPath ? 'yes' : 'no' },
+    ...(heldLevel !== undefined && { quorum: { max_feature_level: heldLevel } }),
   }
 }

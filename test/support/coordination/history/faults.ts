@@ -1,6 +1,7 @@
 // The faults of a history. Each resolves when it is repaired, and several may overlap. Stops and kills leave a majority
 // with its state, unless that is on disk or all nodes stop.
 
+import { ClusterError } from '../../../../src/library/core/errors.js'
 import type { SimulatedProcess } from '../../simulation/scheduler.js'
 import type { Host } from './deployment.js'
 import type { FaultName } from './setup.js'
@@ -10,6 +11,11 @@ import type { Stage } from './stage.js'
 const FEWEST_VOTERS = 3
 /** In this time, the voters become those of the configuration. */
 const VOTERS_MS = 5000
+/** The share of the faults of whole nodes that start at a protocol event. */
+const TRIGGERED = 0.6
+/** Longer than any documented wait. */
+const HANG_MS = 120_000
+const REPEATS_MAX = 12
 const CLOCK_ERRORS_MS = [-3_600_000, -20_000, -2000, 2000, 20_000, 3_600_000] as const
 const WALL_RATES = [1, 1, 0.9, 0.999, 1.001, 1.1] as const
 /** The tolerance of an ordinary quartz. */
@@ -21,6 +27,7 @@ export class Faults {
   /** Hosts that a fault is restarting. */
   readonly #restarting = new Set<Host>()
   #partitions = 0
+  #losses = 0
   #active = 0
 
   /** `stoppedAll` is called when all replicas have stopped. */
@@ -32,7 +39,8 @@ export class Faults {
   /** Some faults do nothing if their host is not in the right condition. */
   async inject(name?: FaultName): Promise<void> {
     const { prng, setup, deployment } = this.#stage
-    const host = prng.pick(deployment.hosts)
+    const atEvent = setup.engine !== undefined && prng.chance(TRIGGERED) ? await this.#stage.nextEvent() : undefined
+    const host = atEvent !== undefined && prng.chance(0.7) ? atEvent : prng.pick(deployment.hosts)
     this.#maybeStepClock()
     if (setup.changesVoters && prng.chance(0.3)) this.#changeVoters()
     const faults: Readonly<Record<FaultName, () => Promise<void>>> = {
@@ -48,6 +56,13 @@ export class Faults {
       rollingRestart: () => this.#rollingRestart(),
       stopAll: () => this.#stopAll(),
       stopMajority: () => this.#stopAllBut(host),
+      blockRepeatedly: () => this.#repeatedly([300, 3000, 7000], 150_000, ms => this.#block(host.client?.process, ms)),
+      hang: () => this.#block(host.client?.process, HANG_MS),
+      pauseRepeatedly: () => this.#repeatedly([100, 400, setup.tokenMs], 20_000, ms => this.#freeze(host, ms)),
+      loss: () => this.#losePackets(),
+      restartMajority: () => this.#restartMajority(),
+      wipe: () => this.#restart(host, () => this.#wipe(host)),
+      finalize: () => this.#finalize(host),
     }
     if (deployment.hosts.some(({ suspendedUntil }) => suspendedUntil > this.#stage.now)) this.#stage.isTimeExact = false
     this.#active++
@@ -64,7 +79,7 @@ export class Faults {
       if (prng.chance(0.5)) this.#stepClock(host)
       host.wallRate = prng.pick(WALL_RATES)
       if (host.wallRate !== 1)
-        this.#stage.report('drifting clocks', `node ${host.nodeId} has clock rate ${host.wallRate}`)
+        this.#stage.fault('drifting clocks', `node ${host.nodeId} has clock rate ${host.wallRate}`)
     }
   }
 
@@ -80,7 +95,7 @@ export class Faults {
 
   #stepClock(host: Host): void {
     const ms = this.#stage.prng.pick(CLOCK_ERRORS_MS)
-    this.#stage.report('clock steps', `the clock of node ${host.nodeId} steps by ${ms} ms`)
+    this.#stage.fault('clock steps', `the clock of node ${host.nodeId} steps by ${ms} ms`)
     host.clockStartMs += ms
   }
 
@@ -107,9 +122,24 @@ export class Faults {
   async #block(process: SimulatedProcess | undefined, ms = this.#durationMs()): Promise<void> {
     const { scheduler, prng } = this.#stage
     if (process === undefined || process.isBlocked) return
-    this.#stage.report('blocks', `process ${process.pid} blocks for ${ms} ms`)
+    this.#stage.fault('blocks', `process ${process.pid} blocks for ${ms} ms`)
     scheduler.block(process)
     await this.#lasting(ms, () => scheduler.unblock(process, prng.chance(0.7)))
+  }
+
+  /** Repeats a fault of about one of these durations, with gaps of one to three times as long. */
+  async #repeatedly(
+    durationsMs: readonly number[],
+    totalMs: number,
+    fault: (ms: number) => Promise<void>,
+  ): Promise<void> {
+    const { prng, scheduler } = this.#stage
+    const ms = Math.ceil(prng.pick(durationsMs) * prng.between(0.8, 1.3))
+    const gapMs = Math.ceil(ms * prng.between(1, 3))
+    for (let left = Math.min(REPEATS_MAX, totalMs / (ms + gapMs)); left > 0; left--) {
+      await fault(ms)
+      await scheduler.sleep(gapMs)
+    }
   }
 
   /** Another node leaves the ring and returns, so the replicas vote without the blocked one. */
@@ -131,7 +161,7 @@ export class Faults {
     if (keeper === undefined || keeper.process.isBlocked || !(await this.#canForget(host))) return
     if (host.keeper !== keeper || keeper.process.isBlocked) return
     const blocking = this.#block(keeper.process)
-    this.#stage.report('overflows', `the event queue of process ${keeper.process.pid} overflows`)
+    this.#stage.fault('overflows', `the event queue of process ${keeper.process.pid} overflows`)
     daemon!.overflow(keeper.process)
     this.#stage.deployment.settle(keeper)
     await blocking
@@ -140,17 +170,19 @@ export class Faults {
   async #overflowClient({ client }: Host): Promise<void> {
     if (client === undefined || client.process.isBlocked) return
     const blocking = this.#block(client.process)
-    this.#stage.report('overflows', `the socket of ${client.name} is full`)
+    this.#stage.fault('overflows', `the socket of ${client.name} is full`)
     this.#stage.deployment.sockets.overflow(client.process)
     await blocking
   }
 
   /** An embedded node freezes with its process. */
-  async #freeze({ daemon, client, nodeId }: Host): Promise<void> {
+  async #freeze({ daemon, client, nodeId }: Host, durationMs?: number): Promise<void> {
     const { deployment, setup } = this.#stage
     if (daemon === undefined || daemon.isFrozen) return
-    const ms = this.#durationMs()
-    this.#stage.report('freezes', `node ${nodeId} freezes for ${ms} ms`)
+    // The application of a real engine must not resume before it.
+    if (setup.engine !== undefined && client?.process.isBlocked !== false) return
+    const ms = durationMs ?? this.#durationMs()
+    this.#stage.fault('freezes', `node ${nodeId} freezes for ${ms} ms`)
     deployment.ring.setFrozen(daemon, true)
     const blocking = setup.kind === 'embedded' ? this.#block(client?.process, ms) : undefined
     await Promise.all([blocking, this.#lasting(ms, () => deployment.ring.setFrozen(daemon, false))])
@@ -164,7 +196,7 @@ export class Faults {
     if (deployment.disturbed.holds || !deployment.isSettled) return
     const processes = [...new Set([client.process, keeper.process])]
     const ms = 3 * setup.tokenMs + this.#durationMs()
-    this.#stage.report('suspensions', `the host of node ${nodeId} is suspended for ${ms} ms`)
+    this.#stage.fault('suspensions', `the host of node ${nodeId} is suspended for ${ms} ms`)
     deployment.ring.setFrozen(daemon!, true)
     host.suspendedUntil = scheduler.now + ms + setup.tokenMs + setup.consensusMs
     for (const process of processes) scheduler.holdClock(process, ms)
@@ -183,9 +215,32 @@ export class Faults {
   #split(sides: readonly (readonly number[])[], ms: number): Promise<void> {
     const { ring } = this.#stage.deployment
     const number = ++this.#partitions
-    this.#stage.report('partitions', `partition for ${ms} ms: ${sides.map(nodes => nodes.join(' ')).join(' | ')}`)
+    this.#stage.fault('partitions', `partition for ${ms} ms: ${sides.map(nodes => nodes.join(' ')).join(' | ')}`)
     ring.partition(sides)
     return this.#lasting(ms, () => number === this.#partitions && ring.partition([]))
+  }
+
+  /** A later period of loss replaces this one. */
+  #losePackets(): Promise<void> {
+    const { prng, deployment } = this.#stage
+    const [number, loss, ms] = [++this.#losses, prng.pick([0.05, 0.2, 0.4]), this.#durationMs()]
+    this.#stage.fault('periods of loss', `${loss * 100} % of the packets are lost for ${ms} ms`)
+    deployment.engines!.setLoss(loss)
+    return this.#lasting(ms, () => number === this.#losses && deployment.engines!.setLoss())
+  }
+
+  /** An administrator ends the hold. That is refused unless all voters take part. */
+  async #finalize({ client }: Host): Promise<void> {
+    if (client === undefined) return
+    const stage = this.#stage
+    stage.fault('finalizations', `${client.name} finalizes the upgrade`)
+    await stage.deployment.runIn(client.process, async () => {
+      try {
+        if ((await client.cluster.finalizeUpgrade()).length > 0) stage.count('switches of the level')
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error
+      }
+    })
   }
 
   /** Some nodes may read the new configuration late. */
@@ -194,7 +249,7 @@ export class Faults {
     if (!deployment.isSettled || this.#restarting.size > 0) return
     const voters = new Set(setup.nodes)
     while (voters.size > FEWEST_VOTERS && prng.chance(0.7)) voters.delete(prng.pick([...voters]))
-    this.#stage.report('voter changes', `voters: ${[...voters].join(' ')}`)
+    this.#stage.fault('voter changes', `voters: ${[...voters].join(' ')}`)
     const listed = Object.fromEntries(setup.nodes.map(node => [node, voters.has(node) ? 'yes' : 'no'] as const))
     for (const host of deployment.hosts) {
       if (prng.chance(0.8)) deployment.runIn(host.keeper!.process, () => host.listed.reload(listed))
@@ -211,10 +266,16 @@ export class Faults {
       if (deployment.disturbed.last > scheduler.now - VOTERS_MS) return false
     }
     const blank = deployment.hosts.filter(
-      each => each === host || !each.keeper?.isSettled || this.#restarting.has(each),
+      each =>
+        setup.voters.includes(each.nodeId) && (each === host || !this.#isReady(each) || this.#restarting.has(each)),
     )
-    const voters = setup.changesVoters ? FEWEST_VOTERS : setup.nodes.length
+    const voters = setup.changesVoters ? FEWEST_VOTERS : setup.voters.length
     return !this.#restarting.has(host) && host.client !== undefined && 2 * blank.length < voters
+  }
+
+  /** A whole node that is ready has the state, on disk if that is durable. */
+  #isReady({ keeper }: Host): boolean {
+    return keeper?.isSettled === true && (keeper.isReady || this.#stage.setup.engine === undefined)
   }
 
   async #restart(host: Host, stop: () => Promise<void> | void): Promise<void> {
@@ -230,7 +291,7 @@ export class Faults {
     const { deployment, prng, setup, scheduler } = this.#stage
     const victims = { embedded: ['client'], daemon: ['client', 'daemon'], server: ['client', 'server', 'daemon'] }
     const victim = prng.pick(['host', ...victims[setup.kind]])
-    this.#stage.report('kills', `the ${victim} of node ${host.nodeId} is killed`)
+    this.#stage.fault('kills', `the ${victim} of node ${host.nodeId} is killed`)
     if (victim === 'host') deployment.cutPower(host)
     else if (victim === 'daemon') deployment.killDaemon(host, !setup.isAgreedOnly && !host.daemon!.isFrozen)
     else if (victim === 'client' && setup.kind === 'server') deployment.killClient(host)
@@ -240,35 +301,62 @@ export class Faults {
     if (victim !== 'server') await scheduler.sleep(prng.chance(0.5) ? 10 : this.#durationMs())
   }
 
+  /** The host returns with an empty disk. */
+  async #wipe(host: Host): Promise<void> {
+    const { deployment, prng, scheduler } = this.#stage
+    this.#stage.fault('lost disks', `node ${host.nodeId} loses its power and its disk`)
+    deployment.cutPower(host)
+    host.disks.clear()
+    host.hasStoredState = false
+    await scheduler.sleep(prng.pick([10, 3000]))
+  }
+
   /** Each node waits until the previous one has the state. */
   async #rollingRestart(): Promise<void> {
     const { deployment, prng, scheduler } = this.#stage
     for (const host of prng.shuffled(deployment.hosts)) {
       await this.#restart(host, async () => {
-        this.#stage.report('clean stops', `node ${host.nodeId} stops`)
+        this.#stage.fault('clean stops', `node ${host.nodeId} stops`)
         await deployment.stop(host)
         await scheduler.sleep(prng.pick([10, 1500]))
       })
-      await this.#stage.until(() => host.keeper?.isSettled === true, `node ${host.nodeId} does not get the state`)
+      await this.#stage.until(() => this.#isReady(host), `node ${host.nodeId} does not get the state`)
     }
   }
 
   /** Without disks, fencing tokens and job ids then depend on the clocks. */
   async #stopAll(): Promise<void> {
     const { setup, deployment } = this.#stage
-    if (this.#restarting.size > 0 || !deployment.isSettled || (setup.hasWrongClocks && !setup.isDurable)) return
-    this.#stage.report('stops of all nodes', 'all nodes lose power')
+    if (!this.#areAllReady || (setup.hasWrongClocks && !setup.isDurable)) return
+    this.#stage.fault('stops of all nodes', 'all nodes lose power')
     await this.#powerCycle(deployment.hosts, this.#stoppedAll)
   }
 
   /** The others continue from their disks, and may not know of the locks on this host. */
   async #stopAllBut(host: Host): Promise<void> {
     const { deployment, setup } = this.#stage
-    if (this.#restarting.size > 0 || !deployment.isSettled || !setup.isDurable) return
-    this.#stage.report('stops of a majority', `all nodes but ${host.nodeId} lose power`)
+    if (!this.#areAllReady || !setup.isDurable) return
+    this.#stage.fault('stops of a majority', `all nodes but ${host.nodeId} lose power`)
     const freezing = setup.kind === 'server' ? this.#block(host.keeper!.process) : this.#freeze(host)
     const others = deployment.hosts.filter(other => other !== host)
     await Promise.all([freezing, this.#powerCycle(others, this.#stoppedAll)])
+  }
+
+  /** A majority of the voters, or all of them, continue from their disks beside the other nodes. */
+  async #restartMajority(): Promise<void> {
+    const { deployment, setup, prng } = this.#stage
+    if (!this.#areAllReady || !setup.isDurable) return
+    const voters = prng.shuffled(setup.voters).slice(prng.int(Math.ceil(setup.voters.length / 2)))
+    this.#stage.fault('stops of a majority', `the nodes ${voters.join(' ')} lose power`)
+    await this.#powerCycle(
+      deployment.hosts.filter(({ nodeId }) => voters.includes(nodeId)),
+      this.#stoppedAll,
+    )
+  }
+
+  get #areAllReady(): boolean {
+    const { deployment } = this.#stage
+    return this.#restarting.size === 0 && deployment.isSettled && deployment.hosts.every(host => this.#isReady(host))
   }
 
   async #powerCycle(hosts: readonly Host[], stopped: () => void): Promise<void> {

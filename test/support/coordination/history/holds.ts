@@ -4,6 +4,7 @@
 
 import assert, { AssertionError } from 'node:assert/strict'
 import { type Client, RENEWAL_MS } from './deployment.js'
+import type { Holder } from './exclusion.js'
 import type { Periods } from './periods.js'
 import type { Stage } from './stage.js'
 
@@ -14,9 +15,11 @@ export interface Grant {
   readonly client: Client
   /** Such as "lock a". */
   readonly name: string
-  readonly signal: AbortSignal
+  readonly held: Holder['held']
   /** The fencing token; absent for a job. */
   readonly fence?: number
+  /** The attempt of a job. */
+  readonly attempts?: number
   readonly isShared?: boolean
   readonly ttlMs: number | undefined
   readonly askedAt: number
@@ -24,6 +27,7 @@ export interface Grant {
 
 export interface Hold extends Grant {
   readonly grantedAt: number
+  readonly stopObserving: (() => void) | undefined
   /** The interval in which the time to live started. */
   ttlStart: { readonly earliest: number; readonly latest: number }
 }
@@ -47,13 +51,16 @@ export class Holds {
 
   add(grant: Grant): Hold {
     const stage = this.#stage
-    const hold: Hold = { ...grant, grantedAt: stage.now, ttlStart: this.#ttlStart(grant.askedAt) }
+    const { client, name, held, fence, attempts, isShared = false } = grant
+    const holder = { who: client.name, process: client.process, name, rank: fence ?? attempts!, isShared, held }
+    const stopObserving = stage.exclusion?.add(holder)
+    const hold: Hold = { ...grant, stopObserving, grantedAt: stage.now, ttlStart: this.#ttlStart(grant.askedAt) }
     stage.tell(`${hold.client.name} gets ${hold.name}${hold.ttlMs === undefined ? '' : ` for ${hold.ttlMs} ms`}`)
-    if (grant.signal.aborted) this.#lost(hold)
+    if (held.signal.aborted) this.#lost(hold)
     else {
       for (const other of this.#holds) this.#checkExclusion(other, hold)
       this.#holds.add(hold)
-      grant.signal.addEventListener('abort', () => this.#holds.delete(hold) && this.#lost(hold))
+      held.signal.addEventListener('abort', () => this.#holds.delete(hold) && this.#lost(hold))
     }
     return hold
   }
@@ -64,6 +71,7 @@ export class Holds {
 
   /** To be called just before the client releases it. */
   end(hold: Hold): void {
+    hold.stopObserving?.()
     if (!this.#holds.has(hold)) return
     this.checkStillValid(hold)
     if (hold.client.cutOff.last > hold.grantedAt && this.#stage.setup.removesSlowNodes)
@@ -94,7 +102,7 @@ export class Holds {
   #lost(hold: Hold): void {
     const stage = this.#stage
     const { client, name } = hold
-    const { message } = hold.signal.reason as Error
+    const { message } = hold.held.signal.reason as Error
     stage.tell(`${client.name} loses ${name}: ${message}`)
     const cause = this.#causeOfLoss(hold)
     if (cause !== undefined) stage.count(`losses by ${cause}`)

@@ -113,7 +113,14 @@ export class JobWorkload implements Workload {
     const taking = queueOf(client).take({ waitMs, ...(ttlMs && { ttlMs }) })
     const job = await (waitMs ? stage.call(client, 'take', taking, waitMs) : taking)
     const tracked = this.#delivered(job, ttlMs !== undefined && client.blocked.last >= askedAt)
-    const hold = this.#holds.add({ client, name: `job ${job.value}`, signal: job.signal, ttlMs, askedAt })
+    const hold = this.#holds.add({
+      client,
+      name: `job ${job.value}`,
+      held: job,
+      attempts: job.attempts,
+      ttlMs,
+      askedAt,
+    })
     for (let i = prng.pick([0, 0, 1, 2, 6]); i > 0; i--) {
       await stage.pause()
       this.#holds.checkStillValid(hold)

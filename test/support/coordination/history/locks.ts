@@ -9,6 +9,7 @@ import { ClusterError } from '../../../../src/library/core/errors.js'
 import { SharedResource } from '../shared-resource.js'
 import type { Client } from './deployment.js'
 import { type Hold, Holds } from './holds.js'
+import { RequestOrder } from './request-order.js'
 import type { Act, Stage, Workload } from './stage.js'
 
 const LOCKS = ['a', 'b'] as const
@@ -27,6 +28,7 @@ export class LockWorkload implements Workload {
   ]
   readonly #stage: Stage
   readonly #holds: Holds
+  readonly #order: RequestOrder | undefined
   /** The fencing tokens of exclusive grants. */
   readonly #exclusive = new Set<number>()
   /** The highest fencing token that any client has received. */
@@ -38,6 +40,7 @@ export class LockWorkload implements Workload {
   constructor(stage: Stage) {
     this.#stage = stage
     this.#holds = new Holds(stage)
+    this.#order = stage.setup.engine && new RequestOrder(stage)
   }
 
   async #lock(client: Client): Promise<void> {
@@ -51,9 +54,11 @@ export class LockWorkload implements Workload {
     const options = { shared: isShared, ...(waitMs !== undefined && { waitMs }), ...(ttlMs && { ttlMs }) }
     const highest = this.#highest
     const locking = client.cluster.lock(name, options)
-    const lock = await (waitMs ? stage.call(client, 'lock', locking, waitMs) : locking)
+    const request = this.#order?.add(client, name, isShared, options)
+    const lock = await (waitMs ? stage.call(client, 'lock', locking, waitMs) : locking).finally(request?.ended)
+    request?.granted()
     this.#checkToken(lock.fence, highest)
-    const hold = this.#holds.add({ client, name, signal: lock.signal, fence: lock.fence, isShared, ttlMs, askedAt })
+    const hold = this.#holds.add({ client, name, held: lock, fence: lock.fence, isShared, ttlMs, askedAt })
     try {
       await this.#use(hold)
       if (prng.chance(0.2)) {
@@ -77,7 +82,7 @@ export class LockWorkload implements Workload {
     const hold = this.#holds.add({
       client,
       name: LEAD,
-      signal: lead.signal,
+      held: lead,
       fence: lead.term,
       ttlMs: undefined,
       askedAt,
@@ -97,7 +102,7 @@ export class LockWorkload implements Workload {
     const stage = this.#stage
     const fence = hold.fence!
     const resource = this.#resources.get(hold.name)!
-    stage.count('grants')
+    stage.occurred('grants', hold.client.host.nodeId)
     if (!hold.isShared) this.#exclusive.add(fence)
     for (let i = stage.prng.pick([0, 1, 2, 8]); i > 0; i--) {
       if (!(hold.isShared ? resource.read(fence, hold) : resource.write(fence, hold))) stage.count('fenced writes')
@@ -131,6 +136,7 @@ export class LockWorkload implements Workload {
     const calledAt = this.#stage.now
     const before = this.#holds.of(client)
     const infos = await this.#all(client)
+    this.#order?.listed(infos, calledAt)
     for (const { name, holders } of infos) {
       const isAlone = name !== SHARED_LOCK || holders.some(({ fence }) => this.#exclusive.has(fence))
       assert.ok(holders.length <= 1 || !isAlone, `${holders.length} clients hold ${name}`)

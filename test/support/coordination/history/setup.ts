@@ -9,13 +9,33 @@ const FAULTS = [
   ...['partition', 'partition', 'kill', 'kill', 'rollingRestart', 'suspend', 'stopAll', 'stopMajority'],
 ] as const
 
-export type FaultName = (typeof FAULTS)[number]
+/** Only histories of whole nodes have these. */
+type EngineFaultName = 'blockRepeatedly' | 'hang' | 'pauseRepeatedly' | 'loss' | 'restartMajority' | 'wipe' | 'finalize'
+
+export type FaultName = (typeof FAULTS)[number] | EngineFaultName
+
+/** The settings of a history on the real engine. */
+export interface EngineSetup {
+  readonly usesFastPath: boolean
+  /** `quorum.max_feature_level`. */
+  readonly heldLevel: number | undefined
+  readonly delayMs: number
+  readonly loss: number
+  /** The time that a disk takes for a sync. */
+  readonly syncMs: number
+  /** The size of a map that is written first, and the rate at which each host sends afterwards. */
+  readonly largeState: { readonly bytes: number; readonly bytesPerMs: number } | undefined
+}
 
 export interface Setup {
   readonly nodes: readonly number[]
+  readonly voters: readonly number[]
+  /** Undefined on the idealised ring. */
+  readonly engine: EngineSetup | undefined
   /** The replicas run in a client with an embedded node, in a client of a daemon, or in a coordination server. */
   readonly kind: 'embedded' | 'daemon' | 'server'
-  readonly services: readonly (typeof SERVICES)[number][]
+  /** `events` stands for channels and process groups. */
+  readonly services: readonly ((typeof SERVICES)[number] | 'events')[]
   readonly faults: readonly FaultName[]
   /** The daemons are those of C corosync. */
   readonly isAgreedOnly: boolean
@@ -51,6 +71,8 @@ export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {
   const consensusMs = tokenMs * 1.2
   return {
     nodes,
+    voters: nodes,
+    engine: undefined,
     kind,
     services: prng.chance(0.02) ? SERVICES : [prng.pick([...SERVICES, 'locks'] as const)],
     faults: FAULTS,

@@ -8,7 +8,9 @@ import { CommandOutdatedError } from '../../../../src/library/core/errors.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import { replaceGlobals } from '../../simulation/globals.js'
 import { Scheduler, type SimulatedProcess } from '../../simulation/scheduler.js'
-import { type Client, Deployment } from './deployment.js'
+import { PROTOCOL_EVENTS } from '../../simulation/types.js'
+import { type Client, Deployment, type Host } from './deployment.js'
+import { Exclusion } from './exclusion.js'
 import { chooseSetup, type Focus, type Setup } from './setup.js'
 
 const BURST_MS = 20
@@ -23,6 +25,12 @@ const CALL_LIMIT_MS = 10_000
 const CALL_SLACK_MS = 2500
 /** After `waitMs`, a client waits this long for its coordination server to name the holder. */
 const HOLDER_MS = 500
+
+/** A fault waits this long for its protocol event. */
+const TRIGGER_MS = 25_000
+
+/** Gets the story of a history, line by line. `isKey` marks settings, faults and rings. */
+export type Tell = (line: string, isKey?: boolean) => void
 
 /** An action that a client repeats. A ClusterError aborts only one iteration. */
 export type Act = (client: Client) => Promise<void>
@@ -41,18 +49,26 @@ export class Stage {
   readonly prng: Prng
   readonly setup: Setup
   readonly deployment: Deployment
+  /** Only histories of whole nodes have it. */
+  readonly exclusion: Exclusion | undefined
   /** False once every replica that knew the service time may have been suspended or lost. */
   isTimeExact = true
-  readonly #tell: ((line: string) => void) | undefined
+  readonly #tell: Tell | undefined
+  readonly #triggers = new Map<(host?: Host) => void, string>()
   readonly #idle = new Map<() => void, SimulatedProcess>()
   #busyUntil = 0
 
-  constructor(seed: number, started: (client: Client) => void, tell?: (line: string) => void, focus?: Focus) {
+  constructor(seed: number, started: (client: Client) => void, tell?: Tell, focus?: Focus) {
     this.#tell = tell
     this.prng = new Prng(seed, 'sharing')
     this.setup = chooseSetup(this.prng, focus)
     const { scheduler, prng, setup } = this
-    this.deployment = new Deployment({ scheduler, prng, setup, started, tell: line => this.tell(line) })
+    this.deployment = new Deployment({
+      ...{ scheduler, prng, setup, started },
+      tell: line => this.tell(line, line.startsWith('ring')),
+      occurred: (event, nodeId) => this.occurred(event, nodeId),
+    })
+    this.exclusion = setup.engine && new Exclusion(scheduler)
   }
 
   get now(): number {
@@ -80,8 +96,8 @@ export class Stage {
     if (unhandled.length > 0) throw unhandled[0]
   }
 
-  tell(line: string): void {
-    this.#tell?.(`${this.now} ms: ${line}`)
+  tell(line: string, isKey = false): void {
+    this.#tell?.(`${Number(this.now.toFixed(2))} ms: ${line}`, isKey)
   }
 
   count(name: string): void {
@@ -91,6 +107,38 @@ export class Stage {
   report(name: string, line: string): void {
     this.count(name)
     this.tell(line)
+  }
+
+  /** Like `report`, for a fault. */
+  fault(name: string, line: string): void {
+    this.count(name)
+    this.tell(line, true)
+  }
+
+  /** Counts a protocol event, and starts the faults that wait for it. */
+  occurred(event: string, nodeId?: number): void {
+    this.count(event)
+    for (const [start, awaited] of this.#triggers) if (awaited === event) start(this.deployment.hosts[nodeId! - 1])
+  }
+
+  /** Waits for the next protocol event of a random kind. Resolves with its host, if it has occurred on one. */
+  async nextEvent(): Promise<Host | undefined> {
+    const { prng, scheduler, setup } = this
+    const event = prng.pick(PROTOCOL_EVENTS)
+    const host = await new Promise<Host | undefined>(resolve => {
+      const start = (host?: Host): void => {
+        if (!this.#triggers.delete(start)) return
+        // Some faults start while the packets of the event are in flight.
+        scheduler.after(prng.chance(0.5) ? 0 : prng.exponential(4 * setup.engine!.delayMs), undefined, () =>
+          resolve(host),
+        )
+      }
+      this.#triggers.set(start, event)
+      scheduler.after(TRIGGER_MS, undefined, start)
+    })
+    if (host !== undefined)
+      this.fault(`faults at ${event}`, `the next fault starts at one of the ${event} of node ${host.nodeId}`)
+    return host
   }
 
   burst(): void {
@@ -139,7 +187,7 @@ export class Stage {
       const start = Math.max(calledAt, client.blocked.last)
       const changes = waitMs ? [] : [client.unserved, client.serverBlocked].flatMap(each => each.changesSince(start))
       const ends = [...changes.sort((a, b) => a - b), this.now]
-      const ms = Math.max(...ends.map((end, i) => end - (ends[i - 1] ?? start)))
+      const ms = Math.floor(Math.max(...ends.map((end, i) => end - (ends[i - 1] ?? start))))
       const extraMs = waitMs && this.setup.kind === 'server' ? HOLDER_MS : 0
       assert.ok(
         ms <= limitMs + extraMs,

@@ -67,7 +67,7 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
         await write()
         for (const size of [2, 3]) {
           await (size === 2 ? fixture.remove(0) : fixture.readmit(0))
-          while (b.ringNodes.length !== size) await write()
+          while (b.daemon!.ringMembers.length !== size) await write()
           await write()
           const ms = fixture.stage.now - b.ringResizedAt
           assert.ok(ms < 80, `${ms} ms after the ring of ${size}`)

@@ -1,0 +1,99 @@
+// A history of whole nodes: the clients and checkers of the campaigns `services` and `sessions`, on the real engine.
+// Each seed draws its own settings and a few kinds of faults (swarm testing), within the conditions of the guarantees
+// in docs/choosing.md. In: a seed. Out: counts. Throws an AssertionError when a guarantee is broken.
+
+import { Prng } from '../../../src/sim/prng.js'
+import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/history/setup.js'
+import type { Tell } from '../coordination/history/stage.js'
+import { SharingHistory } from '../coordination/sharing-history.js'
+import { SessionHistory } from '../sessions/history.js'
+
+/** The share of histories whose clients are network clients, and not the embedded nodes themselves. */
+const SESSIONS = 0.25
+/** The default of `totem.token_coefficient`. */
+const TOKEN_PER_NODE_MS = 650
+/** The time in which a slow link carries a large state to all other nodes. */
+const TRANSFERS_MS = [8000, 30_000] as const
+const SLOW_BYTES_PER_MS = 250
+
+const SERVICES: readonly Setup['services'][] = [
+  ...[['locks'], ['locks'], ['locks'], ['locks', 'maps'], ['locks', 'maps']],
+  ...[['maps'], ['maps'], ['queues'], ['events'], ['locks', 'maps', 'queues', 'events']],
+] as Setup['services'][]
+
+/** Faults that appear twice are twice as likely. */
+const FAULTS: readonly FaultName[] = [
+  ...([
+    'block',
+    'blockRepeatedly',
+    'hang',
+    'blockInRingChange',
+    'blockInRestart',
+    'freeze',
+    'pauseRepeatedly',
+  ] as const),
+  ...(['partition', 'partition', 'partition', 'loss', 'kill', 'wipe', 'rollingRestart'] as const),
+]
+
+export class WholeNodeHistory {
+  readonly #history: SharingHistory | SessionHistory
+
+  /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
+  constructor(seed: number, tell?: Tell, focus?: Focus) {
+    const prng = new Prng(seed, 'whole nodes')
+    const hasSessions = prng.chance(SESSIONS)
+    const setup = { ...drawSetup(prng, hasSessions), ...focus }
+    this.#history = hasSessions ? new SessionHistory(seed, tell, setup) : new SharingHistory(seed, tell, setup)
+  }
+
+  get counts(): Readonly<Record<string, number>> {
+    return this.#history.counts
+  }
+
+  run(): Promise<void> {
+    return this.#history.run()
+  }
+}
+
+function drawSetup(prng: Prng, hasSessions: boolean): Focus {
+  const nodes = Array.from({ length: prng.pick([3, 3, 3, 4, 4, 5, 5, 5, 6, 7]) }, (_, i) => i + 1)
+  const voters = prng.chance(0.5) ? nodes : prng.shuffled(nodes).slice(0, 3 + prng.int(nodes.length - 2))
+  const drawn = prng.pick(SERVICES)
+  const services = hasSessions ? drawn.map(name => (name === 'events' ? 'maps' : name)).slice(0, 3) : drawn
+  const isTolerable = hasSessions && prng.chance(0.25)
+  const isDurable = prng.chance(0.55)
+  const engine = drawEngine(prng, nodes.length, services, hasSessions)
+  // A downtime is measured by the wall clocks, and fencing tokens in memory depend on them.
+  const hasWrongClocks = prng.chance(0.2)
+  const kinds = [...FAULTS]
+  if (engine.heldLevel !== undefined) kinds.push('finalize', 'finalize')
+  if (!hasWrongClocks && isDurable) kinds.push('stopAll', 'stopMajority', 'restartMajority', 'restartMajority')
+  // Network clients are checked against one state.
+  else if (!hasWrongClocks && !hasSessions) kinds.push('stopAll')
+  const transfers =
+    hasSessions && !isTolerable && `${services}` === 'locks,maps' ? prng.pick(['marked', 'sets'] as const) : undefined
+  return {
+    ...{ kind: 'embedded', nodes, voters: voters.toSorted(), services, isDurable, hasWrongClocks, isTolerable },
+    ...{ isAgreedOnly: false, changesVoters: false, wrongClockNode: prng.pick(nodes) },
+    engine: transfers === 'sets' ? { ...engine, heldLevel: undefined } : engine,
+    removesSlowNodes: prng.chance(0.5),
+    tokenMs: prng.pick([1000, 1000 + (nodes.length - 2) * TOKEN_PER_NODE_MS, 3000]),
+    ...(transfers && { transfers }),
+    ...(!isTolerable && { faults: prng.shuffled(kinds).slice(0, prng.pick([1, 2, 2, 3, 4, kinds.length])) }),
+  }
+}
+
+function drawEngine(prng: Prng, nodes: number, services: Setup['services'], hasSessions: boolean): EngineSetup {
+  // Below level 6, sessions cannot be ended, jobs not postponed, and writes not guarded.
+  const lowestLevel = hasSessions || services.length > 1 || services.includes('queues') ? 6 : 4
+  const hasLargeState = !hasSessions && services.includes('maps') && prng.chance(0.35)
+  const bytes = Math.round((prng.pick(TRANSFERS_MS) * SLOW_BYTES_PER_MS) / (nodes - 1))
+  return {
+    usesFastPath: prng.chance(0.7),
+    heldLevel: prng.chance(0.2) ? lowestLevel + prng.int(7 - lowestLevel) : undefined,
+    delayMs: prng.pick([0.1, 0.1, 0.5, 2, 5]),
+    loss: prng.pick([0, 0, 0, 0.001, 0.02]),
+    syncMs: prng.pick([0.2, 2, 20]),
+    largeState: hasLargeState ? { bytes, bytesPerMs: SLOW_BYTES_PER_MS } : undefined,
+  }
+}
