@@ -18,8 +18,9 @@ const WORKLOADS = { locks: LockWorkload, maps: MapWorkload, queues: JobWorkload,
 const FAULTS_MAX = 5
 /** The share of faults that the next one may overlap. */
 const OVERLAP = 0.35
-/** Whole nodes have more, because many protocol events occur only during a fault. */
-const ENGINE_OVERLAP = 0.65
+/** Whole nodes have more of both, because many protocol events occur only during a fault. */
+const ENGINE_FAULTS_MAX = 8
+const ENGINE_OVERLAP = 0.55
 
 export class SharingHistory {
   readonly #stage: Stage
@@ -60,7 +61,7 @@ export class SharingHistory {
     await stage.until(() => deployment.isSettled, 'the services do not start')
     const liveness = setup.engine && (await Liveness.start(stage))
     const repairs: Promise<void>[] = []
-    for (let left = 1 + prng.int(FAULTS_MAX); left > 0; left--) {
+    for (let left = 1 + prng.int(liveness ? ENGINE_FAULTS_MAX : FAULTS_MAX); left > 0; left--) {
       stage.burst()
       await scheduler.sleep(prng.int(25))
       // If the clients finish during a fault, no later release makes up for one that was dropped.
@@ -75,7 +76,10 @@ export class SharingHistory {
   }
 
   #started(client: Client): void {
-    const acts = this.#workloads.flatMap(({ acts }) => acts)
+    const { setup, prng } = this.#stage
+    const acts = this.#workloads
+      .flatMap(({ acts }) => acts)
+      .filter(() => !setup.engine || prng.chance(setup.engine.activity))
     this.#running.set(client, acts.length)
     for (const act of acts) this.#repeat(client, act).catch(this.#stage.scheduler.fail)
   }

@@ -7,6 +7,7 @@ import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/histo
 import type { Tell } from '../coordination/history/stage.js'
 import { SharingHistory } from '../coordination/sharing-history.js'
 import { SessionHistory } from '../sessions/history.js'
+import { PROTOCOL_EVENTS } from '../simulation/types.js'
 
 /** The share of histories whose clients are network clients, and not the embedded nodes themselves. */
 const SESSIONS = 0.25
@@ -91,6 +92,9 @@ function drawEngine(prng: Prng, nodes: number, services: Setup['services'], hasS
   return {
     usesFastPath: prng.chance(0.7),
     heldLevel: prng.chance(0.2) ? lowestLevel + prng.int(7 - lowestLevel) : undefined,
+    triggers: prng.shuffled(PROTOCOL_EVENTS).slice(0, prng.pick([1, 2, PROTOCOL_EVENTS.length])),
+    skipsSeries: prng.chance(0.5),
+    activity: prng.pick([0.5, 1]),
     delayMs: prng.pick([0.1, 0.1, 0.5, 2, 5]),
     loss: prng.pick([0, 0, 0, 0.001, 0.02]),
     syncMs: prng.pick([0.2, 2, 20]),

@@ -45,6 +45,7 @@ export class Client {
   readonly blocked: Periods
   /** Periods in which its daemon or server is frozen, or its ring is stalled or lacks a majority. */
   readonly unreachable: Periods
+  readonly inMinority: Periods
   /** A number that is unique among the clients of a history, unlike the process id. */
   readonly number: number
   /** True once the client is closing its cluster, or its daemon has exited. */
@@ -64,6 +65,7 @@ export class Client {
     this.unserved = new Periods(scheduler)
     this.unreachable = new Periods(scheduler)
     this.blocked = new Periods(scheduler)
+    this.inMinority = new Periods(scheduler)
   }
 
   /** True if it was cut off since that time, and that may cost what it owns. A short removal does not. */
@@ -383,6 +385,7 @@ export class Deployment {
       client.serverBlocked.set(keeper?.server !== undefined && keeper.process.isBlocked)
       client.unserved.set(daemon.isFrozen || client.serverBlocked.holds)
       client.unreachable.set(client.unserved.holds || !this.isMajority(ring) || isStalled)
+      client.inMinority.set(!this.isMajority(ring))
       // Locks on disk are dropped when too many nodes of a ring have restarted.
       const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
       const mayDropLocks = this.#setup.isDurable && !this.isMajority(knowing)

@@ -51,7 +51,7 @@ export class Faults {
       overflow: () => (setup.kind === 'server' && prng.chance(0.4) ? this.#overflowClient(host) : this.#overflow(host)),
       freeze: () => this.#freeze(host),
       suspend: () => (`${setup.services}` === 'maps' ? this.#suspend(host) : this.#freeze(host)),
-      partition: () => this.#partition(),
+      partition: () => (setup.engine && prng.chance(0.6) ? this.#isolate(host) : this.#partition()),
       kill: () => this.#restart(host, () => this.#kill(host)),
       rollingRestart: () => this.#rollingRestart(),
       stopAll: () => this.#stopAll(),
@@ -209,6 +209,17 @@ export class Faults {
     const sides: number[][] = [[], [], []]
     for (const node of setup.nodes) sides[prng.int(prng.chance(0.7) ? 2 : 3)]!.push(node)
     return this.#split(sides, this.#durationMs())
+  }
+
+  /** Partitions the host from the majority, together with any number of other nodes. */
+  #isolate(host: Host): Promise<void> {
+    const { prng, deployment } = this.#stage
+    const side = [host]
+    for (const other of prng.shuffled(deployment.hosts.filter(other => other !== host))) {
+      const rest = deployment.hosts.filter(each => each !== other && !side.includes(each))
+      if (prng.chance(0.7) && deployment.isMajority(rest)) side.push(other)
+    }
+    return this.#split([side.map(({ nodeId }) => nodeId)], this.#durationMs())
   }
 
   /** A later partition replaces this one. */

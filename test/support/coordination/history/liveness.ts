@@ -20,7 +20,7 @@ const REPLACEMENT_MS = 11_000
 const LEASE_MARGIN_MS = 1000
 /** What the ring adds to the bytes of a transfer: headers, tokens, retransmissions and the other calls. */
 const TRANSFER_OVERHEAD = 1.3
-const VALUE_BYTES = 50_000
+const VALUE_BYTES = 25_000
 
 const CALLS: Readonly<Record<Setup['services'][number], (cluster: Cluster, name: string) => Promise<unknown>>> = {
   locks: (cluster, name) => cluster.lock(name, { waitMs: 5000 }, () => {}),
@@ -55,7 +55,9 @@ export class Liveness {
     if (largeState !== undefined) {
       await deployment.runIn(process, async () => {
         const map = cluster.map('large', { bytes: true })
-        for (let at = 0; at < largeState.bytes; at += VALUE_BYTES) await map.set(`${at}`, new Uint8Array(VALUE_BYTES))
+        // A snapshot has each value twice: in the map, and in its history of changes.
+        for (let at = 0; at < largeState.bytes; at += 2 * VALUE_BYTES)
+          await map.set(`${at}`, new Uint8Array(VALUE_BYTES))
       })
       deployment.engines!.slowDown(largeState.bytesPerMs)
     }

@@ -33,6 +33,12 @@ export class Periods {
     return this.#periods.flatMap(({ from, to }) => [from, to]).filter(at => at > time && at < this.#clock.now)
   }
 
+  /** For how long it has held without interruption since that time, at most. */
+  longestSince(time: number): number {
+    const { now } = this.#clock
+    return Math.max(0, ...this.#periods.map(({ from, to }) => Math.min(to, now) - Math.max(from, time)))
+  }
+
   /** For how long it has held since that time, in total. */
   msSince(time: number): number {
     const { now } = this.#clock

@@ -1,6 +1,7 @@
 // The settings that the seed chooses for a whole history.
 
 import type { Prng } from '../../../../src/sim/prng.js'
+import type { ProtocolEvent } from '../../simulation/types.js'
 
 const SERVICES = ['locks', 'maps', 'queues'] as const
 /** Faults that appear twice are twice as likely. */
@@ -19,6 +20,11 @@ export interface EngineSetup {
   readonly usesFastPath: boolean
   /** `quorum.max_feature_level`. */
   readonly heldLevel: number | undefined
+  /** The protocol events at which faults start, and whether they start only at the first of a series. */
+  readonly triggers: readonly ProtocolEvent[]
+  readonly skipsSeries: boolean
+  /** The share of its kinds of actions that a client performs. */
+  readonly activity: number
   readonly delayMs: number
   readonly loss: number
   /** The time that a disk takes for a sync. */

@@ -8,7 +8,6 @@ import { CommandOutdatedError } from '../../../../src/library/core/errors.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import { replaceGlobals } from '../../simulation/globals.js'
 import { Scheduler, type SimulatedProcess } from '../../simulation/scheduler.js'
-import { PROTOCOL_EVENTS } from '../../simulation/types.js'
 import { type Client, Deployment, type Host } from './deployment.js'
 import { Exclusion } from './exclusion.js'
 import { chooseSetup, type Focus, type Setup } from './setup.js'
@@ -28,6 +27,8 @@ const HOLDER_MS = 500
 
 /** A fault waits this long for its protocol event. */
 const TRIGGER_MS = 25_000
+/** An event after such a gap starts a new series. */
+const RARE_MS = 2000
 
 /** Gets the story of a history, line by line. `isKey` marks settings, faults and rings. */
 export type Tell = (line: string, isKey?: boolean) => void
@@ -55,6 +56,8 @@ export class Stage {
   isTimeExact = true
   readonly #tell: Tell | undefined
   readonly #triggers = new Map<(host?: Host) => void, string>()
+  /** When each kind of event has last occurred on each node. */
+  readonly #occurredAt = new Map<string, number>()
   readonly #idle = new Map<() => void, SimulatedProcess>()
   #busyUntil = 0
 
@@ -117,14 +120,19 @@ export class Stage {
 
   /** Counts a protocol event, and starts the faults that wait for it. */
   occurred(event: string, nodeId?: number): void {
+    const key = `${event} ${nodeId}`
+    const isRare = this.now > (this.#occurredAt.get(key) ?? 0) + RARE_MS
+    this.#occurredAt.set(key, this.now)
     this.count(event)
+    // The first event of a series finds other states than the rest, and would seldom be the next one.
+    if (this.setup.engine?.skipsSeries && !isRare) return
     for (const [start, awaited] of this.#triggers) if (awaited === event) start(this.deployment.hosts[nodeId! - 1])
   }
 
   /** Waits for the next protocol event of a random kind. Resolves with its host, if it has occurred on one. */
   async nextEvent(): Promise<Host | undefined> {
     const { prng, scheduler, setup } = this
-    const event = prng.pick(PROTOCOL_EVENTS)
+    const event = prng.pick(setup.engine!.triggers)
     const host = await new Promise<Host | undefined>(resolve => {
       const start = (host?: Host): void => {
         if (!this.#triggers.delete(start)) return
@@ -187,7 +195,9 @@ export class Stage {
       const start = Math.max(calledAt, client.blocked.last)
       const changes = waitMs ? [] : [client.unserved, client.serverBlocked].flatMap(each => each.changesSince(start))
       const ends = [...changes.sort((a, b) => a - b), this.now]
-      const ms = Math.floor(Math.max(...ends.map((end, i) => end - (ends[i - 1] ?? start))))
+      const steadyMs = Math.max(...ends.map((end, i) => end - (ends[i - 1] ?? start)))
+      // Beside a majority, a call of a whole node may wait for a long transfer. liveness.ts limits that time.
+      const ms = Math.floor(this.setup.engine && !waitMs ? client.inMinority.longestSince(start) : steadyMs)
       const extraMs = waitMs && this.setup.kind === 'server' ? HOLDER_MS : 0
       assert.ok(
         ms <= limitMs + extraMs,
