@@ -7,13 +7,23 @@ import { isMapUnsupported } from './nodelist/node-keys.js'
 
 export const RING_TIMER_KEYS = 'runtime.config.totem.'
 export const SLOW_NODES_KEY = 'totem.remove_slow_nodes'
+const EARLY_REMOVAL_KEYS = [SLOW_NODES_KEY, 'totem.remove_silent_hosts', 'totem.remove_dead_daemons']
 /** Used if the node does not publish the ring's timeouts. It matches the default timeouts of an embedded node. */
 export const DEFAULT_RING_CHANGE_MS = 2200
 
 /** True if `totem.remove_slow_nodes` is set on this node. Rejects if the map cannot be read. */
-export async function readRemovesSlowNodes({ cmap }: ClusterHandle): Promise<boolean> {
+export function readRemovesSlowNodes(cluster: ClusterHandle): Promise<boolean> {
+  return readSwitch(cluster, SLOW_NODES_KEY)
+}
+
+/** True if a running node may be removed long before it notices its partition. Rejects if the map cannot be read. */
+export async function readRemovesEarly(cluster: ClusterHandle): Promise<boolean> {
+  return (await Promise.all(EARLY_REMOVAL_KEYS.map(key => readSwitch(cluster, key)))).includes(true)
+}
+
+async function readSwitch({ cmap }: ClusterHandle, key: string): Promise<boolean> {
   try {
-    return (await cmap.get(SLOW_NODES_KEY))?.value === 'yes'
+    return (await cmap.get(key))?.value === 'yes'
   } catch (error) {
     if (!isMapUnsupported(error)) throw error
     return false

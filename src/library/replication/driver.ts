@@ -313,7 +313,7 @@ export class ReplicaDriver<Result> implements Leaver {
 
   #startProbe(): () => boolean {
     let isBack = false
-    this.presence.roundTrip().then(async () => {
+    this.presence.reachAll().then(async () => {
       await this.timers.pause(PROBE_GRACE_MS)
       isBack = true
     })

@@ -27,7 +27,7 @@ export interface HandoverOptions {
   readonly absentMs: number
   /**
    * Sends a message through the ring, which can take seconds while a restarted node merges. The returned predicate is
-   * true once the message is back and all earlier events have been read.
+   * true once all nodes have the message and all earlier events have been read.
    */
   readonly startProbe: () => () => boolean
 }

@@ -3,21 +3,31 @@
 // others left.
 
 import { createHash } from 'node:crypto'
+import { CsError } from '../../base/cs-errors.js'
 import { textBytes, textLength } from '../../base/wire/text.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
-import { AlreadyJoinedError, ClosedError, SlowConsumerError } from '../core/errors.js'
+import {
+  AlreadyJoinedError,
+  ClosedError,
+  ClusterError,
+  DeliveryUnknownError,
+  SlowConsumerError,
+} from '../core/errors.js'
 import type { GroupEvent, Member } from '../core/events.js'
-import { type Group, NO_REJOIN } from '../core/group.js'
+import { type Group, NO_REJOIN, type SendOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer } from '../core/timers.js'
 
 /** The retransmission interval of a round trip. A C daemon may drop a message when its queue is full. */
 const RESEND_MS = 2000
-/** A message starts with the number of a round trip. A notice has the number 0, or one of those below. */
+/** A message starts with its number. A notice has the number 0, or one of those below. */
 const NUMBER_BYTES = 8
 export const LEASE_NOTICE = 1
 export const MEMORY_NOTICE = 2
+
+/** The nodes of the ring on which a message of this process was delivered. Undefined if it never will be. */
+type Delivery = readonly number[] | undefined
 
 export class ReplicaPresence {
   /** Called after each event of the group. */
@@ -36,10 +46,11 @@ export class ReplicaPresence {
   #group: Group | undefined
   /** The nodes for which the member list is complete. */
   #nodes: readonly number[] = []
-  /** Pending round trips, by the number of the first message sent for each. Any later message also completes them. */
-  readonly #roundTrips = new Map<number, (hasReturned: boolean) => void>()
+  /** The awaited deliveries, by the number of their message. Any later message also completes them. */
+  readonly #awaited = new Map<number, (delivery: Delivery) => void>()
   #lastNumber = 0
-  #resend: Timer | undefined
+  /** False once the daemon has refused a safe send. */
+  #hasSafeSend = true
   readonly #onOverflow: (error: Error) => void
   #leaving: Promise<void> | undefined
 
@@ -61,7 +72,7 @@ export class ReplicaPresence {
 
   async join(): Promise<void> {
     const onEnd = (error: Error | undefined): void => {
-      this.#endRoundTrips(false)
+      this.#delivered(undefined)
       if (error instanceof SlowConsumerError) this.#onOverflow(error)
     }
     const options = { [NO_REJOIN]: true, onEvent: this.#onEvent, onEnd }
@@ -78,7 +89,7 @@ export class ReplicaPresence {
       const receiver =
         event.data[0] === LEASE_NOTICE ? this.leases : event.data[0] === MEMORY_NOTICE ? this.memory : this
       if (event.data.length > NUMBER_BYTES) receiver?.onNotice(event, event.data.subarray(NUMBER_BYTES))
-      else if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
+      else if (isOwn) this.#delivered(this.#nodes, new FieldReader(event.data).u53())
     } else if (event.type === 'ring') {
       this.#nodes = event.members
       this.ringSeq = event.ring.seq
@@ -98,37 +109,82 @@ export class ReplicaPresence {
 
   /** Sends a notice to all members. Rejects if it cannot be sent. */
   async notify(bytes: Uint8Array, number = 0): Promise<void> {
-    if (this.#group === undefined) throw new ClosedError(`the group '${replicasGroup(this.#name)}'`)
-    await this.#group.send(Buffer.concat([Uint8Array.of(number), new Uint8Array(NUMBER_BYTES - 1), bytes]))
+    await this.#joined.send(Buffer.concat([Uint8Array.of(number), new Uint8Array(NUMBER_BYTES - 1), bytes]))
   }
 
   /**
-   * Resolves when a message has passed through the ring, which waits for any membership change in progress. `members`
-   * is then at least as recent as the call. False if the message could not be sent.
+   * Sends a message, and resolves with the nodes of a ring that have all received it. `members` and `nodes` are then at
+   * least as recent as that message. It waits for the ring only: for no other process, and no disk. The ring may be a
+   * minority, and may have ended since. Undefined if the message could not be sent.
+   *
+   * The delivery of its own message tells a node nothing about the others. For example, nodes 1 and 2 of five have just
+   * been partitioned, and 1 holds the token. It lends it to 2, whose message is delivered on both.
    */
-  roundTrip(): Promise<boolean> {
-    return new Promise(resolve => {
-      this.#roundTrips.set(this.#lastNumber + 1, resolve)
-      this.#send()
-    })
+  async reachAll(): Promise<readonly number[] | undefined> {
+    for (;;) {
+      try {
+        return await (this.#hasSafeSend ? this.#sendSafely() : this.#sendTwice())
+      } catch (error) {
+        if (error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED) this.#hasSafeSend = false
+        // A node has left the ring first, so the message is repeated on the next one.
+        else if (!(error instanceof DeliveryUnknownError)) return undefined
+      }
+    }
   }
 
-  #send(): void {
+  async #sendSafely(): Promise<Delivery> {
+    // The acknowledgement can overtake the events or lag behind them, so only the delivery shows its ring.
+    const delivery = this.#nextDelivery()
+    // rule: heartbeat-reaches-every-node
+    await this.#send({ safe: true })
+    return delivery
+  }
+
+  /**
+   * A C daemon has no safe send, but no fast path either. It numbers the second message at a later visit of the token,
+   * so every node has passed the token on since the first.
+   */
+  async #sendTwice(): Promise<Delivery> {
+    for (let first = await this.#roundTrip(); first !== undefined; ) {
+      const second = await this.#roundTrip()
+      if (second === first) return second
+      first = second
+    }
+    return undefined
+  }
+
+  async #roundTrip(): Promise<Delivery> {
+    let resend: Timer | undefined
+    const send = (): void => {
+      resend = this.#cluster.context.timers.after(RESEND_MS, send).unref()
+      this.#send().catch(() => this.#delivered(undefined))
+    }
+    const delivery = this.#nextDelivery()
+    send()
+    return delivery.finally(() => resend?.cancel())
+  }
+
+  #nextDelivery(): Promise<Delivery> {
+    return new Promise(resolve => this.#awaited.set(this.#lastNumber + 1, resolve))
+  }
+
+  async #send(options?: SendOptions): Promise<void> {
     const fields = new FieldWriter(NUMBER_BYTES)
     fields.u53(++this.#lastNumber)
-    this.#resend?.cancel()
-    this.#resend = this.#cluster.context.timers.after(RESEND_MS, () => this.#send()).unref()
-    if (this.#group === undefined) this.#endRoundTrips(false)
-    else this.#group.send(fields.finish()).catch(() => this.#endRoundTrips(false))
+    await this.#joined.send(fields.finish(), options)
   }
 
-  #endRoundTrips(hasReturned: boolean, last = this.#lastNumber): void {
-    for (const [number, resolve] of this.#roundTrips) {
+  #delivered(nodes: Delivery, last = this.#lastNumber): void {
+    for (const [number, resolve] of this.#awaited) {
       if (number > last) return
-      this.#roundTrips.delete(number)
-      resolve(hasReturned)
+      this.#awaited.delete(number)
+      resolve(nodes)
     }
-    this.#resend?.cancel()
+  }
+
+  get #joined(): Group {
+    if (this.#group === undefined) throw new ClosedError(`the group '${replicasGroup(this.#name)}'`)
+    return this.#group
   }
 
   /** Leaves the group. Repeated calls return the same promise. */

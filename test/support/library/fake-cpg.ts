@@ -93,7 +93,9 @@ export class FakeConnection implements CpgConnection {
     return CsError.OK
   }
 
-  mcast(buf: Uint8Array, off: number, len: number): CsErrorCode {
+  /** Like a C daemon, it has no safe send. */
+  mcast(buf: Uint8Array, off: number, len: number, isAnswered = false): CsErrorCode {
+    if (isAnswered) return CsError.NOT_SUPPORTED
     if (this.state !== 'joining' && this.state !== 'joined') return CsError.NOT_EXIST
     if (!this.node.accepts()) return CsError.TRY_AGAIN
     const data = buf.slice(off, off + len)

@@ -2,9 +2,21 @@
 // `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
-import { force, set, skip } from './edits.js'
+import { force, rewrite, set, skip } from './edits.js'
 
 export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('integration/library/coordination/replica/partitioned-holders', {
+    'does not get its grant, with the': [
+      ['own deliveries renew a lease', rewrite('heartbeat-reaches-every-node', 'return this.#sendTwice()')],
+    ],
+    'is notified before the next grant': [
+      ['a blocked holder is evicted before its node notices', skip('silent-holder-counts-from-removal')],
+    ],
+    'even if its ring is changing again': [
+      ['an evicted holder waits for its ring', force('evicted-holder-waits-for-no-ring', false)],
+    ],
+    'if its whole process was frozen': [['only isHeld notices a pause', skip('paused-node-gets-no-grace')]],
+  }),
   ...caughtIn('integration/library/coordination/replica/short-removals', {
     'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],

@@ -75,8 +75,9 @@ class Membership implements MemberConnection, CpgListener {
     return this.#request(() => this.connection.mcast(bytes, 0, bytes.length), placed)
   }
 
-  mcastSafely(): never {
-    throw new Error('the simulated daemon has no safe send')
+  /** Like a C daemon, the fake ring has neither a safe send nor a fast path. */
+  async mcastSafely(): Promise<CsErrorCode> {
+    return CsError.NOT_SUPPORTED
   }
 
   #request(attempt: () => CsErrorCode, placed?: () => void): Promise<CsErrorCode> {

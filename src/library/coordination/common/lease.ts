@@ -13,7 +13,7 @@ import { LOOP_STALL_MS, type Timer, type Timers } from '../../core/timers.js'
 const LEASE_LENGTH = new FeatureKey<LeaseLength>()
 
 /** Lease time beyond a membership change. It covers the last heartbeat and an election that excludes a busy replica. */
-const SLACK_MS = 5000
+export const SLACK_MS = 5000
 /** Other replicas wait this much longer than a lease, to allow for late timers and clock drift. */
 export const LEASE_MARGIN_MS = 1000
 const HEARTBEAT_MS = 1000
@@ -213,6 +213,8 @@ export class Lease {
     }
     if (this.#renewing !== undefined) this.#unansweredTicks++
     this.keep()
+    // rule: paused-node-gets-no-grace
+    this.checkValid()
     this.#expireIfDue(now)
   }
 

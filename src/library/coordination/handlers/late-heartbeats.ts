@@ -57,14 +57,10 @@ export class LateHeartbeats {
     const { length = 0, committed = 0 } = control?.logProgress ?? {}
     if (!probe.isInFlight && (blockingReason === undefined ? length > committed : blockingReason.kind === 'disk')) {
       probe.isInFlight = true
-      // A node delivers its own message at once, so only the second proves that the token has returned.
-      const roundTrip = (): Promise<boolean> => driver.presence.roundTrip()
-      roundTrip()
-        .then(roundTrip)
-        .then(hasReturned => {
-          probe.isInFlight = false
-          probe.returned += Number(hasReturned)
-        })
+      driver.presence.reachAll().then(reached => {
+        probe.isInFlight = false
+        probe.returned += Number(reached !== undefined)
+      })
     }
     return driver.commitLatency.counts.reduce((sum, count) => sum + count, probe.returned + this.#publications)
   }

@@ -40,9 +40,8 @@ export async function finalizeReplicas(
   replicas: readonly NamedReplica[],
 ): Promise<readonly string[]> {
   if (replicas.length === 0) throw refusal('no coordination service runs on any node')
-  // A node that was just partitioned still sees all voters. A node delivers its own message at once, so only a second
-  // round trip waits for the new ring.
-  for (let i = 0; i < 2; i++) await Promise.all(replicas.map(([, { driver }]) => driver?.presence.roundTrip()))
+  // A node that was just partitioned still sees all voters, so this waits for the new ring.
+  await Promise.all(replicas.map(([, { driver }]) => driver?.presence.reachAll()))
   // Check all services first, because the switch of one already rules out a rollback.
   const refused = await lastingReasons(cluster, replicas, CHECK_MS, whyNotFinalize)
   if (refused !== undefined) throw refusal(refused)

@@ -6,10 +6,11 @@ import { EXITED_NODES_KEY } from '../../../base/wire/cpg-safety-ipc.js'
 import type { GroupEvent } from '../../core/events.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
+import { readRemovesEarly } from '../../core/ring-change-time.js'
 import type { Timer } from '../../core/timers.js'
 import { countVoters, majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
-import { LEASE_MARGIN_MS, LEASE_REST_MS, LeaseLength } from '../common/lease.js'
+import { LEASE_MARGIN_MS, LEASE_REST_MS, LeaseLength, SLACK_MS } from '../common/lease.js'
 import type { Absence } from '../state/absences.js'
 import type { ConnectedMachine, MachineObserver } from '../state/connections.js'
 import { controlCommand } from '../state/envelope.js'
@@ -19,6 +20,12 @@ import { type Owner, ownerKey } from '../state/tickets.js'
 const RETRY_MS = 200
 /** The limit on remembered departures. If one is forgotten, the eviction waits for the lease to expire. */
 const DEPARTURES_MAX = 1024
+
+interface Departure {
+  /** False if it has left with its node, and may still run. */
+  readonly hasExited: boolean
+  readonly at: number
+}
 
 export class Evictor implements MachineObserver {
   /** Increases whenever this node is in a minority, in which the other replicas may evict this one. */
@@ -31,8 +38,8 @@ export class Evictor implements MachineObserver {
   readonly #heardAt = new Map<number, number>()
   /** This replica may have missed entries and heartbeats before this time. */
   #restoredAt: number
-  /** How each process left the group. An entry is removed when the process rejoins. */
-  readonly #departures = new Map<string, 'exited' | 'with its node'>()
+  /** How and when each process left the group. An entry is removed when the process rejoins. */
+  readonly #departures = new Map<string, Departure>()
   /** When this replica learned of each absence, by its number. */
   #absentSince: ReadonlyMap<number, number> = new Map()
   #wasInMinority = false
@@ -84,7 +91,10 @@ export class Evictor implements MachineObserver {
     if (this.#wasInMinority) this.minorityCount++
     if (event.type === 'membership') {
       for (const member of event.left) {
-        this.#departures.set(ownerKey(member), member.reason === 'nodedown' ? 'with its node' : 'exited')
+        this.#departures.set(ownerKey(member), {
+          hasExited: member.reason !== 'nodedown',
+          at: this.#driver.timers.now(),
+        })
       }
       for (const member of event.joined) this.#departures.delete(ownerKey(member))
       for (const oldest of this.#departures.keys()) {
@@ -126,14 +136,16 @@ export class Evictor implements MachineObserver {
   async #evict(): Promise<number> {
     const absences = this.#machine.absences.list
     if (absences.length === 0 || this.#driver.algorithm.state !== 'active') return Number.POSITIVE_INFINITY
-    // Events of the presence group may lag behind the log, so wait for a round trip.
+    // Events of the presence group may lag behind the log, and the ring may have ended unnoticed. A message to all
+    // nodes shows the members and heartbeats up to this time, but no later ones.
+    const now = this.#driver.timers.now()
     // rule: evict-by-recent-members
-    if (!(await this.#driver.presence.roundTrip())) return RETRY_MS
+    if ((await this.#driver.presence.reachAll()) === undefined) return RETRY_MS
     // In a minority, every other process seems gone, and the command would be committed after the merge.
     // rule: evict-only-from-majority
     if (!this.#hasMajority) return RETRY_MS
     const evictOne = async (absence: Absence): Promise<number> => {
-      const waitMs = await this.#waitMs(absence)
+      const waitMs = await this.#waitMs(absence, now)
       if (waitMs > 0) return waitMs
       await this.#submit(controlCommand({ kind: 'evict', number: absence.number }))
       return Number.POSITIVE_INFINITY
@@ -141,30 +153,43 @@ export class Evictor implements MachineObserver {
     return Math.min(...(await Promise.all(absences.map(evictOne))))
   }
 
-  async #waitMs(absence: Absence): Promise<number> {
+  async #waitMs(absence: Absence, now: number): Promise<number> {
     const { members = [], nodes } = this.#driver.presence
     // rule: busy-process-is-not-evicted
     if (includesMember(members, absence)) return Number.POSITIVE_INFINITY
     const departure = this.#departures.get(ownerKey(absence))
     // The process has exited, or its node has notified it that it is disconnected.
     // rule: exit-frees-at-once
-    if (departure === 'exited' || nodes.includes(absence.nodeId)) return 0
+    if (departure?.hasExited || nodes.includes(absence.nodeId)) return 0
     if (departure !== undefined && (await this.#hasExited(absence.nodeId))) return 0
     const length = LeaseLength.of(this.#cluster)
     const ownLeaseMs = this.#machine.leaseMsOf(absence)
     const leaseMs = ownLeaseMs ?? (await length.read())
     const stake = this.#machine.stakeOf(absence)
     if (stake === 'none') return 0
-    const now = this.#driver.timers.now()
     // Waiters and owners of ephemeral entries send no heartbeats, so their time counts from the removal.
     const keptUntil =
       (this.#absentSince.get(absence.number) ?? this.#restoredAt) + (stake === 'kept' ? leaseMs : LEASE_REST_MS)
     // rule: removed-owner-gets-a-lease
     const keptMs = length.coversRemovals && ownLeaseMs === undefined ? Math.ceil(keptUntil - now) : 0
     if (stake === 'kept') return keptMs
-    const since = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
+    let since = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
+    // rule: silent-holder-counts-from-removal
+    if (departure !== undefined && ownLeaseMs === undefined && (await this.#wasSilent(departure.at - since, leaseMs)))
+      since = departure.at
     // rule: wait-out-the-lease
     return Math.max(keptMs, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - now))
+  }
+
+  /**
+   * True if a holder that was last heard so long before its removal may have been blocked. It then relies on its node
+   * instead of its lease, and that node needs time to notice a partition. For example, the application on 1 is blocked
+   * for a minute, and resumes just after 1 was partitioned. Its lease is long over, but it keeps its lock until its
+   * heartbeat fails.
+   */
+  async #wasSilent(silentMs: number, leaseMs: number): Promise<boolean> {
+    // Unless the removal was early, every holder has been silent for the membership change.
+    return silentMs > leaseMs - LEASE_REST_MS || (silentMs > SLACK_MS && (await readRemovesEarly(this.#cluster)))
   }
 
   /** True if the node's daemon is known to have exited. C daemons and older releases do not report this. */

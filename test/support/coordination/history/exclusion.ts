@@ -5,8 +5,10 @@
 import assert from 'node:assert/strict'
 import type { Scheduler, SimulatedProcess } from '../../simulation/scheduler.js'
 
-/** A process that was blocked has read its events and run its timers after this time. */
-const RESUME_MS = 130
+/** A process that was blocked has read its events after this time. After a removal, it has 250 ms for the log. */
+const RESUME_MS = 260
+/** The timer of a signal is at most this late. */
+const TIMER_MS = 130
 
 export interface Holder {
   /** Such as "process 101 on node 1". */
@@ -70,7 +72,7 @@ export class Exclusion {
     } else if (isHeld) observation.heldAt = now
     else
       assert.ok(
-        now <= observation.heldAt + RESUME_MS,
+        now <= observation.heldAt + TIMER_MS,
         `isHeld of ${name} is false in ${who}, but its signal does not abort`,
       )
   }

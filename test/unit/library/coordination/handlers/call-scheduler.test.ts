@@ -107,7 +107,7 @@ describe('a client whose heartbeat is late', () => {
           driver: {
             commitLatency: { counts: ['busy', 'without a majority'].includes(state) ? counts : [0] },
             algorithm: { control: { logProgress: { length: 1, committed: state === 'stuck' ? 1 : 0 } } },
-            presence: { roundTrip: () => new Promise(resolve => state === 'partitioned' || resolve(true)) },
+            presence: { reachAll: () => new Promise(resolve => state === 'partitioned' || resolve([1, 2])) },
           },
         }
         LateHeartbeats.of(context).watch(session, replica as never, new Promise(() => {}))

@@ -94,7 +94,7 @@ describe('an in-memory lease of a service that uses a primary component', () => 
       Object.assign(algorithm.control, { primary: { isPrimary: () => decision } })
       const driver = {
         algorithm: { ...algorithm, sync() {} },
-        presence: { ...presence, roundTrip: async () => true },
+        presence: { ...presence, reachAll: async () => presence.nodes },
         timers: SYSTEM_TIMERS,
       }
       const heartbeats = new Heartbeats(driver as never, { minorityCount: 0 } as never, { ms: 1 } as never, true)
