@@ -12,9 +12,12 @@ interface History {
 type HistoryClass = new (seed: number, tell?: undefined, focus?: Focus) => History
 
 /** Imported lazily, after the mutation is installed. */
-const HISTORIES: Readonly<Record<'amf' | 'maintenance' | 'sessions' | 'sharing', () => Promise<HistoryClass>>> = {
+const HISTORIES: Readonly<
+  Record<'amf' | 'maintenance' | 'nodes' | 'sessions' | 'sharing', () => Promise<HistoryClass>>
+> = {
   amf: async () => (await import('../availability/amf-history.js')).AmfHistory,
   maintenance: async () => (await import('../availability/maintenance-history.js')).MaintenanceHistory,
+  nodes: async () => (await import('../whole-nodes/history.js')).WholeNodeHistory,
   sessions: async () => (await import('../sessions/history.js')).SessionHistory,
   sharing: async () => (await import('../coordination/sharing-history.js')).SharingHistory,
 }

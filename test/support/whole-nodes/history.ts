@@ -40,10 +40,10 @@ export class WholeNodeHistory {
   readonly #history: SharingHistory | SessionHistory
 
   /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
-  constructor(seed: number, tell?: Tell, focus?: Focus) {
+  constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const prng = new Prng(seed, 'whole nodes')
-    const hasSessions = prng.chance(SESSIONS)
-    const setup = { ...drawSetup(prng, hasSessions), ...focus }
+    const { hasSessions = prng.chance(SESSIONS) } = focus
+    const setup = { ...drawSetup(prng, hasSessions, focus), ...focus }
     this.#history = hasSessions ? new SessionHistory(seed, tell, setup) : new SharingHistory(seed, tell, setup)
   }
 
@@ -56,16 +56,16 @@ export class WholeNodeHistory {
   }
 }
 
-function drawSetup(prng: Prng, hasSessions: boolean): Focus {
-  const nodes = Array.from({ length: prng.pick([3, 3, 3, 4, 4, 5, 5, 5, 6, 7]) }, (_, i) => i + 1)
+function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
+  const { nodes = Array.from({ length: prng.pick([3, 3, 3, 4, 4, 5, 5, 5, 6, 7]) }, (_, i) => i + 1) } = focus
   const voters = prng.chance(0.5) ? nodes : prng.shuffled(nodes).slice(0, 3 + prng.int(nodes.length - 2))
-  const drawn = prng.pick(SERVICES)
+  const drawn = focus.services ?? prng.pick(SERVICES)
   const services = hasSessions ? drawn.map(name => (name === 'events' ? 'maps' : name)).slice(0, 3) : drawn
   const isTolerable = hasSessions && prng.chance(0.25)
-  const isDurable = prng.chance(0.55)
-  const engine = drawEngine(prng, nodes.length, services, hasSessions)
+  const { isDurable = prng.chance(0.55) } = focus
+  const engine = { ...drawEngine(prng, nodes.length, services, hasSessions), ...focus.engineFocus }
   // A downtime is measured by the wall clocks, and fencing tokens in memory depend on them.
-  const hasWrongClocks = prng.chance(0.2)
+  const hasWrongClocks = focus.faults === undefined && prng.chance(0.2)
   const kinds = [...FAULTS]
   if (engine.heldLevel !== undefined) kinds.push('finalize', 'finalize')
   if (!hasWrongClocks && isDurable) kinds.push('stopAll', 'stopMajority', 'restartMajority', 'restartMajority')

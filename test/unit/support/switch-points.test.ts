@@ -25,6 +25,7 @@ import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { selectMutations, TESTED_MUTATIONS } from '../../support/mutants/selection.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { SESSION_RULES } from '../../support/sessions/rules.js'
+import { WHOLE_NODE_RULES } from '../../support/whole-nodes/rules.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
 import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
 
@@ -51,6 +52,7 @@ describe('the mutation testing markers in src/', () => {
       BROKEN_MEMBERSHIP_RULES,
       TIMED_RULES,
       SESSION_RULES,
+      WHOLE_NODE_RULES,
       SEARCH_RULES,
       MAINTENANCE_RULES,
       TESTED_MUTATIONS,

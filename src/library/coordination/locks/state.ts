@@ -500,7 +500,7 @@ export class LockTable {
       freed.add(lock)
     }
     for (const lock of freed) {
-      for (const ticket of lock.waiting) {
+      for (const ticket of /* rule: grants-in-request-order */ lock.waiting) {
         if (!this.#mayGrant(lock, ticket)) break
         lock.waiting.delete(ticket)
         this.#grant(lock, ticket, since)

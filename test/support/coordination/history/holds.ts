@@ -91,10 +91,12 @@ export class Holds {
     assert.ok(!isAlone, `${client.name} is partitioned, and believes that it holds ${name}`)
   }
 
-  /** In a calm cluster, a grant or a renewal reaches the client at once. */
+  /** In a calm cluster on a fast network, a grant or a renewal reaches the client at once. */
   #ttlStart(calledAt: number): Hold['ttlStart'] {
-    const { now, deployment } = this.#stage
-    const isCalm = deployment.disturbed.last < calledAt - RENEWAL_MS
+    const { now, deployment, setup } = this.#stage
+    const { loss = 0, delayMs = 0, largeState } = setup.engine ?? {}
+    const isFast = loss === 0 && delayMs < 1 && largeState === undefined
+    const isCalm = isFast && deployment.disturbed.last < calledAt - RENEWAL_MS
     return { earliest: isCalm ? Math.max(calledAt, now - SLACK_MS) : calledAt, latest: now }
   }
 

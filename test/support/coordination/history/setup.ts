@@ -62,6 +62,9 @@ export interface Setup {
 
 /** Setup values that a search for one specific fault fixes in advance. */
 export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
+  /** For ../../whole-nodes/history.ts: the clients are network clients, and some settings of the engine. */
+  readonly hasSessions?: boolean
+  readonly engineFocus?: Partial<EngineSetup>
   /** For ../../sessions/site.ts. */
   readonly isTolerable?: boolean
   /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */

@@ -1,0 +1,105 @@
+// For each checker of whole nodes, a mutation that breaks its guarantee, and the fault that the checker then reports.
+
+import type { FaultName, Focus } from '../coordination/history/setup.js'
+import type { BrokenRule } from '../mutants/broken-rules.js'
+import { type Change, force, rewrite, set, skip } from '../mutants/edits.js'
+
+type Row = readonly [words: string, change: Change, fault: RegExp, faults: readonly FaultName[], focus?: Focus]
+
+const FAST_NETWORK = { heldLevel: undefined, delayMs: 0.1, loss: 0, largeState: undefined, activity: 1 }
+/** The invariants would refuse the wrong grant before a checker could find it. */
+const NO_INVARIANTS = set('grant-keeps-invariants', 'true')
+
+function rulesOf(services: NonNullable<Focus['services']>, rows: readonly Row[]): readonly BrokenRule[] {
+  return rows.map(([words, change, fault, faults, focus]) => ({
+    ...{ words, change, fault },
+    focus: {
+      ...{ services, faults, nodes: [1, 2, 3], tokenMs: 1000, hasSessions: false, isTolerable: false, ...focus },
+      engineFocus: { ...FAST_NETWORK, ...focus?.engineFocus },
+    },
+  }))
+}
+
+export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
+  ...rulesOf(
+    ['maps'],
+    [
+      ['a read is stale', rewrite('sync-before-read', 'await this.open()'), /no order explains/, ['partition']],
+      [
+        'a transaction ignores its conditions',
+        set('transaction-checks-versions', 'true'),
+        /no order explains/,
+        ['block'],
+      ],
+      [
+        'a write is acknowledged before it is on disk',
+        force('commit-waits-for-disks', false),
+        /no order explains|stands for two changes|ms early/,
+        ['stopAll'],
+        { isDurable: true, engineFocus: { syncMs: 20 } },
+      ],
+      [
+        'a frozen leader stops a healthy majority',
+        force('silent-leader-is-replaced', true),
+        /do not serve .* beside a healthy majority/,
+        ['hang', 'kill'],
+      ],
+      ['a node is never ready', set('ready-with-vote', 'false'), /does not become ready/, ['kill']],
+    ],
+  ),
+  ...rulesOf(
+    ['locks'],
+    [
+      [
+        'a lock is granted again during the lease of its holder',
+        set('wait-out-the-lease', '0'),
+        /has two holders|before the signal/,
+        ['partition'],
+        { removesSlowNodes: true },
+      ],
+      [
+        'a holder that resumes believes in a lock that has passed on',
+        skip('paused-node-gets-no-grace'),
+        /has two holders: .* the signal has not aborted/,
+        ['freeze', 'partition'],
+      ],
+      [
+        'the last waiter is served first',
+        set('grants-in-request-order', '[...$it].reverse()'),
+        /which asked first/,
+        ['block'],
+      ],
+      [
+        'a fencing token is repeated',
+        [...set('increasing-fencing-token', 'Math.max($1 - 1, 1)'), ...NO_INVARIANTS],
+        /two holders use|clients hold/,
+        ['block'],
+      ],
+    ],
+  ),
+  ...rulesOf(
+    ['locks', 'maps'],
+    [['a former holder writes', force('marked-write-needs-its-mark', true), /guarded write \d+ is lost/, ['block']]],
+  ),
+  ...rulesOf(
+    ['queues'],
+    [['a job is lost', skip('requeue-jobs-of-departed'), /is lost|stays with a worker/, ['kill']]],
+  ),
+  ...rulesOf(
+    ['events'],
+    [
+      [
+        'a node skips a message that it has not received',
+        rewrite('stop-at-gap', 'if ($1) { this.highDelivered = seq; continue }'),
+        /different messages|misses/,
+        ['loss'],
+      ],
+      [
+        'a safe send resolves before the others have its message',
+        set('send-waits-until-safe', '-1'),
+        /misses the safe send/,
+        ['partition'],
+      ],
+    ],
+  ),
+]
