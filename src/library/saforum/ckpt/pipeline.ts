@@ -44,7 +44,7 @@ export function pipelineWrite(
   losses: number,
 ): boolean {
   if (request.kind !== 'write' && request.kind !== 'overwrite') return false
-  const write = { ...request, clock: clock() }
+  const write = { ...request, clock: clock(session.state.replica.timers) }
   const pieces = piecesOf(write)
   const bytes = pieces.reduce((sum, { section, data }) => sum + ITEM_BYTES + section.length + data.length, ITEM_BYTES)
   if (bytes > WRITE_BATCH_BYTES || guard.refusalOf(losses) !== undefined) return false

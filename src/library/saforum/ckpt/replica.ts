@@ -73,18 +73,18 @@ export class CheckpointState {
       },
     })
     this.#overdue = new RetentionWatch(this.replica, deadlines =>
-      commandOf({ kind: 'expire', deadlines: deadlines.map(({ number }) => number) }),
+      this.#commandOf({ kind: 'expire', deadlines: deadlines.map(({ number }) => number) }),
     )
   }
 
   /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is partitioned. */
   async change(request: CheckpointRequest, client?: SaClient): Promise<CheckpointAnswer> {
-    return this.#commit(commandOf(request), client, nameIn(request))
+    return this.#commit(this.#commandOf(request), client, nameIn(request))
   }
 
   /** Prepares a change for the guard of a process. The caller may reuse its buffers afterwards. */
   guarded(request: CheckpointRequest, losses: number, client?: SaClient): GuardedChange<CheckpointAnswer> {
-    const command = commandOf(request)
+    const command = this.#commandOf(request)
     const owner = request.kind === 'activate' || request.kind === 'open' ? client : undefined
     return {
       losses,
@@ -108,7 +108,7 @@ export class CheckpointState {
 
   /** Resolves when the state machine refuses all guarded changes whose epoch was read before this call. */
   async endEpoch(): Promise<void> {
-    if ((await this.replica.sync(true)).epoch > 0) await this.replica.submit(commandOf({ kind: 'revoke' }))
+    if ((await this.replica.sync(true)).epoch > 0) await this.replica.submit(this.#commandOf({ kind: 'revoke' }))
   }
 
   get isInterrupted(): boolean {
@@ -128,7 +128,7 @@ export class CheckpointState {
     const retention = this.replica.isActive ? this.replica.machine.retentionOf(name) : undefined
     if (retention === undefined || !this.#overdue.hasExpired(retention.deadline, retention.durationMs)) return
     // The expiry timer retries the command.
-    this.#submit(commandOf({ kind: 'expire', deadlines: [retention.deadline.number] }), client).catch(() => {})
+    this.#submit(this.#commandOf({ kind: 'expire', deadlines: [retention.deadline.number] }), client).catch(() => {})
   }
 
   /** An active replica passes between the processes that have the checkpoint open, so each client is an owner. */
@@ -205,7 +205,7 @@ export class CheckpointState {
     const numbers = openings.filter(number => this.#openings.get(client)?.delete(number))
     if (numbers.length === 0 || this.#phase !== 'active') return
     try {
-      await this.#submit(commandOf({ kind: 'close', numbers }), client)
+      await this.#submit(this.#commandOf({ kind: 'close', numbers }), client)
     } catch {
       this.#keep(client)
     }
@@ -219,10 +219,14 @@ export class CheckpointState {
     if (this.#phase !== 'active' || own === undefined) return
     const openings = Array.from(own, ([number, checkpoint]) => ({ number, checkpoint }))
     try {
-      await this.#submit(commandOf({ kind: 'keep', openings }), client)
+      await this.#submit(this.#commandOf({ kind: 'keep', openings }), client)
     } catch {
-      setTimeout(() => this.#keep(client), KEEP_AGAIN_MS).unref()
+      this.replica.timers.after(KEEP_AGAIN_MS, () => this.#keep(client)).unref()
     }
+  }
+
+  #commandOf(request: CheckpointRequest): Uint8Array {
+    return encodeCheckpointCommand({ ...request, clock: clock(this.replica.timers) } as CheckpointCommand)
   }
 
   #turn(phase: 'idle' | 'active' | 'interrupted'): void {
@@ -234,12 +238,12 @@ export class CheckpointState {
     if (this.#phase !== 'interrupted') return
     await new Promise<void>(resolve => {
       const resume = () => {
-        clearTimeout(timer)
         this.#waiting.delete(resume)
         resolve()
       }
-      const timer = setTimeout(resume, INTERRUPTION_MS)
       this.#waiting.add(resume)
+      // A test cluster skips a pause, so the call fails there even if the test does not advance the clock.
+      this.replica.timers.pause(INTERRUPTION_MS).then(resume)
     })
     // Nothing was sent, so the call is safe to retry.
     if (this.#phase === 'interrupted') throw new SaError(SA_AIS_ERR_TRY_AGAIN)
@@ -248,10 +252,6 @@ export class CheckpointState {
 
 function nameIn(request: CheckpointRequest): string | undefined {
   return 'name' in request ? request.name : undefined
-}
-
-function commandOf(request: CheckpointRequest): Uint8Array {
-  return encodeCheckpointCommand({ ...request, clock: clock() } as CheckpointCommand)
 }
 
 /** Returns the process's single CheckpointState for this cluster. */

@@ -116,7 +116,7 @@ export class OpenCheckpoint {
 
   /** Resolves when all earlier writes are committed. Rejects with TIMEOUT after `ms`. */
   async synchronize(ms: number | undefined): Promise<void> {
-    usableCheckpoint(await within(ms, this.read(false)))
+    usableCheckpoint(await within(this.session.state.replica.timers, ms, this.read(false)))
   }
 
   /** Returns the local copy of the checkpoint, which may be stale. */
@@ -258,7 +258,7 @@ export class CheckpointSession extends SaSession {
     const { opening, answer } = this.state.open(target, attributes, this.client, request => this.#submitOpen(request))
     this.#openings.set(opening, undefined)
     try {
-      const { checkpoint } = checked(await within(ms, answer))
+      const { checkpoint } = checked(await within(this.state.replica.timers, ms, answer))
       // The client finalized the service while the open was in flight.
       if (!this.#openings.has(opening)) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
       const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags, losses), this.client)

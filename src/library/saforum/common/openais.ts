@@ -70,7 +70,7 @@ class OpenaisWatch {
   /** Asks the node, because a tracked change can arrive later than a grant of the same ring. */
   async refusesGrant(): Promise<boolean> {
     try {
-      await within(CONFIRM_MS, this.#readSynchronised())
+      await within(this.#cluster.context.timers, CONFIRM_MS, this.#readSynchronised())
       return this.refuses('lck')
     } catch {
       return this.#refuse('lck', 'the node has not confirmed that no member runs openais')

@@ -3,10 +3,10 @@
 
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
+import { MAX_TIMER_MS, SYSTEM_TIMERS, type Timer, type Timers } from '../../core/timers.js'
 import { LENIENT } from '../../core/validation/ignored-input.js'
 import { checkOptions, unchecked } from '../../core/validation/options.js'
 import { UNPAIRED_SURROGATE } from '../../core/validation/values.js'
-import { startTimer } from '../../core/validation/wait-options.js'
 import {
   SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_FLAGS,
@@ -101,7 +101,7 @@ export function registered<Callback>(callback: Callback | undefined): NonNullabl
 export class Handles<Kept> {
   static #last = 0n
   /** Starts at the time of day, so that a handle from before a restart of the coordination server is invalid. */
-  static #lastServed = BigInt(Date.now()) << 20n
+  static #lastServed = BigInt(SYSTEM_TIMERS.timeOfDay()) << 20n
   static readonly #served = new Map<bigint, { readonly client: SaClient; readonly bytes: number }>()
   readonly #kept = new Map<bigint, Kept>()
 
@@ -407,15 +407,16 @@ export function waitMsOf(timeout: SaTimeT): number | undefined {
 }
 
 /** Rejects with TIMEOUT if `result` takes longer than `ms`. Undefined means no timeout. */
-export async function within<Result>(ms: number | undefined, result: Promise<Result>): Promise<Result> {
-  let timer: NodeJS.Timeout | undefined
+export async function within<Result>(timers: Timers, ms: number | undefined, result: Promise<Result>): Promise<Result> {
+  if (ms === undefined || ms === 0 || ms > MAX_TIMER_MS) return result
+  let timer: Timer | undefined
   const late = new Promise<never>((_, reject) => {
-    timer = startTimer(ms, () => reject(new SaError(SA_AIS_ERR_TIMEOUT)))
+    timer = timers.after(ms, () => reject(new SaError(SA_AIS_ERR_TIMEOUT)))
   })
   try {
     return await Promise.race([result, late])
   } finally {
-    clearTimeout(timer)
+    timer?.cancel()
   }
 }
 

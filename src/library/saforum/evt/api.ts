@@ -2,6 +2,7 @@
 // results, and callbacks that the client dispatches. Arguments are checked first, then handles, then access rights
 // (spec: ais 1.2). Must not know: which subscriber gets which event.
 
+import { SYSTEM_TIMERS } from '../../core/timers.js'
 import {
   SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_HANDLE,
@@ -144,7 +145,7 @@ export function saEvtChannelOpen(
     let isWanted = true
     const opening = session.open(channelName, channelOpenFlags, () => isWanted)
     try {
-      return { channelHandle: await within(ms, opening) }
+      return { channelHandle: await within(SYSTEM_TIMERS, ms, opening) }
     } finally {
       isWanted = false
     }

@@ -2,7 +2,6 @@
 // the coordination server joins connections by their process. In this process, each chosen cluster counts separately.
 
 import { randomUUID } from 'node:crypto'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { callingClient, type SaClient } from '../common/client.js'
@@ -24,7 +23,7 @@ export class SaProcess {
 
   /** A change that timed out while the server was frozen may still be arriving on another connection than `own`. */
   async received(own: SaClient): Promise<void> {
-    await nextTurn()
+    await new Promise(resolve => setImmediate(resolve))
     for (const client of [...this.clients]) if (client !== own) await client.received?.()
   }
 

@@ -205,7 +205,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     this.#opened.set(opened.number, opened)
     user.opened.add(opened)
     try {
-      const answer = await within(waitMs, this.#submit(openCommand(opened, isCreating)))
+      const answer = await within(this.replica.timers, waitMs, this.#submit(openCommand(opened, isCreating)))
       if (answer === 'absent') throw new SaError(SA_AIS_ERR_NOT_EXIST)
       if (!this.#opened.has(opened.number)) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
       opened.isOpen = true
@@ -324,6 +324,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   unlock(lock: WantedLck, waitMs?: number): Promise<void> {
     wanted.delete(lock.id)
     return within(
+      this.replica.timers,
       waitMs,
       lock.opened.user.held.release(
         () => [lock],

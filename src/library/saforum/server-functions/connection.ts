@@ -167,7 +167,7 @@ export class SaConnection {
 
   async #committed(operation: Promise<unknown> | undefined): Promise<void> {
     if (operation === undefined) return
-    await within(COMMIT_MS, operation).catch(() => {})
+    await within(this.client.cluster.context.timers, COMMIT_MS, operation).catch(() => {})
     await nextTurn()
   }
 
@@ -249,7 +249,7 @@ export class SaConnection {
     const flushing = this.client.flushWrites?.()
     const exit = (): void => this.#exit()
     if (flushing === undefined) exit()
-    else within(EXIT_FLUSH_MS, flushing).then(exit, exit)
+    else within(this.client.cluster.context.timers, EXIT_FLUSH_MS, flushing).then(exit, exit)
   }
 
   #exit(): void {

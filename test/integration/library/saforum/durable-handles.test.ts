@@ -40,7 +40,7 @@ async function retain(node: Cluster, ms: number): Promise<void> {
   const [checkpoints, events, ns] = [ckptStateOf(node), evtStateOf(node), BigInt(ms) * NS_PER_MS]
   await (await open(node, ms))()
   const { checkpoint } = await checkpoints.open('lasting', { ...SIZES, retentionDuration: 1000n * ns }).answer
-  const expirationTime = BigInt(Date.now()) * NS_PER_MS + ns
+  const expirationTime = BigInt(node.context.timers.timeOfDay()) * NS_PER_MS + ns
   await checkpoints.change({ kind: 'create', checkpoint: checkpoint!, section: BYTE, data: BYTE, expirationTime })
   const content = { priority: 0, publisherName: '', patterns: [], data: BYTE, publishTime: Date.now() * 1000 }
   await events.publish((await events.open('news', true))!.channel, { ...content, retentionTime: ns })
