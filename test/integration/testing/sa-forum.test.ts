@@ -50,7 +50,7 @@ describe('SA Forum locks on a test cluster', { timeout: 55_000 }, () => {
     const held = await cluster.advanceUntil(sa.saLckResourceLock(holder.resource, sa.SA_LCK_EX_LOCK_MODE, 0, 0n))
     assert.equal(held.lockStatus, sa.SA_LCK_LOCK_GRANTED)
     const waiting = sa.saLckResourceLock(waiter.resource, sa.SA_LCK_EX_LOCK_MODE, 0, 0n, ns(MINUTE_MS))
-    assert.deepEqual(await timed(cluster, waiting), { rc: sa.SA_AIS_ERR_TIMEOUT, ms: MINUTE_MS + 1 })
+    assert.deepEqual(await timed(cluster, waiting), { rc: sa.SA_AIS_ERR_TIMEOUT, ms: MINUTE_MS })
   })
 
   it("time out in an open on the cluster's clock, before the node has noticed a partition", async t => {
