@@ -2,10 +2,11 @@
 // unexpectedly, it is restarted with exponential backoff. In: the node's readiness and shutdown. Out: a child process,
 // its log lines, its reports. Must not know: applications.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import type { LogLevel } from '../base/log-types.js'
 import { inheritedNodeFlags } from '../base/sys/jit.js'
 import { packageFile } from '../base/sys/package-files.js'
+import { startProcess } from '../base/sys/start-process.js'
 import { AGENT_CLOSE_MS } from '../library/availability/manager/times.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { PROGRAM_STOP_MS } from './service-programs.js'
@@ -122,7 +123,7 @@ export class AvailabilityAgent {
     const env = { ...process.env, COROSYNC_IPC_PREFIX: ipcPrefix, COROSYNC_AMF_CONFIG_FILE: file }
     const begun = performance.now()
     // A separate session, so that signals of the terminal reach only the daemon.
-    const child = spawn(process.execPath, [...inheritedNodeFlags(), ...command], {
+    const child = startProcess(process.execPath, [...inheritedNodeFlags(), ...command], {
       cwd: '/',
       env,
       detached: true,

@@ -6,6 +6,8 @@
 // A node whose address has changed stops in the orderly way too, and the next one starts in the same process.
 // Must not know: what runs inside the executive.
 
+import { getHeapStatistics } from 'node:v8'
+import { residentMemory } from '../base/sys/available-memory.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import { FLIGHT_SENTENCES } from '../base/wire/released-sentences.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
@@ -259,8 +261,8 @@ export class Daemon {
   }
 
   #saveFlightData(): void {
-    const { rss, heapUsed } = process.memoryUsage()
-    const memory = `rss_mb=${Math.round(rss / 2 ** 20)} heap_mb=${Math.round(heapUsed / 2 ** 20)}`
+    const mb = (bytes: number | undefined): unknown => (bytes === undefined ? 'unknown' : Math.round(bytes / 2 ** 20))
+    const memory = `rss_mb=${mb(residentMemory())} heap_mb=${mb(getHeapStatistics().used_heap_size)}`
     const state = `uptime_s=${Math.round(process.uptime())} stalls=${this.#watch?.count ?? 0} ${memory}`
     this.#parts.logger.log('notice', 'MAIN', `State of the process. ${state}`)
     this.#flight.save()

@@ -2,11 +2,12 @@
 // daemon's other programs may be its clients, so they start after it and stop before it. In: the node's readiness and
 // shutdown. Out: a child process, its log lines. Must not know: the services.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { LOG_LEVELS, type LogLevel, SA_SUBSYSTEMS, type Subsystem } from '../base/log-types.js'
 import { inheritedNodeFlags } from '../base/sys/jit.js'
 import { packageFile } from '../base/sys/package-files.js'
+import { startProcess } from '../base/sys/start-process.js'
 import type { Logger } from '../runtime/log/logger.js'
 import type { DaemonPrograms } from './service-programs.js'
 
@@ -67,12 +68,21 @@ export class ServerProcess implements DaemonPrograms {
     const options = serverArguments(environment)
     const begun = performance.now()
     // A separate session, so that signals of the terminal reach only the daemon.
-    const child: ChildProcess = spawn(process.execPath, [...inheritedNodeFlags(), PROGRAM, 'serve', ...options], {
-      cwd: '/',
-      env: { ...environment, COROSYNC_IPC_PREFIX: ipcPrefix, COROSYNC_LOGGED_BY_DAEMON: '1', NOTIFY_SOCKET: undefined },
-      detached: true,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    })
+    const child: ChildProcess = startProcess(
+      process.execPath,
+      [...inheritedNodeFlags(), PROGRAM, 'serve', ...options],
+      {
+        cwd: '/',
+        env: {
+          ...environment,
+          COROSYNC_IPC_PREFIX: ipcPrefix,
+          COROSYNC_LOGGED_BY_DAEMON: '1',
+          NOTIFY_SOCKET: undefined,
+        },
+        detached: true,
+        stdio: ['ignore', 'pipe', 'pipe'],
+      },
+    )
     this.#child = child
     // The server prints one line, when it accepts clients.
     child.stdout?.once('data', () => {

@@ -3,9 +3,9 @@
 // times at which the node is ready and at which it shuts down. Out: child processes or systemd units, log lines. Must
 // not know: the cluster.
 
-import { spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { startProcess } from '../base/sys/start-process.js'
 import { STARTED_PROGRAMS } from '../engine/config/refusals.js'
 import type { ServiceDeclaration } from '../engine/config/types.js'
 import type { Logger } from '../runtime/log/logger.js'
@@ -157,7 +157,7 @@ export class ServicePrograms {
       return
     }
     // A separate session, so that signals of the terminal reach only the daemon.
-    const child = spawn(file, [], { detached: true, stdio: 'ignore' })
+    const child = startProcess(file, [], { detached: true, stdio: 'ignore' })
     child.on('error', error => this.#ended(program, `could not be started: ${error.message}`))
     if (child.pid === undefined) return
     this.#running.set(program, { identity: `pid=${child.pid}`, stop: () => child.kill('SIGTERM') })

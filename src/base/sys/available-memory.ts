@@ -24,3 +24,12 @@ function readText(path: string): string | undefined {
     return undefined
   }
 }
+
+/** The resident memory of this process in bytes. Undefined if it cannot be read, as without a free descriptor. */
+export function residentMemory(): number | undefined {
+  try {
+    return process.memoryUsage.rss()
+  } catch {
+    return undefined
+  }
+}

@@ -17,6 +17,7 @@ import {
 import { lstat, lutimes } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
 import { dirname, join } from 'node:path'
+import { isShortage } from './shortage.js'
 
 /** The limit of macOS and the BSDs. Node.js 20 truncates a longer path. */
 const PATH_BYTES_MAX = 103
@@ -93,7 +94,8 @@ export class SocketDirectory {
   /** Renews the socket's times, so that cleaners of /tmp spare it. Warns once if it is gone anyway. */
   keepFresh(warn: (message: string) => void): void {
     this.#refreshing = setInterval(async () => {
-      const status = await lstat(this.#path).catch(() => undefined)
+      const status = await lstat(this.#path).catch(error => (isShortage(error) ? 'unknown' : undefined))
+      if (status === 'unknown') return
       if (status?.ino === this.#inode) return lutimes(this.#path, new Date(), new Date()).catch(() => {})
       clearInterval(this.#refreshing)
       warn(`The socket ${this.#path} was removed or replaced: new clients cannot connect to it until a restart.`)

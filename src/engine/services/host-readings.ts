@@ -5,8 +5,8 @@ export interface HostReadings {
   timeOfDayMs(): number
   /** Returns the host's monotonic clock in ns, the same clock that local clients read. */
   monotonicNs(): bigint
-  /** Returns the used share of memory plus swap, as a whole percentage. */
-  memoryUsedPercent(): number
+  /** Returns the used share of memory plus swap, as a whole percentage; undefined if it is unknown. */
+  memoryUsedPercent(): number | undefined
   /** Returns the 15-minute load average. */
   load15(): number
 }

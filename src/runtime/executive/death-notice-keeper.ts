@@ -10,8 +10,9 @@ import type { Socket } from 'node:net'
 import type { LogSink } from '../../base/log-types.js'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
 import { hasPackageFile, packageFile } from '../../base/sys/package-files.js'
+import { isShortage } from '../../base/sys/shortage.js'
 import { isLinkLocal, parseIp, sameIp } from '../../engine/config/ip.js'
-import { hostAddresses } from '../net/host-addresses.js'
+import { knownAddresses } from '../net/host-addresses.js'
 import type { PreparedNotice } from './death-notice.js'
 
 /**
@@ -32,6 +33,7 @@ export class DeathNoticeKeeper {
   #text = ''
   #companion: ChildProcess | undefined
   #hasReported = false
+  #retry: NodeJS.Timeout | undefined
 
   /** `file`: where to store the notice, instead of starting a companion. */
   constructor(log: LogSink, file?: string) {
@@ -101,7 +103,7 @@ export class DeathNoticeKeeper {
       if (forget()) this.#report(error)
     })
     companion.on('exit', () => {
-      if (forget()) setTimeout(() => this.#store(), RESTART_MS).unref()
+      if (forget()) this.#storeLater()
     })
     const input = companion.stdin as Socket | undefined
     // A write fails only if the companion has exited, which is handled above.
@@ -112,7 +114,13 @@ export class DeathNoticeKeeper {
     return companion
   }
 
+  #storeLater(): void {
+    clearTimeout(this.#retry)
+    this.#retry = setTimeout(() => this.#store(), RESTART_MS).unref()
+  }
+
   #report(error: Error): void {
+    if (isShortage(error)) this.#storeLater()
     if (this.#hasReported) return
     this.#hasReported = true
     const effect = 'If this process dies, the other nodes wait for the timeouts.'
@@ -124,6 +132,6 @@ export class DeathNoticeKeeper {
 function withZone(address: string): string {
   const parsed = parseIp(address)
   if (parsed === undefined || !isLinkLocal(parsed.bytes)) return address
-  const own = hostAddresses().find(candidate => sameIp(candidate.address, parsed.bytes))
+  const own = knownAddresses().find(candidate => sameIp(candidate.address, parsed.bytes))
   return own === undefined ? address : `${address}%${own.name}`
 }

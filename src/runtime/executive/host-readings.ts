@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
+import { isShortage } from '../../base/sys/shortage.js'
 import type { HostReadings } from '../../engine/services/host-readings.js'
 
 export const HOST_READINGS: HostReadings = {
@@ -11,15 +12,12 @@ export const HOST_READINGS: HostReadings = {
   load15: () => loadavg()[2] ?? 0,
 }
 
-/**
- * The percentage of memory in use; 0 if the file cannot be read, for example because no descriptor is left. The ring
- * does not need this value.
- */
-export function readMemoryUsedPercent(path: string): number {
+/** The percentage of memory in use. Undefined if the file cannot be read for now, and 0 on a system without it. */
+export function readMemoryUsedPercent(path: string): number | undefined {
   try {
     return memoryUsedPercent(readFileSync(path, 'utf8'))
-  } catch {
-    return 0
+  } catch (error) {
+    return isShortage(error) ? undefined : 0
   }
 }
 

@@ -1,6 +1,7 @@
 // The state of the running node as plain data for the main thread. In: the node, its transport, the clients that are
 // served. Out: a snapshot. Runs in the executive, between two turns: it reads counters and copies short lists.
 
+import { getHeapStatistics } from 'node:v8'
 import {
   SHARED_COUNTS,
   SHARED_COUNTS_LAST_S,
@@ -94,7 +95,7 @@ export function takeSnapshot({
     groups: groupsOf(node),
     programs,
     shared: sharedCounts(node, time),
-    heapBytes: process.memoryUsage().heapUsed,
+    heapBytes: getHeapStatistics().used_heap_size,
   }
 }
 

@@ -23,6 +23,21 @@ export function hostAddresses(): InterfaceAddress[] {
 }
 
 /** The addresses that node:os reports, which covers only interfaces that are up and have a carrier. */
+let lastListed: readonly InterfaceAddress[] = []
+
+/**
+ * For finding the interface of an address that is in use. Listing needs a free descriptor; without one, this returns
+ * the list of the last call. So it proves nothing about the presence of an address.
+ */
+export function knownAddresses(): readonly InterfaceAddress[] {
+  try {
+    lastListed = hostAddresses()
+  } catch {
+    // The next call tries again.
+  }
+  return lastListed
+}
+
 function addressesOfNode(): InterfaceAddress[] {
   return Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
     entries.flatMap(entry => {
@@ -42,7 +57,7 @@ function addressesOfNode(): InterfaceAddress[] {
 export function scopeOf(address: string): number {
   const parsed = parseIp(address)
   if (parsed === undefined || !isLinkLocal(parsed.bytes)) return 0
-  return hostAddresses().find(own => sameIp(own.address, parsed.bytes))?.index ?? 0
+  return knownAddresses().find(own => sameIp(own.address, parsed.bytes))?.index ?? 0
 }
 
 /**

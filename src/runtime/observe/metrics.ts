@@ -95,7 +95,7 @@ export interface DepartureCounts {
 /** The metrics that the main thread collects. */
 export interface ProcessFacts {
   /** The resident memory of the process, in bytes. */
-  readonly residentBytes: number
+  readonly residentBytes: number | undefined
   readonly memoryLimitBytes: number
   /** The 99th percentile of the main thread's timer delay, in seconds. */
   readonly loopDelayP99: number
@@ -299,7 +299,8 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
     [...main.changes].map(([reason, count]) => [{ reason }, count]),
   )
   out.gauge('corosync_executive_heap_bytes', 'Heap size of the thread that runs the ring.', node.heapBytes)
-  out.gauge('corosync_process_resident_bytes', 'Resident memory of the process.', main.residentBytes)
+  if (main.residentBytes !== undefined)
+    out.gauge('corosync_process_resident_bytes', 'Resident memory of the process.', main.residentBytes)
   out.gauge(
     'corosync_process_memory_limit_bytes',
     'Lowest hard limit of the cgroups of the process, or the memory of the host.',

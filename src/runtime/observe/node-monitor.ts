@@ -2,7 +2,7 @@
 // request, membership records, stalls. Out: the facts for metrics, health checks and the status page. It requests at
 // most a few snapshots per second, plus one for each membership change.
 
-import { availableMemory } from '../../base/sys/available-memory.js'
+import { availableMemory, residentMemory } from '../../base/sys/available-memory.js'
 import { departureOf } from './departure.js'
 import { Fresh } from './fresh.js'
 import { LoopDelay } from './loop-delay.js'
@@ -75,7 +75,7 @@ export class NodeMonitor {
     const startedAt = startTime()
     if (Math.abs(startedAt - this.#startedAt) >= CLOCK_STEP_MS) this.#startedAt = startedAt
     return {
-      residentBytes: process.memoryUsage.rss(),
+      residentBytes: residentMemory(),
       memoryLimitBytes: availableMemory(),
       loopDelayP99: (this.#delay?.p99Ms ?? 0) / 1000,
       stalls: this.#engine.stalls()?.count ?? 0,

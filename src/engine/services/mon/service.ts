@@ -27,14 +27,17 @@ interface Kind {
   readonly name: string
   /** The value of the resource's cmap key before the first sample. */
   readonly none: MapValue
-  read(readings: HostReadings): MapValue & { readonly value: number }
+  read(readings: HostReadings): (MapValue & { readonly value: number }) | undefined
 }
 
 const KINDS: readonly Kind[] = [
   {
     name: 'memory_used',
     none: { type: 'i32', value: 0 },
-    read: readings => ({ type: 'u32', value: readings.memoryUsedPercent() }),
+    read: readings => {
+      const value = readings.memoryUsedPercent()
+      return value === undefined ? undefined : { type: 'u32', value }
+    },
   },
   {
     name: 'load_15min',
@@ -95,10 +98,12 @@ class Resource {
     const { map, readings } = this.#options
     if (readings === undefined) return
     const reading = this.#kind.read(readings)
-    map.set(`${this.#prefix}current`, reading)
+    // Without a reading, the last value stays. The time is still updated, or the watchdog would reset the host.
+    if (reading !== undefined) map.set(`${this.#prefix}current`, reading)
     map.set(`${this.#prefix}last_updated`, { type: 'u64', value: readings.monotonicNs() })
     this.sampleAt = now + this.#pollMs
-    if (this.#state === 'running' && reading.value > this.#max) this.#enter('failed', 'failure')
+    if (this.#state === 'running' && reading !== undefined && reading.value > this.#max)
+      this.#enter('failed', 'failure')
   }
 
   #limitChanged(): void {

@@ -206,8 +206,21 @@ export class PrimaryComponent implements Leaver {
       elapsedMs,
     )
     if (this.voting.lacksDurableRecord) this.#openFile()
-    if (++this.#ticks % HARDWARE_TICKS === 0) this.voting.setHardware(hardwareOf(this.#cluster.nodeId))
+    if (++this.#ticks % HARDWARE_TICKS === 0) this.#readHardware()
     this.#report()
+  }
+
+  #readHardware(): void {
+    let hardware: number
+    try {
+      hardware = hardwareOf(this.#cluster.nodeId)
+    } catch (error) {
+      const effect = 'The known hardware address of this node stays in use'
+      this.#log('hardware', 'warning', `Cannot list the network interfaces: ${(error as Error).message}. ${effect}.`)
+      return
+    }
+    this.#log('hardware', 'warning', undefined)
+    this.voting.setHardware(hardware)
   }
 
   #join(): void {

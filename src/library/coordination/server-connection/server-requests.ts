@@ -3,6 +3,7 @@
 
 import { connect } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
+import { isShortage } from '../../../base/sys/shortage.js'
 import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
 import { FrameReader } from '../../call-protocol/frame-reader.js'
 import { type ClusterError, ConnectionLostError } from '../../core/errors.js'
@@ -17,9 +18,6 @@ import {
   STATUS_QUERY,
 } from '../common/server-frames.js'
 import type { ServiceStatus } from '../replica/service-status.js'
-
-/** These errors do not show that no server listens. EAGAIN is the full backlog of a frozen one. */
-const OVERLOAD_CODES: readonly unknown[] = ['EAGAIN', 'EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']
 
 /** The feature level of a coordination service, and the versions of its nodes. */
 export interface UpgradeStatus extends Omit<UpgradeState, 'finalizeRefusal'> {
@@ -60,7 +58,8 @@ export function askServer(path: string, request: ClientFrame, signal?: AbortSign
       }
     })
     socket.on('error', (cause: NodeJS.ErrnoException) => {
-      if (!OVERLOAD_CODES.includes(cause.code)) return
+      // These errors do not show that no server listens. EAGAIN is the full backlog of a frozen one.
+      if (!isShortage(cause)) return
       reject(new ConnectionLostError(`cannot connect to the coordination server: ${cause.message}`, { cause }))
     })
     socket.on('close', () => {

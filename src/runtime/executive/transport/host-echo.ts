@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { EchoSocket } from '../../../base/sys/echo-socket.js'
 import { SysError } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
+import { isShortage } from '../../../base/sys/shortage.js'
 import { readU32, writeU32 } from '../../../base/wire/cursor.js'
 import { parseIp } from '../../../engine/config/ip.js'
 import { scopeOf } from '../../net/host-addresses.js'
@@ -40,7 +41,10 @@ export class HostEcho {
       const address = parseIp(text)
       if (address === undefined) continue
       this.#answeredAt.set(nodeId, this.answeredAt(nodeId))
-      this.#socket(address.family)?.send(address.bytes, scopeOf(own[link] ?? ''), this.#data)
+      const socket = this.#socket(address.family)
+      // A host that could not be asked must not count as silent.
+      if (socket === undefined) this.#answeredAt.set(nodeId, this.#host.clock())
+      socket?.send(address.bytes, scopeOf(own[link] ?? ''), this.#data)
     }
   }
 
@@ -55,22 +59,21 @@ export class HostEcho {
     this.#sockets.clear()
   }
 
-  #socket(family: 4 | 6): EchoSocket | null {
-    let socket = this.#sockets.get(family)
-    if (socket === undefined) {
-      socket = this.#open(family)
-      this.#sockets.set(family, socket)
-    }
+  /** Null if this process may not ping, and undefined while it has no free descriptor. */
+  #socket(family: 4 | 6): EchoSocket | null | undefined {
+    const socket = this.#sockets.has(family) ? this.#sockets.get(family) : this.#open(family)
+    if (socket !== undefined) this.#sockets.set(family, socket)
     return socket
   }
 
-  #open(family: 4 | 6): EchoSocket | null {
+  #open(family: 4 | 6): EchoSocket | null | undefined {
     try {
       const socket = new EchoSocket(family)
       this.#host.addFd(socket.fd, Epoll.IN, now => this.#read(socket, now))
       return socket
     } catch (error) {
       if (!(error instanceof SysError)) throw error
+      if (isShortage(error)) return undefined
       this.#host.log(
         'warning',
         'TOTEM',

@@ -3,7 +3,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { type IpAddress, ipFromBytes, isLinkLocal, isLoopback, sameIp } from '../../../engine/config/ip.js'
 import { ipOverhead } from '../../../engine/knet/mtu.js'
-import { hostAddresses } from '../host-addresses.js'
+import { knownAddresses } from '../host-addresses.js'
 
 /**
  * The largest IP packet that path MTU discovery tries. node:dgram cannot forbid IP fragmentation, so a larger probe
@@ -37,7 +37,7 @@ export function zonedText(address: Uint8Array, scope: number, own = address): st
   const { text, family } = ipFromBytes(address)
   const isLinkGroup = family === 6 && address[0] === IPV6_MULTICAST && (address[1]! & SCOPE_MASK) <= LINK_SCOPE
   if (!isLinkGroup && !isLinkLocal(address)) return text
-  const name = hostAddresses().find(each => (scope === 0 ? sameIp(each.address, own) : each.index === scope))?.name
+  const name = knownAddresses().find(each => (scope === 0 ? sameIp(each.address, own) : each.index === scope))?.name
   return name === undefined ? text : `${text}%${name}`
 }
 

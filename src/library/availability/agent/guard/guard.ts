@@ -156,6 +156,14 @@ export class Guard {
     )
   }
 
+  #removeFolder(path: string): void {
+    try {
+      this.#host.files.rmSync(path, { recursive: true, force: true })
+    } catch (error) {
+      logFromGuard(this.#host, `cannot remove ${path}: ${(error as Error).message}`)
+    }
+  }
+
   #report(line: GuardReport): void {
     this.#reports.write(`${JSON.stringify(line)}\n`)
   }
@@ -212,7 +220,7 @@ export class Guard {
     await this.#cleanups.runAll()
     // Until here, the rest of the lease has kept the watchdog fed, so that components had time to exit.
     this.#leases.clear()
-    for (const folder of this.#folders) this.#host.files.rmSync(folder, { recursive: true, force: true })
+    for (const folder of this.#folders) this.#removeFolder(folder)
     // An exit would feed the watchdog once more, so after a failure the guard stays until the reset.
     while (this.#watchdog.isArmed && this.#watchdog.use(undefined, this.#isSafe()) !== 0) {
       await this.#host.pause(FLUSH_MS)

@@ -438,8 +438,8 @@ export class ProcessGuard {
 
   /** Resolves when the guard is listening, so that other agents can detect it. */
   async ready(): Promise<void> {
-    this.#startGuard()
-    while (!(await isGuarded(this.#host, this.name, false))) await this.#host.pause(READY_MS)
+    for (this.#startGuard(); !(await isGuarded(this.#host, this.name, false)); this.#startGuard())
+      await this.#host.pause(READY_MS)
   }
 }
 

@@ -4,7 +4,7 @@
 import { basename, dirname, join } from 'node:path'
 import type { Host } from '../host/host.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from '../processes/process-family.js'
-import { readProcess, readProcesses, readProcessFile } from '../processes/process-table.js'
+import { lookUpProcess, readProcess, readProcesses, readProcessFile } from '../processes/process-table.js'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
 import { decodeCleanup, encodeCleanup, type StoredCleanup } from './record-codec.js'
 import {
@@ -158,6 +158,6 @@ function isSameGroup(host: Host, { pid, startTime }: ProcessIdentity, component:
 export function isProcessRunning(host: Host, { pid, startTime }: ProcessIdentity): boolean {
   // Without /proc there is no way to tell whether the guard has exited, so assume that it is running.
   if (startTime === undefined) return true
-  const found = readProcess(host, pid)
-  return found?.startTime === startTime && found.ends === undefined
+  const found = lookUpProcess(host, pid)
+  return found === 'unknown' || (found?.startTime === startTime && found.ends === undefined)
 }

@@ -1,7 +1,7 @@
 // The real operating system as a `Host`. Only entry points import it; all other code takes the host as a parameter.
 // Importing it loads no native code. The identity is read at once, because a later read may find no free descriptor.
 
-import { spawn, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { createHmac, randomInt, randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { connect, createServer, Socket } from 'node:net'
@@ -14,6 +14,7 @@ import { packageFile } from '../../../../base/sys/package-files.js'
 import { sendEthernet } from '../../../../base/sys/packet-socket.js'
 import { openPipe } from '../../../../base/sys/pipe.js'
 import { isServed } from '../../../../base/sys/socket-directory.js'
+import { startProcess } from '../../../../base/sys/start-process.js'
 import {
   becomeSubreaper,
   copyFileLockLimit,
@@ -84,7 +85,7 @@ export const SYSTEM_HOST: Host = {
   print: line => console.log(line),
   printError: line => console.error(line),
 
-  spawn,
+  spawn: startProcess,
   spawnSync,
   kill: (target, signal) => process.kill(target, signal),
   onSignal: (signal, handler) => process.on(signal, handler),

@@ -7,7 +7,14 @@
 import type { Host } from '../host/host.js'
 import { cgroupProcesses } from './process-cgroups.js'
 import { matchesMarks, type ProcessMarks, passOwnMarks, readMarks } from './process-marks.js'
-import { GroupLife, type ListedProcess, listProcessIds, readProcess, signalGroup } from './process-table.js'
+import {
+  GroupLife,
+  type ListedProcess,
+  listProcessIds,
+  lookUpProcess,
+  readProcess,
+  signalGroup,
+} from './process-table.js'
 
 /** The start time distinguishes a process from a later one with the same id. */
 export interface ProcessIdentity {
@@ -46,12 +53,19 @@ export function scanProcesses(host: Host, families: readonly ProcessFamily[]): P
   const scan = new Map<number, ListedProcess & { marks?: ProcessMarks }>()
   const seen = new Set<number>()
   const readsEnvironment = families.some(({ marks }) => marks?.isInEnvironment)
+  let isComplete = true
+  const lookUp = (pid: number): ListedProcess | undefined => {
+    const found = lookUpProcess(host, pid)
+    if (found !== 'unknown') return found
+    isComplete = false
+    return undefined
+  }
   const read = (pid: number): void => {
     seen.add(pid)
-    const first = readProcess(host, pid)
+    const first = lookUp(pid)
     const marks = first && families.some(each => each.mayHaveOrphaned(first)) && readMarks(host, pid, readsEnvironment)
     // A process that has exited meanwhile must not look like one without marks.
-    const found = marks ? readProcess(host, pid) : first
+    const found = marks ? lookUp(pid) : first
     if (found === undefined) scan.delete(pid)
     else scan.set(pid, marks ? { ...found, marks } : found)
   }
@@ -63,7 +77,7 @@ export function scanProcesses(host: Host, families: readonly ProcessFamily[]): P
     for (const pid of added) read(pid)
     for (const [pid, { parent }] of scan) if (parent > 0 && !scan.has(parent)) read(pid)
   }
-  return scan
+  return isComplete ? scan : undefined
 }
 
 export class ProcessFamily {

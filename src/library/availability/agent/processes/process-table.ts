@@ -1,5 +1,6 @@
 // Reads this host's process table from /proc. In: process ids. Out: running processes, and the exit status of zombies.
 
+import { isShortage } from '../../../../base/sys/shortage.js'
 import type { Host } from '../host/host.js'
 
 /** The kinds of process exit: code 0, another code, or a signal. The bits match the C header. */
@@ -49,7 +50,18 @@ export function listProcessIds(host: Host): readonly number[] | undefined {
 
 /** Returns undefined if the process does not exist. */
 export function readProcess(host: Host, pid: number): ListedProcess | undefined {
-  const text = readProcessFile(host, pid, 'stat')
+  const found = lookUpProcess(host, pid)
+  return found === 'unknown' ? undefined : found
+}
+
+/** For callers that take a missing process for one that has exited. `unknown`: it cannot be read at the moment. */
+export function lookUpProcess(host: Host, pid: number): ListedProcess | 'unknown' | undefined {
+  let text: string
+  try {
+    text = host.files.readFileSync(`/proc/${pid}/stat`, 'utf8')
+  } catch (error) {
+    return isShortage(error) ? 'unknown' : undefined
+  }
   if (text === '') return undefined
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const status = Number(fields[EXIT_CODE])

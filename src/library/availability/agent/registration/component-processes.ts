@@ -6,6 +6,7 @@ import type { Host, HostTimer } from '../host/host.js'
 import {
   endOf,
   type ListedProcess,
+  lookUpProcess,
   ProcessEnd,
   type ProcessOutcome,
   readProcess,
@@ -121,8 +122,8 @@ export class ProcessWatches {
   #hasFailed({ component, known }: WatchedProcesses): boolean {
     let hasFailed = false
     for (const [pid, { startTime, ends }] of known) {
-      const process = readProcess(this.#host, pid)
-      if (process?.startTime === startTime && process.ends === undefined) continue
+      const process = lookUpProcess(this.#host, pid)
+      if (process === 'unknown' || (process?.startTime === startTime && process.ends === undefined)) continue
       known.delete(pid)
       const outcome = this.#outcomeOf(component, pid)
       // Only the parent learns how a process exited. If the status is unknown, assume every kind of exit.
