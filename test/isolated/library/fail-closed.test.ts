@@ -1,27 +1,41 @@
 // What cannot be read is unknown, not absent: each test injects one error, and expects a refusal or a retry.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import childProcess, { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import fs from 'node:fs'
 import net from 'node:net'
-import { tmpdir } from 'node:os'
+import os, { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { startProcess } from '../../../src/base/sys/start-process.js'
 import { SHARED_GROUP_PREFIX } from '../../../src/engine/services/cpg/shared-groups.js'
 import { ComponentCleanups } from '../../../src/library/availability/agent/components/component-cleanups.js'
 import { isGuarded } from '../../../src/library/availability/agent/guard/process-guard.js'
+import { isProcessRunning } from '../../../src/library/availability/agent/guard/run-records.js'
 import { SYSTEM_HOST } from '../../../src/library/availability/agent/host/system-host.js'
+import { scanProcesses } from '../../../src/library/availability/agent/processes/process-family.js'
 import { GroupLife } from '../../../src/library/availability/agent/processes/process-table.js'
+import { ProcessWatches } from '../../../src/library/availability/agent/registration/component-processes.js'
 import { LeaseLength } from '../../../src/library/coordination/common/lease.js'
+import { PrimaryComponent } from '../../../src/library/coordination/replica/primary-component.js'
 import { serviceVoters } from '../../../src/library/coordination/replica/service-voters.js'
 import { askServerStatus } from '../../../src/library/coordination/server-connection/server-requests.js'
 import { ConfiguredNodes } from '../../../src/library/core/nodelist/configured-nodes.js'
 import { forceQuorum, holdServices, serviceReplica } from '../../../src/library/operations/services.js'
 import { configuredVoters } from '../../../src/library/replication/arguments.js'
+import type { ReplicaDriver } from '../../../src/library/replication/driver.js'
+import { PRIMARY_TICK_MS } from '../../../src/library/replication/primary/voting.js'
+import { readMemoryUsedPercent } from '../../../src/runtime/executive/host-readings.js'
+import { knownAddresses } from '../../../src/runtime/net/host-addresses.js'
 import { fakeCluster } from '../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../support/library/fake-cpg.js'
 import { ListedNodesMap } from '../../support/library/listed-nodes.js'
 import { mockImports, systemError } from '../../support/replication/other-system.js'
+import { unless } from '../../support/requirements.js'
+
+// The native engine lists the addresses without node:os.
+process.env.COROSYNC_ENGINE = 'portable'
 
 function fail(): never {
   throw systemError('EMFILE')
@@ -122,6 +136,21 @@ describe('a managed component is assumed to be still running', () => {
     assert.equal(new GroupLife(SYSTEM_HOST, child.pid!).isThere, true)
   })
 
+  it('while the status of its process cannot be read', { skip: unless('linux') }, t => {
+    const failed = t.mock.fn()
+    const watches = new ProcessWatches(SYSTEM_HOST, failed, () => undefined)
+    assert.ok(
+      watches.start({ component: 'c', pid: process.pid, depth: 0, ends: 7, recovery: 'component restart' as never }),
+    )
+    t.after(() => watches.forget('c'))
+    t.mock.method(fs, 'readFileSync', fail)
+    mockImports(t)
+    watches.look()
+    assert.deepEqual([failed.mock.callCount(), watches.has('c')], [0, true])
+    assert.equal(isProcessRunning(SYSTEM_HOST, { pid: process.pid, startTime: '1' }), true)
+    assert.equal(scanProcesses(SYSTEM_HOST, []), undefined)
+  })
+
   it('while its run record cannot be read', t => {
     const folder = fs.mkdtempSync(join(tmpdir(), 'run-records-'))
     t.after(() => fs.rmSync(folder, { recursive: true }))
@@ -133,5 +162,48 @@ describe('a managed component is assumed to be still running', () => {
     assert.match(warnings.join(), /waiting, because.*n1\+1\.json: EISDIR/)
     fs.rmdirSync(join(folder, 'n1+1.json'))
     assert.equal(cleanups.adopt(['n1']), true)
+  })
+})
+
+describe('a periodic reading of the host that fails', () => {
+  it('keeps the hardware address of a primary component, and is logged once', async t => {
+    const { cluster } = node(t)
+    const lines: string[] = []
+    cluster.context.logger = ({ message }) => lines.push(message)
+    const component = PrimaryComponent.of(cluster)
+    await component.follow({ name: 'maps', algorithm: {} } as ReplicaDriver<unknown>)
+    const setHardware = t.mock.method(component.voting, 'setHardware')
+    const list = t.mock.method(os, 'networkInterfaces', fail)
+    mockImports(t)
+    while (list.mock.callCount() < 3) t.mock.timers.tick(PRIMARY_TICK_MS)
+    assert.equal(setHardware.mock.callCount(), 0)
+    assert.equal(lines.filter(line => line.startsWith('Cannot list the network interfaces: EMFILE')).length, 1)
+  })
+
+  it('keeps the known addresses', t => {
+    const known = knownAddresses()
+    const list = t.mock.method(os, 'networkInterfaces', fail)
+    mockImports(t)
+    assert.deepEqual([knownAddresses(), list.mock.callCount()], [known, 1])
+  })
+
+  it('does not count as unused memory', t => {
+    t.mock.method(fs, 'readFileSync', fail)
+    mockImports(t)
+    assert.equal(readMemoryUsedPercent('meminfo'), undefined)
+  })
+})
+
+describe('a child process that cannot be started for lack of memory', () => {
+  it('reports that by its events, because a restart runs in a timer', async t => {
+    t.mock.method(childProcess, 'spawn', () => {
+      throw systemError('ENOMEM')
+    })
+    mockImports(t)
+    const child = startProcess('mocked', [], {})
+    const closed = new Promise(resolve => child.on('close', resolve))
+    assert.deepEqual([child.pid, child.kill(), child.stdio[3]], [undefined, false, undefined])
+    assert.equal((await once(child, 'error'))[0].code, 'ENOMEM')
+    await closed
   })
 })
