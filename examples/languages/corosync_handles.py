@@ -15,7 +15,7 @@ from time import monotonic
 from typing import Awaitable, Callable
 
 from corosync_client import CallError
-from corosync_sessions import PROBE_INTERVAL, Connection, Session, Settings
+from corosync_sessions import PROBE_INTERVAL, Connection, HaltTimeout, Session, Settings
 from corosync_sessions import check_number, failure, numbers, ownership_lost, spawn, unknown_result, within
 
 LAST_REPLY = 5  # seconds that a reply may take after `waitMs`, or in `close`
@@ -535,10 +535,17 @@ class SessionClient:
         threading.Thread(target=asyncio.run, args=[run()], name="corosync", daemon=True).start()
         self.loop = started.result()
         try:
-            self.call("ping", None, {})
+            self._ping()
         except BaseException:
             self.stop()
             raise
+
+    def _ping(self) -> None:
+        try:
+            self.call("ping", None, {})
+        except HaltTimeout:
+            if self.settings.last_accepting is None:  # otherwise the other services may work
+                raise
 
     def call(self, call: str, timeout: float | None, args: dict) -> dict:
         args = {name: value for name, value in args.items() if value is not None}
@@ -546,7 +553,10 @@ class SessionClient:
         if call in CLAIMS:
             check_number("waitMs", wait_ms := args.get("waitMs", math.inf), 0)
             limit = wait_ms / 1000 + LAST_REPLY
-        return self.run(call, limit if timeout is None else timeout, lambda: self.dispatch(call, args))
+        handle = self.handles.get(args.get("handle", 0))
+        service = handle.session.service if handle else SERVICES.get(call.split(".")[0], "maps")
+        needed = None if call in ("next", "lost") else str(args.get("service", service))
+        return self.run(call, limit if timeout is None else timeout, lambda: self.dispatch(call, args), needed)
 
     def close(self) -> None:
         try:
@@ -564,10 +574,10 @@ class SessionClient:
             with suppress(concurrent.futures.InvalidStateError):
                 self.stopped.set_result(None)
 
-    def run(self, call: str, seconds: float, work: Callable[[], Awaitable]) -> dict:
-        def reason() -> str:
+    def run(self, call: str, seconds: float, work: Callable[[], Awaitable], service: str | None = None) -> dict:
+        def reason(what: str = "timed out") -> str:
             failures = {server: error for each in self.sessions.values() for server, error in each.failures.items()}
-            return "; ".join([f"{call} timed out", *(f"{server}: {error}" for server, error in failures.items())])
+            return "; ".join([f"{call} {what}", *(f"{server}: {error}" for server, error in failures.items())])
 
         if os.getpid() != self.pid:
             raise ConnectionError("the client belongs to the parent process: create one after the fork")
@@ -575,9 +585,19 @@ class SessionClient:
         replies: SimpleQueue[asyncio.Future | None] = SimpleQueue()
         started: list[asyncio.Future] = []
 
+        async def unless_halted(task: asyncio.Future) -> dict:
+            session = self.sessions.get(service or "")  # the first step of the task has created it
+            try:
+                await asyncio.wait([task, session.halted if session else task], return_when=asyncio.FIRST_COMPLETED)
+                if not task.done():
+                    raise HaltTimeout(reason(f"failed: no reachable server runs the service '{service}'"))
+                return task.result()
+            finally:
+                task.cancel()
+
         def start() -> None:
             started.append(spawn(work()))
-            spawn(within(seconds, started[0], reason)).add_done_callback(replies.put)
+            spawn(within(seconds, unless_halted(started[0]), reason)).add_done_callback(replies.put)
 
         def abandon() -> None:
             self.callers.discard(replies)

@@ -33,6 +33,10 @@ numbers = itertools.count(1)
 tasks: set[asyncio.Future] = set()
 
 
+class HaltTimeout(socket.timeout):
+    """The call could only have timed out, because its service has halted."""
+
+
 def failure(code: str, message: str, name: str = "ClusterError", applied: str | None = None) -> CallError:
     return CallError({"code": f"CS_ERR_{code}", "name": name, "message": message, "applied": applied})
 
@@ -203,6 +207,8 @@ class Session:
         self.connection = Connection(self.notify)  # the last one on which the session was confirmed
         self.failures: dict[str, Exception] = {}
         self.end: CallError | None = None
+        self.halted = asyncio.get_running_loop().create_future()  # replaced each time that `_is_halted` holds
+        self._unreachable: set[str] = set()
         self._epoch = 0
         self._target: str | None = None
         self._turns = settings.turns(first=settings.last_server)
@@ -303,11 +309,19 @@ class Session:
     def _backoff(self) -> int:
         return 2 ** min(self._failed_attempts // len(self._servers), 6)
 
+    @property
+    def _is_halted(self) -> bool:
+        """True if the service has halted on every server. Unreachable ones are ignored if one accepts the client."""
+        halted = {server for server, error in self.failures.items() if getattr(error, "is_halt", False)}
+        ignored = self._unreachable & self.failures.keys() if halted - self._unreachable else set()
+        return bool(halted) and self._servers.keys() <= halted | ignored
+
     async def _run(self) -> None:
         settings, brief_connections = self.settings, 0
         while found := await self._find():
             (server, connection), backoff, since = found, self._backoff, monotonic()
             settings.last_accepting = server
+            self._unreachable.discard(server)
             try:
                 await self._heartbeat(connection, backoff)
                 await within(self._silence(backoff), self._check_position(connection))
@@ -345,6 +359,7 @@ class Session:
                     if not (error := task.exception()):
                         return server, connection
                     connection.close(error)
+                    self._unreachable.add(server)
                     await self._failed(server, connection.end if isinstance(connection.end, CallError) else error)
                 self.settings.reload()  # the file may name a successor before a silent server counts as failed
             return None
@@ -366,6 +381,9 @@ class Session:
             server = min(denied or refusing)
             self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
             return self.notify()
+        if self._is_halted:
+            self.halted.set_result(None)
+            self.halted = self.halted.get_loop().create_future()
         self._failed_attempts += 1
         if self._failed_attempts == 1 or self._failed_attempts % len(self._servers) == 0:
             await asyncio.sleep(min(0.05 * self._backoff, 1) * random.uniform(0.5, 1))

@@ -8,6 +8,7 @@
 /** How the message of each condition starts. */
 export const ERROR_SENTENCES = {
   grants_paused: 'no lock is granted until holders from before a restart have timed out',
+  halted: 'the replica has stopped: ',
   mark_lost: 'the mark of this write was replaced or dropped',
   no_majority: 'not in a majority',
   no_quorum: 'no quorum: ',

@@ -1,5 +1,6 @@
 // The commands `node ...` of corosync-services. In: parsed arguments. Out: calls on one server, and their results.
 
+import type { ListedNode } from '../../library/access/admin-calls.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
 import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
 import { nodesInWords } from '../../library/core/members.js'
@@ -36,16 +37,16 @@ export const NODE_COMMANDS: AdminCommands = {
   },
 }
 
-export async function nodesOf(server: CallClient): Promise<readonly MemberStatus[]> {
-  return (await server.call<{ nodes: MemberStatus[] }>('node.list')).nodes
+export async function nodesOf(server: CallClient): Promise<readonly ListedNode[]> {
+  return (await server.call<{ nodes: ListedNode[] }>('node.list')).nodes
 }
 
 async function listNodes({ settings }: AdminRequest): Promise<AdminOutput> {
   const nodes = await withServer(settings, nodesOf)
-  const rows = nodes.map(({ nodeId, address, name, isRunning, isLeaving, sharedState }) => [
+  const rows = nodes.map(({ nodeId, address, name, isRunning, isLeaving, sharedState, haltedServices }) => [
     `${nodeId}`,
     name === undefined ? address : `${address} (${name})`,
-    `${isRunning ? 'running' : 'absent'}${isLeaving ? ', leaving' : ''}${sharedState === false ? ', no vote' : ''}`,
+    `${isRunning ? 'running' : 'absent'}${isLeaving ? ', leaving' : ''}${sharedState === false ? ', no vote' : ''}${haltedServices ? `, halted: ${haltedServices.join(', ')}` : ''}`,
   ])
   return adminOutput('nodes', { nodes }, tableLines([['ID', 'ADDRESS', 'STATE'], ...rows]))
 }

@@ -5,7 +5,9 @@ import { CsError } from '../../base/cs-errors.js'
 import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
 import type { CallSession, CallTable } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
+import type { MemberStatus } from '../cluster/cluster-membership.js'
 import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
+import { haltedServices } from '../coordination/lifecycle/halt-notice.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
 import type { ServerStatus, UpgradeStatus } from '../coordination/server-connection/server-requests.js'
@@ -23,6 +25,11 @@ export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   /** False while a voter listens, but has not yet started its replicas. */
   readonly hasStarted: boolean
   readonly hasMajority: boolean
+}
+
+export interface ListedNode extends MemberStatus {
+  /** Absent if there are none, or if the node runs a release before 0.5.0. */
+  readonly haltedServices?: readonly string[] | undefined
 }
 
 interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
@@ -49,6 +56,11 @@ function adminCall<Args>(name: string, { run, isChange, ...checks }: AdminCall<A
       return run(cluster as Cluster, args, credential !== undefined)
     },
   })
+}
+
+async function listNodes(cluster: Cluster): Promise<{ nodes: readonly ListedNode[] }> {
+  const halted = await haltedServices(cluster)
+  return { nodes: cluster.nodeList().map(node => ({ ...node, haltedServices: halted.get(node.nodeId) })) }
 }
 
 async function addNode(cluster: Cluster, node: ClusterMember): Promise<void> {
@@ -81,7 +93,7 @@ export const ADMIN_CALLS: CallTable = {
     optional: { topic: unchecked, count: unchecked, nodeId: unchecked, watchdogSeconds: unchecked },
     run: (cluster, { topic, ...options }) => cluster.health.explain(topic, options),
   }),
-  ...adminCall('node.list', { run: cluster => ({ nodes: cluster.nodeList() }) }),
+  ...adminCall('node.list', { run: listNodes }),
   ...adminCall<ClusterMember>('node.add', { isChange: true, required: MEMBER, run: addNode }),
   ...adminCall<ClusterMember>('node.remove', {
     isChange: true,

@@ -9,7 +9,7 @@ import { batchDelayMs, HEARTBEAT_BATCH_MS, isPreferredBatch } from '../coordinat
 import type { StateFollower } from '../coordination/replica/served-clients.js'
 import { invokeSoon } from '../core/callbacks.js'
 import { FeatureKey } from '../core/context.js'
-import { quorumFailureOf } from '../core/errors.js'
+import { conditionOf, quorumFailureOf } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer, Timers } from '../core/timers.js'
 import {
@@ -180,7 +180,8 @@ export class CredentialStore {
       if (isInterruptedByRing(error) || source === 'locks' || sources.hasCopy) return
       const lack = quorumFailureOf(error)
       const reason = `this server cannot check credentials: ${(error as Error).message}`
-      this.#settle(read, lack ? withoutMajority(lack) : { kind: 'unconfirmed', reason })
+      const halt = conditionOf(error) === 'halted' && { condition: 'halted' as const }
+      this.#settle(read, lack ? withoutMajority(lack) : { kind: 'unconfirmed', reason, ...halt })
     } finally {
       this.#reads.delete(source)
     }

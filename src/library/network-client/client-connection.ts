@@ -14,6 +14,7 @@ import { ClusterContext } from '../core/context.js'
 import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError } from '../core/errors.js'
 import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
+import { HaltSearch } from './halt-search.js'
 import type { RenewerListener } from './lease-renewer.js'
 import type { LeaseThread } from './lease-thread.js'
 import { OwnershipPeriods } from './ownership-periods.js'
@@ -48,6 +49,7 @@ export class ClientConnection {
   emit: Emit = () => false
   readonly #settings: ClientSettings
   readonly #connector: Connector
+  readonly #haltSearch: HaltSearch
   readonly #positions = new SeenPositions()
   readonly #periods = new OwnershipPeriods()
   readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
@@ -78,7 +80,18 @@ export class ClientConnection {
       mayMoveTo: client => this.#mayMoveTo(client),
       disconnected: error => this.#disconnected(error),
       refused: error => this.#stop(error),
+      halted: () => {
+        // Without a timeout, the application has chosen to wait for a repair.
+        if (Number.isFinite(settings.timeoutMs))
+          this.#stop(new WaitTimeoutError(`cannot connect: ${this.#connector.reasons}`))
+      },
       contactsChanged: () => this.#shareSessions(),
+    })
+    this.#haltSearch = new HaltSearch({
+      timers: environment.timers,
+      connector: this.#connector,
+      services: () => new Map([...this.#services].map(([service, { session }]) => [service, session.isHalted])),
+      leave: client => this.#leave(client, 'a service has halted there'),
     })
   }
 
@@ -152,6 +165,8 @@ export class ClientConnection {
       sharedChanged: this.#shareSessions,
       reasons: () => this.#connector.reasons,
       callSeparately: (...call) => this.#connector.callSeparately(...call),
+      mayRecover: client => this.#haltSearch.mayRecover(client),
+      areAllHalted: () => this.#connector.areAllHalted,
       replaced: () => {
         if (!traitsOf(service).isTransient)
           this.#stateLost(
@@ -230,7 +245,8 @@ export class ClientConnection {
     this.#client = client
     this.#server = server
     this.#positions.follow(client, (service, message) => this.#stateLost(service, message))
-    client.onEvent = event => (event.event === 'closing' ? this.#leave(client) : this.#handle(event as SessionEvent))
+    client.onEvent = event =>
+      event.event === 'closing' ? this.#leave(client, 'the server is stopping') : this.#handle(event as SessionEvent)
     for (const access of this.#services.values()) access.connected(client)
     this.context.log('info', `Connected to ${client.name}.`)
     if (isFirst) this.#opened()
@@ -253,9 +269,10 @@ export class ClientConnection {
     this.emit('disconnect', error)
   }
 
-  async #leave(client: CallClient): Promise<void> {
+  async #leave(client: CallClient, reason: string): Promise<void> {
+    if (client !== this.#client) return
     for (const { session } of this.#services.values()) session.leave()
-    const close = (): void => client.close(new ConnectionLostError(`${client.name}: the server is stopping`))
+    const close = (): void => client.close(new ConnectionLostError(`${client.name}: ${reason}`))
     this.context.timers.after(CLIENT_LEAVE_MS, close).unref()
     await Promise.allSettled(this.unrepeatable)
     close()

@@ -70,6 +70,8 @@ export interface ConnectorListener {
   mayMoveTo(client: CallClient): Promise<boolean>
   /** Most servers have refused this client, so there will be no further attempt. */
   refused(error: Error): void
+  /** Every server has refused the first connection, because the service with the credentials has halted there. */
+  halted?(): void
   /** The credential file or the list of learned servers has changed. */
   contactsChanged?(): void
 }
@@ -136,6 +138,11 @@ export class Connector {
     )
     const { reloadFailure } = this.contacts
     return joinFailures(reloadFailure === undefined ? failures : [...failures, { message: reloadFailure }])
+  }
+
+  /** True while every server refuses connections, because the service with the credentials has halted there. */
+  get areAllHalted(): boolean {
+    return this.#servers.all.every(({ outcome, failure }) => outcome && conditionOf(failure?.cause) === 'halted')
   }
 
   start(): void {
@@ -287,6 +294,34 @@ export class Connector {
     return this.#withConnection(address, REBALANCE_TEST_MS, test)
   }
 
+  /** Tests all servers at once. Resolves with true if one has passed; it is then the next to be tried. */
+  async chooseNext(limitMs: number, passes: (client: CallClient) => Promise<boolean>): Promise<boolean> {
+    const servers = this.#servers
+    const clients: CallClient[] = []
+    let isOver = false
+    const test = async (server: Server): Promise<Server> => {
+      const use = async (client: CallClient): Promise<boolean> => {
+        clients.push(client)
+        return !isOver && passes(client)
+      }
+      if (!isOver && !this.#isStopped && (await this.#withConnection(server.address, limitMs, use))) return server
+      throw new ConnectionLostError(`${server.listed.text} is not usable`)
+    }
+    const testNew = async ({ listed }: Server): Promise<Server> =>
+      Promise.any((await servers.refresh(listed)).map(test))
+    let timer: Timer | undefined
+    const chosen = await new Promise<Server | undefined>(resolve => {
+      // A lookup may take longer.
+      timer = this.#environment.timers.after(limitMs, () => resolve(undefined)).unref()
+      Promise.any([...servers.all.map(test), ...servers.all.map(testNew)]).then(resolve, () => resolve(undefined))
+    })
+    isOver = true
+    timer?.cancel()
+    for (const client of clients) client.close()
+    if (chosen !== undefined) servers.tryNext(chosen)
+    return chosen !== undefined
+  }
+
   /** Makes one call to the current server on a connection of its own. Resolves with false if it fails. */
   callSeparately(call: string, args: object, limitMs: number): Promise<boolean> {
     return this.#withConnection(this.#current?.address, limitMs, client => client.call(call, args).then(() => true))
@@ -327,6 +362,7 @@ export class Connector {
       this.#current = undefined
       this.#listener.disconnected(error)
     }
+    if (!this.#hasConnected && this.areAllHalted) this.#listener.halted?.()
     if (this.#isStopped) return
     const { refusal } = this.#servers
     if (refusal !== undefined && (this.#hasConnected || all.every(({ failure }) => failure))) {

@@ -5,7 +5,7 @@
 
 import type { CallClient } from '../call-protocol/client.js'
 import type { ServerDirectory } from '../call-protocol/server-directory.js'
-import { ConnectionLostError, SessionExpiredError } from '../core/errors.js'
+import { ConnectionLostError, conditionOf, SessionExpiredError } from '../core/errors.js'
 import { type ClientEnvironment, Connector, type ConnectorListener } from './connector.js'
 import { PULSE_MS, type RenewalOrder, readSharedTime, type SharedSession, writeSharedTime } from './shared-leases.js'
 
@@ -24,6 +24,7 @@ export class LeaseRenewer {
   readonly #listener: RenewerListener
   /** By session id: when the next attempt may start, and why the last one failed. */
   readonly #attempts = new Map<number, { notBefore: number; failure?: string }>()
+  readonly #inFlight = new Set<Promise<void>>()
   #order: RenewalOrder | undefined
   /** Each thread may have its own clock. That of the main thread is at least this far ahead. */
   #offsetMs = Number.NEGATIVE_INFINITY
@@ -85,9 +86,11 @@ export class LeaseRenewer {
     attempt.notBefore = Number.POSITIVE_INFINITY
     const leave = (reason: string): void => client.close(new ConnectionLostError(`${client.name}: ${reason}`))
     const timer = this.#environment.timers.after(Math.min(REPLY_MS, leaseMs / 3), () => leave('no reply'))
+    const renewal = keepAlive(client, session)
+    this.#inFlight.add(renewal)
     try {
       // rule: thread-awaits-confirmation
-      await keepAlive(client, session)
+      await renewal
       this.#attempts.delete(id)
       // After the end of a lease, only the session's own connection can tell what the client still owns.
       if (this.#ageOf(session) < leaseMs)
@@ -97,8 +100,14 @@ export class LeaseRenewer {
       // No server would renew it, and the other sessions need the connection.
       if (error instanceof SessionExpiredError) return
       attempt.notBefore = this.#now + leaseMs / 16
+      if (conditionOf(error) === 'halted') {
+        // This server can still renew the sessions of the other services.
+        if (this.#client === client) this.#client = undefined
+        await Promise.allSettled(this.#inFlight)
+      }
       leave(attempt.failure)
     } finally {
+      this.#inFlight.delete(renewal)
       timer.cancel()
     }
   }

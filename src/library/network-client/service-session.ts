@@ -12,6 +12,7 @@ import {
   ClosedError,
   ClusterError,
   ConnectionLostError,
+  conditionOf,
   NoQuorumError,
   OverloadedError,
   quorumFailureOf,
@@ -42,6 +43,8 @@ const SENDABLE_AGE = 0.75
 const BATCHED_LEASE_MIN_MS = 8000
 /** Behind fewer bytes, a late heartbeat is due to the server, which a second connection would only burden. */
 const TRANSFER_BYTES_MIN = 64 << 10
+/** Without calls or a lease, a halted service looks for another server at this interval. */
+const HALT_SEARCH_MS = 10_000
 const SLOW_CALLS = 'the server replies, but it, this client or their link is overloaded'
 
 export interface ServiceSessionOptions {
@@ -57,6 +60,10 @@ export interface ServiceSessionOptions {
   reasons(): string
   /** Uses a second connection to the same server. Resolves with false if the call fails. */
   callSeparately(call: string, args: object, limitMs: number): Promise<boolean>
+  /** See `HaltSearch`. */
+  mayRecover?(client: CallClient): Promise<boolean>
+  /** See `Connector`. */
+  areAllHalted?(): boolean
 }
 
 export interface ServiceSessionListener {
@@ -69,10 +76,12 @@ export interface ServiceSessionListener {
 
 interface Connection {
   readonly client: CallClient
-  /** `leaving`: it sends nothing further, and is about to close. */
+  /** `leaving`: it sends nothing further. It is about to close, unless the service has halted. */
   state: 'joining' | 'ready' | 'leaving'
   /** Why the server cannot serve, as far as it has said. */
   reason: string | undefined
+  /** Set once the service has halted on this server. The connection stays open for the other services. */
+  halt?: { searchDueAt: number | 'searching' }
   hasHeartbeat: boolean
   /** True if the silence of the server is suspicious although no call is pending. */
   expectsEvents: boolean
@@ -122,6 +131,10 @@ export class ServiceSession {
 
   get isReady(): boolean {
     return this.#connection?.state === 'ready'
+  }
+
+  get isHalted(): boolean {
+    return this.#connection?.halt !== undefined
   }
 
   /** True if a move would neither risk the lease nor repeat calls on an overloaded service. */
@@ -254,7 +267,7 @@ export class ServiceSession {
 
   blocked(reason: string): void {
     const connection = this.#connection
-    if (connection === undefined) return
+    if (connection === undefined || this.isHalted) return
     connection.reason = reason
     this.#heartbeat(connection)
   }
@@ -434,10 +447,35 @@ export class ServiceSession {
     this.leave()
     if (client.end !== undefined) return
     connection.reason = reason
+    if (conditionOf(error) === 'halted') {
+      connection.halt = { searchDueAt: 0 }
+      this.#reviewHalt(connection, connection.halt)
+      this.#watch()
+      return
+    }
     const delayMs = Math.min(TICK_MS * (2 ** this.#failures++ - 1), MOVE_MS, this.lease.lengthMs / 8)
     this.#options.timers
       .after(delayMs, () => client.close(new ConnectionLostError(`${client.name}: ${reason}`)))
       .unref()
+  }
+
+  /** Later calls get here only with a tick, so that immediate retries cannot block the event loop. */
+  async #reviewHalt(connection: Connection, halt: NonNullable<Connection['halt']>): Promise<void> {
+    const { timers, mayRecover } = this.#options
+    const isUrgent = this.#calls.size > 0 || (this.#session !== undefined && this.lease.hasTimeLeft)
+    if (halt.searchDueAt === 'searching' || (!isUrgent && timers.now() < halt.searchDueAt)) return
+    halt.searchDueAt = 'searching'
+    const mayWait = await mayRecover?.(connection.client)
+    halt.searchDueAt = timers.now() + HALT_SEARCH_MS
+    if (!mayWait && connection === this.#connection && connection.client.end === undefined) this.#rejectHalted()
+  }
+
+  /** The errors are those of a timeout, which programs and workers already handle. */
+  #rejectHalted(): void {
+    const reason = `no reachable server runs the service '${this.#options.service}' (${this.blockingReason})`
+    this.#calls.reject(call =>
+      mayBeApplied(call) ? new ResultUnknownError('unknown', reason) : new NoQuorumError(0, 0, reason),
+    )
   }
 
   // Time.
@@ -466,7 +504,9 @@ export class ServiceSession {
     const connection = this.#connection
     connection?.window.shrinkTo(this.#calls.size)
     const dueMs = Math.ceil(this.#heartbeatDueAt - timers.now())
-    if (connection?.hasHeartbeat) this.#awaitHeartbeat(connection)
+    if (connection === undefined && this.#calls.size > 0 && this.#options.areAllHalted?.()) this.#rejectHalted()
+    if (connection?.halt !== undefined) this.#reviewHalt(connection, connection.halt)
+    else if (connection?.hasHeartbeat) this.#awaitHeartbeat(connection)
     else if (connection !== undefined && dueMs <= 0) this.#heartbeat(connection, true)
     else if (connection !== undefined && (this.#calls.size > 0 || connection.expectsEvents)) {
       connection.silentMs += TICK_MS

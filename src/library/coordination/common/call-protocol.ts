@@ -62,7 +62,7 @@ type AnyEvent =
     }
   | ({ readonly event: 'tickets'; readonly nowMicros: number | undefined } & TicketChanges)
   | { readonly event: 'stateLost'; readonly message: string }
-  | { readonly event: 'detached' }
+  | { readonly event: 'detached'; readonly reason?: string | undefined }
 
 export type AttachmentEvent<Name = AnyEvent['event']> = Extract<AnyEvent, { readonly event: Name }>
 

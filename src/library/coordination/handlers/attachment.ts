@@ -145,7 +145,7 @@ export class ServiceAttachment implements StateFollower {
   }
 
   ended(): void {
-    this.#send({ event: 'detached' })
+    this.#send({ event: 'detached', reason: this.replica.haltError?.message })
     this.close()
   }
 

@@ -39,6 +39,7 @@ import type { SessionTable } from '../state/sessions.js'
 import { type Owner, SESSION_NODE_ID, type Ticket } from '../state/tickets.js'
 import { BackendLifecycle, isRefusal } from './backend-lifecycle.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
+import { HaltNotice } from './halt-notice.js'
 import type { ServerChoiceOptions } from './server-choice.js'
 import { connectToServer } from './server-choice.js'
 import { StateCopy } from './state-copy.js'
@@ -88,6 +89,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   readonly #listener: StateListener
   protected readonly lifecycle: BackendLifecycle<ServiceBackend<Result>>
   readonly #losses: StateLossReporter
+  readonly #haltNotice: HaltNotice
   #copy: StateCopy<Machine, Result> | undefined
   #self: Owner
   #isActive = false
@@ -110,6 +112,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#create = create
     this.#listener = listener
     this.#losses = new StateLossReporter(cluster, service, this.clients)
+    this.#haltNotice = new HaltNotice(cluster, service)
     this.lifecycle = new BackendLifecycle(cluster, {
       start: () => this.#start(),
       started: () => this.#losses.compare(this.identity),
@@ -158,6 +161,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     if (this.#isActive) return undefined
     const reason = this.driver?.algorithm.blockingReason?.text ?? this.#serverReason ?? this.#failure?.message
     return reason ?? 'this node does not have the state yet'
+  }
+
+  /** Why the service has halted on this node, until it is active again. */
+  get haltError(): Error | undefined {
+    return isRefusal(this.lifecycle.failure) ? this.lifecycle.failure : undefined
   }
 
   /** True after a halt because of a differing history. */
@@ -497,6 +505,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#setActive(isActive, this.cluster.context.reconnector?.cause?.message ?? PARTITIONED, keeps)
     if (state !== 'active') return
     this.lifecycle.failure = undefined
+    this.#haltNotice.withdraw()
     if (this.driver !== undefined && this.isInUse) storageOf(this.cluster).noteUse()
     this.#losses.compare(this.identity)
   }
@@ -517,6 +526,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       this.cluster.context.alert('error', message)
       if (isAheadError(error) && !traitsOf(this.#service).isTransient) this.#losses.report(message, true)
     }
+    if (isRefusal(error)) this.#haltNotice.publish()
     if (isDivergedError(error)) this.#halt ??= { error, machine: this.#unstoredMachine }
     this.#connected = undefined
     this.clients.replica = undefined

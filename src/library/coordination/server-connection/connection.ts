@@ -164,7 +164,9 @@ export class ThinConnection {
       case 'detached':
         // Later replies are dropped, so that the interrupted calls fail only once the outage is known.
         this.server.client.close(
-          new ConnectionLostError('the coordination server (corosync-services) closed the connection'),
+          new ConnectionLostError(
+            `the coordination server (corosync-services) closed the connection${message.reason === undefined ? '' : `: ${message.reason}`}`,
+          ),
         )
     }
   }

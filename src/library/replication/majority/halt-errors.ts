@@ -2,7 +2,8 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { PACKAGE_VERSION } from '../../../base/version.js'
-import { ClusterError } from '../../core/errors.js'
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
+import { ClusterError, withCondition } from '../../core/errors.js'
 import type { HaltReason } from '../consensus/context.js'
 
 const BACKUP_ADVICE =
@@ -41,7 +42,10 @@ const reasons = new WeakMap<Error, HaltReason>()
 export function haltError(reason: HaltReason, hasDirectory = true): ClusterError {
   const isDiverged = reason === 'diverged' || reason === 'ahead'
   const advice = isDiverged ? `. ${hasDirectory ? BACKUP_ADVICE : MEMORY_ADVICE}` : ''
-  const error = new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}${advice}`)
+  const error = withCondition(
+    new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${HALT_TEXTS[reason]}${advice}`),
+    'halted',
+  )
   reasons.set(error, reason)
   return error
 }

@@ -13,6 +13,7 @@ import {
   NoQuorumError,
   ResultUnknownError,
   unknownWithoutQuorum,
+  withCondition,
 } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
@@ -729,7 +730,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       : isStateDurable
         ? 'the state of this group is durable: this replica needs a directory and fsync'
         : 'the state of this group is not durable: this replica must not use fsync'
-    this.#options.output.failed(new ClusterError(CsError.BAD_OPERATION, text))
+    this.#options.output.failed(withCondition(new ClusterError(CsError.BAD_OPERATION, text), 'halted'))
   }
 
   restore(state: Uint8Array): void {
