@@ -575,29 +575,16 @@ class SessionClient:
                 self.stopped.set_result(None)
 
     def run(self, call: str, seconds: float, work: Callable[[], Awaitable], service: str | None = None) -> dict:
-        def reason(what: str = "timed out") -> str:
-            failures = {server: error for each in self.sessions.values() for server, error in each.failures.items()}
-            return "; ".join([f"{call} {what}", *(f"{server}: {error}" for server, error in failures.items())])
-
         if os.getpid() != self.pid:
             raise ConnectionError("the client belongs to the parent process: create one after the fork")
         # The exception of a signal handler may interrupt any line, so this thread takes no lock that the loop needs.
         replies: SimpleQueue[asyncio.Future | None] = SimpleQueue()
         started: list[asyncio.Future] = []
 
-        async def unless_halted(task: asyncio.Future) -> dict:
-            session = self.sessions.get(service or "")  # the first step of the task has created it
-            try:
-                await asyncio.wait([task, session.halted if session else task], return_when=asyncio.FIRST_COMPLETED)
-                if not task.done():
-                    raise HaltTimeout(reason(f"failed: no reachable server runs the service '{service}'"))
-                return task.result()
-            finally:
-                task.cancel()
-
         def start() -> None:
             started.append(spawn(work()))
-            spawn(within(seconds, unless_halted(started[0]), reason)).add_done_callback(replies.put)
+            result = self._unless_halted(call, service, started[0])
+            spawn(within(seconds, result, lambda: self._reason(f"{call} timed out"))).add_done_callback(replies.put)
 
         def abandon() -> None:
             self.callers.discard(replies)
@@ -615,6 +602,20 @@ class SessionClient:
         except BaseException:
             self.schedule(abandon)
             raise
+
+    def _reason(self, summary: str) -> str:
+        failures = {server: error for each in self.sessions.values() for server, error in each.failures.items()}
+        return "; ".join([summary, *(f"{server}: {error}" for server, error in failures.items())])
+
+    async def _unless_halted(self, call: str, service: str | None, task: asyncio.Future) -> dict:
+        session = self.sessions.get(service or "")  # the first step of the task has created it
+        try:
+            await asyncio.wait({task, session.halted if session else task}, return_when=asyncio.FIRST_COMPLETED)
+            if not task.done():
+                raise HaltTimeout(self._reason(f"{call} failed: no reachable server runs the service '{service}'"))
+            return task.result()
+        finally:
+            task.cancel()
 
     def schedule(self, callback: Callable[[], None]) -> bool:
         try:

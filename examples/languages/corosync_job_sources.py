@@ -13,7 +13,8 @@ from corosync_sessions import Connection, failure, numbers, spawn, within
 class JobSource(SessionClient):
     async def request(self, call: str, **args: object) -> dict:
         """Like `call`, from within the event loop."""
-        return await within(self.settings.timeout, self.dispatch(call, args), lambda: f"{call} timed out")
+        result = self._unless_halted(call, "queues", spawn(self.dispatch(call, args)))
+        return await within(self.settings.timeout, result, lambda: f"{call} timed out")
 
     async def take(self, args: dict, stopping: asyncio.Future) -> dict | None:
         job = Job(self._session("queues"), "queue.take")

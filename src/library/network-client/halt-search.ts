@@ -8,7 +8,7 @@ import type { Timers } from '../core/timers.js'
 import type { Connector } from './connector.js'
 
 /** A server that has not accepted the client within this time counts as unreachable. */
-const SEARCH_MS = 3000
+const SERVER_TEST_MS = 3000
 /** Calls within this time after a search share its result. */
 const RESULT_MS = 1000
 /** Each outweighs all earlier ones. A move must lower the sum, so a client never alternates between two servers. */
@@ -71,7 +71,7 @@ export class HaltSearch {
       const results = await Promise.allSettled([...services().keys()].map(probe))
       return halted < weight && results.every(({ status }) => status === 'fulfilled') && current.end === undefined
     }
-    if (!(await connector.chooseNext(SEARCH_MS, isBetter))) return candidates.size > 0
+    if (!(await connector.chooseNext(SERVER_TEST_MS, isBetter))) return candidates.size > 0
     leave(current)
     return true
   }
