@@ -1,6 +1,7 @@
 // The cluster as applications see it: the handle of ../core/handle.ts, and one entry point for each feature. The
 // methods only delegate. Locks, maps, queues and channels each have a folder in coordination/.
 
+import { lazyModule } from '../../base/sys/lazy-module.js'
 import type { Availability, AvailabilityOptions } from '../availability/api.js'
 import type { EventChannel } from '../coordination/channels/api.js'
 import { openChannel } from '../coordination/channels/replica.js'
@@ -36,6 +37,9 @@ import { forceQuorum, keepReplica } from '../operations/services.js'
 import { finalizeUpgrade, upgradeStatus } from '../operations/upgrade.js'
 import { healthOf } from './cluster-health.js'
 import { addNode, type MemberStatus, nodeList, removeNode, setNodeAddress } from './cluster-membership.js'
+
+const loadAvailability = lazyModule(() => import('../availability/api.js'))
+const loadBackup = lazyModule(() => import('../operations/backup.js'))
 
 export class Cluster extends ClusterHandle {
   #evs: OpenGroups | undefined
@@ -183,7 +187,7 @@ export class Cluster extends ClusterHandle {
    * of the model, and the call waits until the nodes of the cluster have joined.
    */
   async availability(options: AvailabilityOptions = {}): Promise<Availability> {
-    const { Availability } = await import('../availability/api.js')
+    const { Availability } = await loadAvailability()
     return Availability.open(this, options, service => keepReplica(this, service))
   }
 
@@ -208,7 +212,7 @@ export class Cluster extends ClusterHandle {
    * `restoreBackup` to restore it.
    */
   async backup(path: string, options?: BackupOptions): Promise<BackupInfo> {
-    const { takeBackup } = await import('../operations/backup.js')
+    const { takeBackup } = await loadBackup()
     return takeBackup(this, path, options)
   }
 

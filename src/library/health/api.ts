@@ -3,6 +3,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
+import { lazyModule } from '../../base/sys/lazy-module.js'
 import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import {
   type MetricsFormat,
@@ -21,6 +22,8 @@ import { type Explained, explainSession, joinParts, type NodeClients } from './e
 import { nodeReply } from './request-limits.js'
 import { createHealthHandler } from './routes.js'
 import { explainMajority, hasMajority, whyUnready } from './standing.js'
+
+const loadTopics = lazyModule(() => import('./explain/topics.js'))
 
 /** A node is no longer live when its ring thread has been stalled for this long. A shorter stall is often just load. */
 export const DEAD_STALL_MS = 10_000
@@ -156,7 +159,7 @@ export class Health {
     }
     this.#explanations++
     try {
-      const { explainTopic } = await import('./explain/topics.js')
+      const { explainTopic } = await loadTopics()
       const { isEmbedded = false } = this.#source
       const explained = await this.#source.withClients(clients =>
         explainTopic({ ...explainSession(clients), isEmbedded }, topic, options),

@@ -4,6 +4,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
 import type { ReplicatedService } from '../../base/service-traits.js'
+import { lazyModule } from '../../base/sys/lazy-module.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { channelsOf } from '../coordination/channels/replica.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
@@ -43,11 +44,11 @@ type LoadService = (cluster: ClusterHandle) => Service | Promise<Service>
 
 /** The lazily loaded service modules, which a client of a daemon imports only if it uses them. */
 const MODULES = {
-  amf: () => import('../availability/agent/manager-service.js'),
-  ckpt: () => import('../saforum/ckpt/replica.js'),
-  evt: () => import('../saforum/evt/replica.js'),
-  lck: () => import('../saforum/lck/replica.js'),
-  msg: () => import('../saforum/msg/replica.js'),
+  amf: lazyModule(() => import('../availability/agent/manager-service.js')),
+  ckpt: lazyModule(() => import('../saforum/ckpt/replica.js')),
+  evt: lazyModule(() => import('../saforum/evt/replica.js')),
+  lck: lazyModule(() => import('../saforum/lck/replica.js')),
+  msg: lazyModule(() => import('../saforum/msg/replica.js')),
 }
 
 const SERVICES: ReadonlyMap<string, LoadService> = new Map<ReplicatedService, LoadService>([

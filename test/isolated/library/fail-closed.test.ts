@@ -139,9 +139,7 @@ describe('a managed component is assumed to be still running', () => {
   it('while the status of its process cannot be read', { skip: unless('linux') }, t => {
     const failed = t.mock.fn()
     const watches = new ProcessWatches(SYSTEM_HOST, failed, () => undefined)
-    assert.ok(
-      watches.start({ component: 'c', pid: process.pid, depth: 0, ends: 7, recovery: 'component restart' as never }),
-    )
+    assert.ok(watches.start({ component: 'c', pid: process.pid, depth: 0, ends: 7, recovery: 'component_restart' }))
     t.after(() => watches.forget('c'))
     t.mock.method(fs, 'readFileSync', fail)
     mockImports(t)

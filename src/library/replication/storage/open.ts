@@ -3,6 +3,7 @@
 
 import { randomInt } from 'node:crypto'
 import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
+import { lazyModule } from '../../../base/sys/lazy-module.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -12,6 +13,9 @@ import type { DirectoryOptions, ReplicaDirectory } from './directory.js'
 import type { DiskWatch } from './disk-watch.js'
 import { DirectoryFiles } from './files.js'
 import type { VolumeFiles } from './volume-files.js'
+
+const loadDirectory = lazyModule(() => import('./directory.js'))
+const loadRecovery = lazyModule(() => import('./recovery.js'))
 
 /** The most bytes of a service's snapshot and entries that are restored in one step. */
 const INLINE_BYTES = 256 << 10
@@ -80,8 +84,8 @@ export async function writeRestoredDirectory(
   { name, nodeId }: { readonly name: string; readonly nodeId: number },
   state: { readonly length: number; readonly image: ImageSource },
 ): Promise<void> {
-  const { lockDirectory } = await import('./directory.js')
-  const { createWithImage } = await import('./recovery.js')
+  const { lockDirectory } = await loadDirectory()
+  const { createWithImage } = await loadRecovery()
   return withFiles(path, async files => {
     await lockDirectory(files)
     try {
@@ -97,7 +101,7 @@ async function openDirectory(
   path: string,
   { onVolume, isUrgent, ...options }: Omit<DirectoryOptions, 'self' | 'log'> & ServiceDirectoryOptions,
 ): Promise<ReplicaDirectory> {
-  const { ReplicaDirectory } = await import('./directory.js')
+  const { ReplicaDirectory } = await loadDirectory()
   const isCancelled = (): boolean => cluster.context.departure.isClosed
   const self = newDirectoryId(cluster.nodeId)
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)

@@ -22,16 +22,18 @@ try {
 } catch {}
 const hasMemory = async () => /^corosync_process_resident_bytes/m.test(await node.health.metrics())
 const during = await hasMemory()
+const { code } = await node.health.explain().catch(error => error)
 for (const fd of taken) fs.closeSync(fd)
-console.log(during, await hasMemory(), await node.map('m').get('k'))
+await node.health.explain()
+console.log(code, during, await hasMemory(), await node.map('m').get('k'))
 await node.close()`
 
 describe('an embedded node without a free descriptor', { timeout: 120_000, skip: unless('linux', 'binding') }, () => {
   for (const engine of ['native', 'dgram']) {
-    it(`omits its resident memory from the metrics, and continues on the engine ${engine}`, async () => {
+    it(`omits its resident memory from the metrics, and works afterwards on the engine ${engine}`, async () => {
       const node = [process.execPath, '--input-type=module', '-e', PROGRAM, engine, `${await freePort()}`]
       const words = ['-c', 'ulimit -n 256 && exec "$@"', 'sh', ...node]
-      assert.equal((await promisify(execFile)('/bin/sh', words, { cwd: ROOT })).stdout, 'false true 1\n')
+      assert.equal((await promisify(execFile)('/bin/sh', words, { cwd: ROOT })).stdout, 'EMFILE false true 1\n')
     })
   }
 })

@@ -6,6 +6,7 @@ import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { REPLICATED_SERVICES, traitsOf } from '../../../../base/service-traits.js'
 import { hostDisk } from '../../../../base/sys/disk.js'
+import { lazyModule } from '../../../../base/sys/lazy-module.js'
 import { type Decoded, listOf, optional, recordOf, U53 } from '../../../codecs/codecs.js'
 import type { LogContents } from '../../../replication/consensus/log.js'
 import { FIRST_WITNESS } from '../../../replication/consensus/replica-id.js'
@@ -26,6 +27,8 @@ import type { RecordCodec } from '../../../replication/storage/records.js'
 import { hardwareOf } from './host-addresses.js'
 import { isAbsence, mayHoldLog } from './host-marker.js'
 import { serviceFolderName } from './service-directories.js'
+
+const loadReadFiles = lazyModule(() => import('../../../replication/storage/read-files.js'))
 
 export const PROFILE_FILE = 'profile'
 
@@ -144,7 +147,7 @@ export async function readContents(
 }
 
 async function contentsOf(directory: string): Promise<LogContents> {
-  const { readFiles } = await import('../../../replication/storage/read-files.js')
+  const { readFiles } = await loadReadFiles()
   const { image, entries, isDamaged } = (await readFiles(new DirectoryFiles(directory), 0)).saved
   if (image === undefined) return isDamaged ? UNREAD : UNUSED
   const log = decodeHistory(image.history)
