@@ -16,6 +16,8 @@ const EVIDENCE_TEXTS: Readonly<Record<Evidence, string>> = {
 
 /** Retransmit lists, and each cause of rejected datagrams, are logged at most once in this interval. */
 const LIMITED_INTERVAL_MS = 1000
+/** A slightly lossy network pauses the fast path again and again. */
+const FAST_PATH_LOG_MS = 60_000
 
 const FORWARDING_TEXTS = {
   faster: 'Bulk data is forwarded along the ring, which is faster than direct sends.',
@@ -78,6 +80,15 @@ export class TotemLog {
           event.kind,
           `Retransmit List: ${event.seqs.map(seq => `${seq.toString(16)} `).join('')}`,
           'notice',
+        )
+        break
+      case 'fastPathPaused':
+        this.#logLimited(
+          now,
+          event.kind,
+          'A token was lost, so the fast path is off. It returns within seconds, unless more tokens are lost.',
+          'notice',
+          FAST_PATH_LOG_MS,
         )
         break
       case 'pauseDetected':
@@ -186,9 +197,15 @@ export class TotemLog {
     return pairs.length === 0 ? '' : ` addresses=${pairs.join()}`
   }
 
-  #logLimited(now: number, cause: string, text: string, level: 'warning' | 'notice' = 'warning'): void {
+  #logLimited(
+    now: number,
+    cause: string,
+    text: string,
+    level: 'warning' | 'notice' = 'warning',
+    intervalMs: number = LIMITED_INTERVAL_MS,
+  ): void {
     const known = this.#limited.get(cause)
-    if (known !== undefined && now - known.reported < LIMITED_INTERVAL_MS) {
+    if (known !== undefined && now - known.reported < intervalMs) {
       known.suppressed++
       return
     }

@@ -167,6 +167,8 @@ export type TotemEvent =
    * A token was lost between these node ids, and was repeated. `delayMs` is the stall, or 0 on an idle ring.
    */
   | { readonly kind: 'tokenRecovered'; readonly from: number; readonly to: number; readonly delayMs: number }
+  /** A lost token has turned the fast path off. It returns by itself. */
+  | { readonly kind: 'fastPathPaused' }
   /** The services are synchronised: the transitional phase ends, and ordinary messages are sent again. */
   | { readonly kind: 'synchronised' }
 

@@ -64,6 +64,11 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['a later member repairs the count', set('every-member-is-counted', '$1')],
     ['a willing member needs no agreement', set('all-members-agree-to-fast-path', '$1')],
   ],
+  'soon after a single lost token': [
+    ['a lost token does not pause the fast path', skip('lost-token-pauses-fast-path')],
+    ['one loss causes the longest pause', set('single-loss-pauses-briefly', '$2')],
+  ],
+  'only if the same hop loses': [['pauses do not add up', set('repeated-loss-extends-pause', '$1')]],
   'is off while a member has a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],
   'turns off at a high frame rate, and back': [['any rate is light', skip('load-ends-fast-path')]],
   'save as many frames': [['direct messages earn no credit', set('direct-messages-offset-load', '0')]],

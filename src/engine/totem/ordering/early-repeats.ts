@@ -103,13 +103,18 @@ export class EarlyRepeats {
     this.#startSeries(this.#pace, COMMIT_MS_PER_MEMBER * this.#memberIds.length)
   }
 
+  /** The position of the member that had to repeat this token, or 0. */
+  lostHopOf({ repeatedBy }: OrfToken): number {
+    return this.isEnabled && repeatedBy <= this.#memberIds.length ? repeatedBy : 0
+  }
+
   /** Starts a visit. Call it before the hold is decided. */
   tokenAccepted(token: OrfToken): void {
     if (!this.isEnabled) return
     const { now } = this.#environment.timers
     const rotationMs = now - this.#sentAt
     this.#wantsToken = false
-    if (token.repeatedBy > this.#memberIds.length) token.repeatedBy = 0
+    token.repeatedBy = this.lostHopOf(token)
     // Older releases clear `repeatedBy`, so missing messages are evidence, too.
     if (token.repeatedBy !== 0 || this.#history.stuckVisits >= LOSS_VISITS) this.#timeout.noteLoss(now)
     if (token.repeatedBy !== 0) this.#reportLoss(token.repeatedBy, rotationMs)

@@ -33,7 +33,7 @@ export class TokenHold {
     return this.#quietVisits
   }
 
-  get mayPark(): boolean {
+  get #mayPark(): boolean {
     return this.isParkingAgreed && this.#lossyVisitsLeft === 0
   }
 
@@ -42,7 +42,7 @@ export class TokenHold {
     const visits = this.#quietTokens + 1
     // rule: fast-path-may-hold-token
     if (this.parksAtOnce) return true
-    return visits >= seqnoUnchangedConst || (this.mayPark && visits >= PARKING_VISITS)
+    return visits >= seqnoUnchangedConst || (this.#mayPark && visits >= PARKING_VISITS)
   }
 
   /** Counts a duplicate that does not bring this member's hold closer. */
@@ -76,7 +76,7 @@ export class TokenHold {
   /** Counts a visit towards parking if no member lacks a message, or waits to send one. */
   countSettled({ aru, seq, backlog }: OrfToken, isAllowed: boolean): void {
     if (this.#lossyVisitsLeft > 0) this.#lossyVisitsLeft--
-    const isSettled = isAllowed && this.mayPark && this.#quietVisits > 0 && aru === seq && backlog === 0
+    const isSettled = isAllowed && this.#mayPark && this.#quietVisits > 0 && aru === seq && backlog === 0
     this.#settledVisits = isSettled ? this.#settledVisits + 1 : 0
   }
 

@@ -2,11 +2,13 @@
 // the ring's load. Out: the token's flags and count.
 //
 // Each willing member adds 1 to the count. If the representative gets back the number of members, it sets ON. A C
-// daemon, an older release and a busy node add nothing, so each of them leaves the ring with the ordinary protocol.
+// daemon, an older release, a busy node and one that has seen a lost token add nothing, so each of them leaves the ring
+// with the ordinary protocol.
 
 import type { OrfToken } from '../../../../base/wire/generation.js'
 import type { FastPathContext } from './context.js'
 import { LOAN_DELAYS, RingLoad } from './load.js'
+import { LossPause } from './loss-pause.js'
 import { COUNT_SHIFT, fieldAt, ON_FLAG, WILL_PARK_FLAG } from './token-fields.js'
 
 /** In a larger ring, the acknowledgements of one message are a burst that a small receive buffer may drop. */
@@ -19,9 +21,8 @@ export class Agreement {
   isOn = false
   readonly load: RingLoad
   readonly #context: FastPathContext
+  readonly #pause = new LossPause()
   #visits = 0
-  /** The fast path's bits of the token of this visit, on arrival. */
-  #arrived = 0
   #isCounted = false
   /** True if the token leaves with ON. The representative sets it one rotation before it relies on it. */
   #passesOn = false
@@ -36,7 +37,14 @@ export class Agreement {
   ringInstalled(): void {
     this.isOn = false
     this.#visits = 0
+    this.#pause.ringInstalled()
     this.load.ringInstalled()
+  }
+
+  /** Starts a visit. `lostHop` is the token's `repeatedBy`. */
+  tokenCame(lostHop: number): void {
+    this.#pause.tokenCame(lostHop)
+    if (this.isOn && this.#pause.isActive) this.#context.environment.event({ kind: 'fastPathPaused' })
   }
 
   rotationWanted(): void {
@@ -47,7 +55,6 @@ export class Agreement {
   decide(flags: number): void {
     const { members, position } = this.#context
     const count = fieldAt(flags, COUNT_SHIFT)
-    this.#arrived = flags
     this.#visits++
     // rule: every-member-is-counted
     this.#isCounted = this.#isWilling && (position === 0 ? this.#visits > SETTLING_VISITS : count === position)
@@ -64,17 +71,19 @@ export class Agreement {
     // The fallback would keep the token at full speed, and a member would reach `fail_recv_const` within seconds.
     // rule: lasting-gap-ends-fast-path
     if (history.stuckVisits >= repeats.graceVisits) return false
-    return hold.mayPark && !outbox.isTransitional && !forwarding.isActive && !this.load.isBusy
+    // rule: lost-token-pauses-fast-path
+    if (this.#pause.isActive) return false
+    return hold.isParkingAgreed && !outbox.isTransitional && !forwarding.isActive && !this.load.isBusy
   }
 
   /** Writes the token's fields when the visit's frames are sent, and parks the token if the ring is idle. */
-  conclude(token: OrfToken): void {
+  conclude(token: OrfToken, flags: number): void {
     const { members, position, ordering } = this.#context
     const { hold, log, outbox } = ordering
     const isComplete = log.aru === token.seq && token.retransmitCount === 0
     // rule: member-vetoes-parking
     const isIdle = this.isOn && isComplete && outbox.waiting === 0 && !this.#isRotationWanted
-    const parks = isIdle && (this.#arrived & WILL_PARK_FLAG) !== 0
+    const parks = isIdle && (flags & WILL_PARK_FLAG) !== 0
     // After a rotation with ON, the messages without acknowledgements are safe by the end of the next one.
     const announces = isIdle && position === 0 && token.fcc * LOAN_DELAYS < members.length
     this.#isRotationWanted = false

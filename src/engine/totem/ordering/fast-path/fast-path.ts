@@ -140,12 +140,13 @@ export class FastPath implements VisitShortcuts {
 
   // ---- token visits -------------------------------------------------------------------------------------------------
 
-  /** Starts a visit, and takes the fast path's bits out of the token. */
+  /** Starts a visit, and takes the fast path's bits out of the token. Call it before `repeatedBy` is cleared. */
   tokenCame(token: OrfToken): void {
     if (!this.#isInRing) return
     const { position } = this.#context
     this.#flags = token.retransFlag & FAST_PATH_BITS
     token.retransFlag &= ~FAST_PATH_BITS
+    this.#agreement.tokenCame(this.#ordering.repeats.lostHopOf(token))
     // The borrower has all frames of its loan, so `Outbox.send` raises the token's `seq` to the last of them.
     // rule: borrower-numbers-first
     this.isLent = position !== 0 && fieldAt(this.#flags, BORROWER_SHIFT) > position
@@ -165,7 +166,7 @@ export class FastPath implements VisitShortcuts {
     if (!this.#isVisited) return
     if (sent > 0 && this.#agreement.isOn) this.#acknowledgements.frameSent(token.seq)
     this.#load.measure(sent, this.#agreement.isOn)
-    this.#agreement.conclude(token)
+    this.#agreement.conclude(token, this.#flags)
     if (this.isLent) token.retransFlag |= fieldAt(this.#flags, BORROWER_SHIFT) << BORROWER_SHIFT
     this.#rounds.tokenPasses()
   }

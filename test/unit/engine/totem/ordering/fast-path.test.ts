@@ -15,7 +15,9 @@ import {
   LIGHT_FRAMES_MAX,
   LOOP_LOANS,
 } from '../../../../../src/engine/totem/ordering/fast-path/load.js'
+import { PAUSE_VISITS } from '../../../../../src/engine/totem/ordering/fast-path/loss-pause.js'
 import { COUNT_SHIFT, ON_FLAG } from '../../../../../src/engine/totem/ordering/fast-path/token-fields.js'
+import { VISITS_AFTER_LOSS } from '../../../../../src/engine/totem/ordering/token-hold.js'
 import { FAST_PATH, FastPathRing, type PacketKind, TIMEOUT_MS } from '../../../../support/engine/fast-path-ring.js'
 
 const isOn = (ring: FastPathRing) => ring.ids.map(id => ring.node(id).ring.isFastPathOn)
@@ -328,10 +330,46 @@ describe("Totem's low-latency fast path for idle rings", () => {
     assert.equal(ring.node(1).ring.ring.seq, seq)
   })
 
+  /** Loses one token of each sender in turn. Returns the rotations from the last loss until the fast path is back. */
+  function rotationsAfterLosses(ring: FastPathRing, senders: readonly number[]): number {
+    for (const sender of senders) {
+      const count = ring.lost.length + 1
+      ring.lose(({ kind, from }) => kind === 'orfToken' && from === sender && ring.lost.length < count)
+      ring.until(() => ring.lost.length === count)
+      ring.packets = []
+      ring.until(() => ring.count('orfToken') > 3 * ring.ids.length && !isOn(ring).includes(true))
+    }
+    ring.until(() => isOn(ring).includes(true), 60_000)
+    assert.ok(ring.until(() => !isOn(ring).includes(false)) <= ring.ids.length)
+    return ring.count('orfToken') / ring.ids.length
+  }
+
+  it('returns on all members in the same rotation, soon after a single lost token', () => {
+    for (const sender of [1, 2, 3]) {
+      const ring = new FastPathRing(3)
+      const rotations = rotationsAfterLosses(ring, [sender])
+      assert.ok(Math.abs(rotations - PAUSE_VISITS) < 10, `${rotations}`)
+      ring.park()
+      assertFast(ring, sender, 'a')
+    }
+  })
+
+  it('stays off longer, up to a limit, only if the same hop loses tokens repeatedly', () => {
+    for (const [senders, expected] of [
+      [[1, 2, 3], PAUSE_VISITS],
+      [[2, 2, 2], 3 * PAUSE_VISITS],
+      [Array(10).fill(2), VISITS_AFTER_LOSS],
+    ] as const) {
+      const rotations = rotationsAfterLosses(new FastPathRing(3), senders)
+      assert.ok(Math.abs(rotations - expected) < 20, `${senders}: ${rotations}`)
+    }
+  })
+
   it('is off in a ring of one node, and in a very large ring', () => {
     const isOnWith = (size: number) => {
       const environment = { timers: { parameters: FAST_PATH } }
-      const ordering = { hold: { mayPark: true }, history: {}, repeats: {}, outbox: { waiting: 0 }, forwarding: {} }
+      const hold = { isParkingAgreed: true }
+      const ordering = { hold, history: {}, repeats: {}, outbox: { waiting: 0 }, forwarding: {} }
       const agreement = new Agreement({ environment, ordering, members: Array(size), position: 0 } as never)
       for (let i = 0; i < 3; i++) agreement.decide((size << COUNT_SHIFT) | ON_FLAG)
       return agreement.isOn
