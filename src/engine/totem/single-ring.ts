@@ -123,7 +123,6 @@ export class SingleRing {
   readonly #mergeDetect = createMergeDetect()
   readonly #join = createJoin()
   readonly #commit = createCommitToken()
-  #watchedPosition = 0
   readonly #holdCancel = createTokenHoldCancel()
 
   constructor(options: SingleRingOptions) {
@@ -184,6 +183,7 @@ export class SingleRing {
     this.#fastPath = new FastPath(environment, this.#membership, this.#ordering, {
       tellSafe: () => this.#tellSafe(),
       loanUsed: () => this.#loanUsed(),
+      cancelHold: () => this.#wantToken(true),
     })
     this.#notices = new DeathNotices(environment, this.#membership)
     this.#rollCall = new RollCall(environment, this.#membership)
@@ -461,12 +461,16 @@ export class SingleRing {
    * 4.8). With `messageBytes`, the caller needs no visit, but only to send that much, so a loan of the token will do.
    */
   requestToken(messageBytes?: number): void {
-    const { hold, repeats } = this.#ordering
     // rule: visit-request-prevents-parking
     if (messageBytes === undefined) this.#fastPath.rotationWanted()
     else if (this.#fastPath.takesMessage(messageBytes, this.frameRoom)) return
+    this.#wantToken(this.#ordering.hold.isHeld)
+  }
+
+  #wantToken(mayBeHeld: boolean): void {
+    const { hold, repeats } = this.#ordering
     const isLate = repeats.tokenWanted() && this.state === 'operational'
-    if (!(hold.isHeld || isLate) || !this.#running) return
+    if (!(mayBeHeld || isLate) || !this.#running) return
     hold.isHeld = false
     this.#membership.messages.sendHoldCancel(this.#membership.ring)
   }
@@ -549,9 +553,8 @@ export class SingleRing {
    * once another ring is installed, whose safe line says nothing about the members of this one.
    */
   watchSafety(): () => boolean {
-    const { safe, log } = this.#ordering
-    const position = safe.positionOf(log.high)
-    this.#watchedPosition = position
+    const { safe, safeWait } = this.#ordering
+    const position = safeWait.watch()
     this.#hastenSafe()
     const { seq } = this.ring
     return () => /* rule: safety-watch-ends-with-ring */ this.ring.seq === seq && safe.position >= position
@@ -728,9 +731,8 @@ export class SingleRing {
    * Keeps an idle ring's token moving while a client waits for messages to become safe, which takes further rotations.
    */
   #hastenSafe(): void {
-    const { hold, log, safe } = this.#ordering
-    if (!hold.isHeld || safe.seq === log.highDelivered || this.#fastPath.isOn) return
-    if (safe.position < this.#watchedPosition || this.#upper.awaitsSafe?.()) this.requestToken()
+    const { hold, safeWait } = this.#ordering
+    if (hold.isHeld && safeWait.needsTokenNow(this.#fastPath.isOn)) this.requestToken()
   }
 
   /** Sends the token to the next member, or holds it, and starts the timers that watch for the next visit. */

@@ -12,6 +12,12 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['a request outlasts a visit', skip('visit-voids-loan')],
   ],
   'does not wait for the token hold': [['a hold cancel is not repeated', skip('fast-path-may-hold-token')]],
+  'times out relative to its own arrival': [
+    [
+      'the timeout of a message starts when the one before it is safe',
+      set('safe-timeout-runs-from-arrival', 'arrivals.length > 0 ? Number.POSITIVE_INFINITY : $it'),
+    ],
+  ],
   'while one member lacks it': [['one acknowledgement is enough', skip('all-members-acknowledge')]],
   'is not acknowledged while an earlier': [
     ['an answer names the highest frame', set('answer-stops-at-gap', '$0.high')],

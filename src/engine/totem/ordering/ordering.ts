@@ -12,6 +12,7 @@ import { type DeliverFrame, ReceiveLog } from './receive-log.js'
 import { Resender } from './resender.js'
 import { requestMissing, Served, serveRequests } from './retransmission.js'
 import { SafeLine } from './safe-line.js'
+import { SafeWait } from './safe-wait.js'
 import { TokenCopy } from './token-copy.js'
 import { TokenHistory } from './token-history.js'
 import { TokenHold } from './token-hold.js'
@@ -43,6 +44,7 @@ export class Ordering {
   readonly history = new TokenHistory()
   readonly hold = new TokenHold()
   readonly safe = new SafeLine()
+  readonly safeWait: SafeWait
   readonly #environment: RingEnvironment
   readonly #flow: FlowControl
   readonly #served = new Served()
@@ -53,6 +55,7 @@ export class Ordering {
     const { pool, wire, firstSeq, timers } = environment
     this.#environment = environment
     this.log = new ReceiveLog(pool, wire, firstSeq, deliver)
+    this.safeWait = new SafeWait(environment, this.log, this.safe)
     this.forwarding = new Forwarding(environment, this.log)
     this.outbox = new Outbox(environment, this.log, this.forwarding)
     this.copy = new TokenCopy(environment)

@@ -17,6 +17,3 @@ export interface FastPathContext {
   /** Makes the token rotate. */
   cancelHold(): void
 }
-
-/** The start of a wait that is not running. */
-export const NOT_WAITING = Number.POSITIVE_INFINITY

@@ -5,11 +5,11 @@
 import { type MergeDetect, type OrfToken, Probe, type RingId, sameRingId } from '../../../../base/wire/generation.js'
 import type { ControlMessages } from '../../control-messages.js'
 import type { RingEnvironment } from '../../environment.js'
-import { RingTimer } from '../../timers.js'
+import { NOT_WAITING, RingTimer } from '../../timers.js'
 import type { Ordering, VisitShortcuts } from '../ordering.js'
 import { Acknowledgements } from './acknowledgements.js'
 import { Agreement } from './agreement.js'
-import { type FastPathContext, NOT_WAITING } from './context.js'
+import type { FastPathContext } from './context.js'
 import type { FastPathCounts } from './counts.js'
 import { Lender } from './lender.js'
 import { LIGHT_FRAMES_MAX, type RingLoad } from './load.js'
@@ -39,6 +39,8 @@ export interface FastPathRing {
   tellSafe(): void
   /** Delivers the frames that this node has just numbered, and continues as after a visit. */
   loanUsed(): void
+  /** Sends a hold cancel, even if this node does not consider the ring idle. */
+  cancelHold(): void
 }
 
 export class FastPath implements VisitShortcuts {
@@ -76,9 +78,6 @@ export class FastPath implements VisitShortcuts {
   #loanSeq: number | undefined
   /** On the representative: the round that must be complete before it uses the token that it holds. */
   #ownRound: number | undefined
-  /** The safe line, and since when it has been behind the received messages without moving. */
-  #safeSeq = 0
-  #unsafeSince = NOT_WAITING
   #toldRound = 0
   /** True from a timeout until the next visit. */
   #isLate = false
@@ -126,7 +125,6 @@ export class FastPath implements VisitShortcuts {
     this.#toldRound = this.#rounds.completed
     this.#lender.tokenPassed(false)
     this.#endLoan()
-    this.#unsafeSince = NOT_WAITING
   }
 
   ringEnded(): void {
@@ -378,23 +376,18 @@ export class FastPath implements VisitShortcuts {
   /** Starts the timer for the oldest wait. */
   #watch(): void {
     const { timers } = this.#environment
-    const { log, safe, repeats } = this.#ordering
-    if (safe.seq === log.high) this.#unsafeSince = NOT_WAITING
-    else if (safe.seq !== this.#safeSeq || this.#unsafeSince === NOT_WAITING) this.#unsafeSince = timers.now
-    this.#safeSeq = safe.seq
+    const { safeWait, repeats } = this.#ordering
+    const unsafeSince = safeWait.review(this.#agreement.isOn)
     let since = this.#rounds.waitsSince
     // rule: unsafe-message-has-timeout
-    if (this.#agreement.isOn) since = Math.min(since, this.#wantsSince, this.#unsafeSince)
+    if (this.#agreement.isOn) since = Math.min(since, this.#wantsSince, unsafeSince)
     since = Math.max(since, this.#timedOutAt)
     if (since !== NOT_WAITING && !this.#isLate) timers.start(RingTimer.fastPath, since + repeats.timeoutMs)
     else if (timers.isRunning(RingTimer.fastPath)) timers.cancel(RingTimer.fastPath)
   }
 
   #cancelHold(): void {
-    const { hold, repeats } = this.#ordering
-    repeats.tokenWanted()
-    hold.isHeld = false
     this.#agreement.rotationWanted()
-    this.#membership.messages.sendHoldCancel(this.#membership.ring)
+    this.#ring.cancelHold()
   }
 }

@@ -3,7 +3,8 @@
 // after its start has returned. In: answers and tokens. Out: questions, and the last completed round.
 
 import { Probe } from '../../../../base/wire/generation.js'
-import { type FastPathContext, NOT_WAITING } from './context.js'
+import { NOT_WAITING } from '../../timers.js'
+import type { FastPathContext } from './context.js'
 
 export class Rounds {
   /** The id of the last completed round. Ids count from 1, and never wrap. */

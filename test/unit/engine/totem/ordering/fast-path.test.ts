@@ -78,6 +78,18 @@ describe('a message sent on an idle ring through the low-latency fast path', () 
     assert.ok(ring.untilSafe('b') <= 3 * TIMEOUT_MS)
   })
 
+  it('times out relative to its own arrival, even if an earlier message becomes safe meanwhile', () => {
+    const ring = new FastPathRing(5)
+    ring.lose(({ kind, to }) => kind === 'safeNotice' && to === 5)
+    ring.submit(2, 'a')
+    ring.network.run(6)
+    ring.submit(3, 'b')
+    ring.until(() => ring.delivered(5).includes('b'))
+    ring.network.run(10)
+    ring.replay(ring.lost[0]!)
+    assert.equal(10 + ring.until(() => ring.count('tokenHoldCancel') > 0), TIMEOUT_MS)
+  })
+
   it('does not become safe while one member lacks it', () => {
     const ring = new FastPathRing(4)
     ring.lose(({ kind, to }) => kind === 'mcast' && to === 3)
