@@ -89,13 +89,13 @@ export class TimerTable {
   }
 }
 
+/** The start of a wait that is not running. */
+export const NOT_WAITING = Number.POSITIVE_INFINITY
+
 /**
  * The ring's timers and their configured intervals. Every interval starts at `now`, the time of the driver's current
  * call.
  */
-/** The start of a wait that is not running. */
-export const NOT_WAITING = Number.POSITIVE_INFINITY
-
 export class RingTimers extends TimerTable {
   /** The time of the driver's current call, in ms. */
   now = 0

@@ -11,6 +11,9 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['only rounds have a timeout', skip('unsafe-message-has-timeout')],
     ['a request outlasts a visit', skip('visit-voids-loan')],
   ],
+  'has a shorter timeout for a minute': [
+    ['known loss does not shorten the timeout', set('fallback-is-quick-after-loss', 'this.#timeout.firstMs(CAUTIOUS)')],
+  ],
   'does not wait for the token hold': [['a hold cancel is not repeated', skip('fast-path-may-hold-token')]],
   'times out relative to its own arrival': [
     [
@@ -70,9 +73,9 @@ export const FAST_PATH_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/eng
     ['a later member repairs the count', set('every-member-is-counted', '$1')],
     ['a willing member needs no agreement', set('all-members-agree-to-fast-path', '$1')],
   ],
-  'soon after a single lost token': [
+  'within seconds of a single lost token': [
     ['a lost token does not pause the fast path', skip('lost-token-pauses-fast-path')],
-    ['one loss causes the longest pause', set('single-loss-pauses-briefly', '$2')],
+    ['an idle ring pauses for minutes', set('single-loss-pauses-briefly', '$1')],
   ],
   'only if the same hop loses': [['pauses do not add up', set('repeated-loss-extends-pause', '$1')]],
   'is off while a member has a backlog': [['a backlog is light', set('backlog-ends-fast-path', '$1')]],

@@ -80,7 +80,8 @@ export class EarlyRepeats {
 
   /** How long a packet that is expected within a rotation may take before it counts as lost. */
   get timeoutMs(): number {
-    return this.#timeout.firstMs(CAUTIOUS)
+    // rule: fallback-is-quick-after-loss
+    return this.#timeout.firstMs(this.#pace)
   }
 
   get #isActive(): boolean {

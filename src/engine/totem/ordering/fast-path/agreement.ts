@@ -43,8 +43,9 @@ export class Agreement {
 
   /** Starts a visit. `lostHop` is the token's `repeatedBy`. */
   tokenCame(lostHop: number): void {
-    this.#pause.tokenCame(lostHop)
-    if (this.isOn && this.#pause.isActive) this.#context.environment.event({ kind: 'fastPathPaused' })
+    const { timers, event } = this.#context.environment
+    this.#pause.tokenCame(timers.now, lostHop)
+    if (this.isOn && lostHop !== 0) event({ kind: 'fastPathPaused' })
   }
 
   rotationWanted(): void {
@@ -72,7 +73,7 @@ export class Agreement {
     // rule: lasting-gap-ends-fast-path
     if (history.stuckVisits >= repeats.graceVisits) return false
     // rule: lost-token-pauses-fast-path
-    if (this.#pause.isActive) return false
+    if (this.#pause.isActive(environment.timers.now)) return false
     return hold.isParkingAgreed && !outbox.isTransitional && !forwarding.isActive && !this.load.isBusy
   }
 

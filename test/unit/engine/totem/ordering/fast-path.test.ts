@@ -15,7 +15,7 @@ import {
   LIGHT_FRAMES_MAX,
   LOOP_LOANS,
 } from '../../../../../src/engine/totem/ordering/fast-path/load.js'
-import { PAUSE_VISITS } from '../../../../../src/engine/totem/ordering/fast-path/loss-pause.js'
+import { PAUSE_VISITS, SINGLE_LOSS_MS } from '../../../../../src/engine/totem/ordering/fast-path/loss-pause.js'
 import { COUNT_SHIFT, ON_FLAG } from '../../../../../src/engine/totem/ordering/fast-path/token-fields.js'
 import { VISITS_AFTER_LOSS } from '../../../../../src/engine/totem/ordering/token-hold.js'
 import { FAST_PATH, FastPathRing, type PacketKind, TIMEOUT_MS } from '../../../../support/engine/fast-path-ring.js'
@@ -67,6 +67,19 @@ describe('a message sent on an idle ring through the low-latency fast path', () 
       ring.network.run(TIMEOUT_MS)
       assertFast(ring, id, 'b')
     }
+  })
+
+  it('has a shorter timeout for a minute after the network has lost a frame', () => {
+    const ring = new FastPathRing(3)
+    ring.lose(({ kind }) => kind === 'tokenRequest' || (kind === 'mcast' && ring.lost.length < 4))
+    const timeouts = ['a', 'b'].map(text => {
+      ring.park()
+      ring.submit(3, text)
+      const timeoutMs = ring.until(() => ring.count('tokenHoldCancel') > 0)
+      ring.untilSafe(text)
+      return timeoutMs
+    })
+    assert.ok(timeouts[0] === TIMEOUT_MS && timeouts[1]! < TIMEOUT_MS / 4, `${timeouts}`)
   })
 
   it('does not wait for the token hold time if both its token request and the hold cancel are lost', () => {
@@ -342,8 +355,10 @@ describe("Totem's low-latency fast path for idle rings", () => {
     assert.equal(ring.node(1).ring.ring.seq, seq)
   })
 
-  /** Loses one token of each sender in turn. Returns the rotations from the last loss until the fast path is back. */
-  function rotationsAfterLosses(ring: FastPathRing, senders: readonly number[]): number {
+  /** Loses one token of each sender in turn. Returns the time and the rotations until the fast path is back. */
+  function pauseAfterLosses(ring: FastPathRing, senders: readonly number[], isIdle: boolean) {
+    if (!isIdle) ring.node(2).onToken = () => ring.node(2).ring.requestToken()
+    ring.network.run(2 * FAST_PATH.holdMs)
     for (const sender of senders) {
       const count = ring.lost.length + 1
       ring.lose(({ kind, from }) => kind === 'orfToken' && from === sender && ring.lost.length < count)
@@ -351,16 +366,16 @@ describe("Totem's low-latency fast path for idle rings", () => {
       ring.packets = []
       ring.until(() => ring.count('orfToken') > 3 * ring.ids.length && !isOn(ring).includes(true))
     }
-    ring.until(() => isOn(ring).includes(true), 60_000)
-    assert.ok(ring.until(() => !isOn(ring).includes(false)) <= ring.ids.length)
-    return ring.count('orfToken') / ring.ids.length
+    const ms = ring.until(() => isOn(ring).includes(true))
+    assert.ok(ring.until(() => !isOn(ring).includes(false)) <= ring.ids.length + FAST_PATH.holdMs)
+    return { ms, rotations: ring.count('orfToken') / ring.ids.length }
   }
 
-  it('returns on all members in the same rotation, soon after a single lost token', () => {
+  it('returns on all members in the same rotation, within seconds of a single lost token, even if idle', () => {
     for (const sender of [1, 2, 3]) {
       const ring = new FastPathRing(3)
-      const rotations = rotationsAfterLosses(ring, [sender])
-      assert.ok(Math.abs(rotations - PAUSE_VISITS) < 10, `${rotations}`)
+      const { ms } = pauseAfterLosses(ring, [sender], true)
+      assert.ok(Math.abs(ms - SINGLE_LOSS_MS) < 3 * FAST_PATH.holdMs, `${ms}`)
       ring.park()
       assertFast(ring, sender, 'a')
     }
@@ -372,7 +387,7 @@ describe("Totem's low-latency fast path for idle rings", () => {
       [[2, 2, 2], 3 * PAUSE_VISITS],
       [Array(10).fill(2), VISITS_AFTER_LOSS],
     ] as const) {
-      const rotations = rotationsAfterLosses(new FastPathRing(3), senders)
+      const { rotations } = pauseAfterLosses(new FastPathRing(3), senders, false)
       assert.ok(Math.abs(rotations - expected) < 20, `${senders}: ${rotations}`)
     }
   })
