@@ -119,6 +119,7 @@ export class ReplicaDriver<Result> implements Leaver {
     const output: ReplicaOutput = {
       wake: () => this.#groups.wake(),
       reportTimer: new AdaptiveReportTimer(this.timers),
+      commitTimer: new AdaptiveReportTimer(this.timers),
       runSteps: step => this.#runSteps(step),
       afterWriteStarted: call => this.#groups.afterWriteStarted(call),
       changed: () => {

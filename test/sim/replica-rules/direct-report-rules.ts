@@ -86,6 +86,11 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     set('new-entry-awaits-reports', '0'),
   ],
   [
+    'lost disk acknowledgements go unnoticed after a commit through the ring',
+    'a replica that has lost all acknowledgements requests them even if its last commit went through the ring',
+    set('every-entry-has-a-timeout', '0'),
+  ],
+  [
     'point-to-point disk acknowledgements count only after every member has sent a checksum',
     'a replica counts the acknowledgements even if a frozen peer has sent no log checksum',
     rewrite('steady-needs-all-holders', '{ $it; if (!context.comparison.areAllComparing) return false }'),

@@ -280,6 +280,11 @@ export class ConsensusCore implements ReplicaContext {
     return this.#term?.direct.awaitedLength ?? 0
   }
 
+  /** The length whose commit may depend on direct reports; 0 if there is none. */
+  get uncommittedLength(): number {
+    return this.#term?.direct.uncommittedLength ?? 0
+  }
+
   /** True if a direct report has completed the last commit. */
   get hasCommittedDirectly(): boolean {
     return this.#term?.direct.hasCommitted === true

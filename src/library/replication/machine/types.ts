@@ -85,12 +85,15 @@ export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'read
 export interface ReportTimer {
   /** Calls back at most once, unless `stop` comes first. */
   start(timedOut: () => void): void
-  /** `hasArrived`: direct reports completed the commit, so the wait shows how long they take. */
+  /** `hasArrived`: the wait shows how long the reports take. */
   stop(hasArrived: boolean): void
 }
 
 export interface ReplicaOutput {
+  /** Runs while direct reports are expected, and adapts to their delay. */
   readonly reportTimer?: ReportTimer
+  /** Runs while none are expected, in case they are all lost. It adapts to the delay of commits by ordered reports. */
+  readonly commitTimer?: ReportTimer
   /** Signals that `take` may have a message to send. */
   wake(): void
   /** Calls `step` in later turns of the event loop until it returns false. By default, all steps run at once. */

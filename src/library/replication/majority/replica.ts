@@ -134,6 +134,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #stalledSeconds = 0
   /** The length whose commit the timer for lost direct reports waits for, or 0. */
   #awaitedLength = 0
+  /** The timer that runs until `#awaitedLength` is committed. */
+  #timer: 'reportTimer' | 'commitTimer' = 'reportTimer'
   #hasRing = false
   #isStepping = false
   #isReviewDeferred = false
@@ -852,14 +854,17 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   #watchReports(): void {
     const { output } = this.#options
-    const { awaitedLength, memory } = this.#core
+    const { awaitedLength, hasCommittedDirectly, memory } = this.#core
+    const timer = awaitedLength > 0 ? 'reportTimer' : 'commitTimer'
+    const length = awaitedLength || this.#core.uncommittedLength
     if (this.#awaitedLength > 0) {
       const isCommitted = memory.log.committed >= this.#awaitedLength
-      if (!isCommitted && awaitedLength > 0) return
-      output.reportTimer?.stop(isCommitted && this.#core.hasCommittedDirectly)
+      if (!isCommitted && length > 0 && timer === this.#timer) return
+      output[this.#timer]?.stop(isCommitted && (hasCommittedDirectly || this.#timer === 'commitTimer'))
     }
-    this.#awaitedLength = awaitedLength
-    if (awaitedLength > 0) output.reportTimer?.start(this.#reportsTimedOut)
+    this.#awaitedLength = length
+    this.#timer = timer
+    if (length > 0) output[timer]?.start(this.#reportsTimedOut)
   }
 
   readonly #reportsTimedOut = (): void => {

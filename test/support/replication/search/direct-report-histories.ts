@@ -53,7 +53,7 @@ class ReportScript extends Script {
     return this
   }
 
-  give(node: number, kind: 'disk error' | 'disk stall' | 'flush' | 'probe' | 'depart'): this {
+  give(node: number, kind: 'disk error' | 'disk stall' | 'flush' | 'probe' | 'depart' | 'report timeout'): this {
     this.cluster.input(node - 1, inputOf({ kind }))
     return this.run()
   }
@@ -146,6 +146,18 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('write 1')
       .run('pause direct 3', 'write 1')
       .run('report timeout 3')
+      .assertApplied(3, 'a b c '),
+
+  'a replica that has lost all acknowledgements requests them even if its last commit went through the ring': (
+    code: ReplicaCode,
+  ) =>
+    new ReportScript(code, { ...maps, nonVoter: 3, diskless: 3 })
+      .run('pause direct 3', 'write 1')
+      .wait(1)
+      .assertApplied(3, 'a b ')
+      .run('write 1')
+      .assertApplied(3, 'a b ')
+      .give(3, 'report timeout')
       .assertApplied(3, 'a b c '),
 
   'a replica whose disk has failed requests acknowledgements through the ring': (code: ReplicaCode) =>

@@ -93,6 +93,8 @@ export class ReplicaProcess {
   #members: readonly Member[] | undefined
   #survivors: readonly number[] = []
   #reportsTimedOut: (() => void) | undefined
+  /** Only scripts fire this timer. It sends the same request as the other one. */
+  #commitTimedOut: (() => void) | undefined
 
   constructor(slot: Slot, release: number, { starts, disk, committed = 0, spare }: Remains) {
     const { index, self, mode, releases } = slot
@@ -144,6 +146,14 @@ export class ReplicaProcess {
           },
           stop: () => {
             this.#reportsTimedOut = undefined
+          },
+        },
+        commitTimer: {
+          start: timedOut => {
+            this.#commitTimedOut = timedOut
+          },
+          stop: () => {
+            this.#commitTimedOut = undefined
           },
         },
         changed: ignore,
@@ -258,6 +268,7 @@ export class ReplicaProcess {
       case 'timeout':
         return replica.repliesTimedOut()
       case 'report timeout':
+        this.#commitTimedOut?.()
         this.#reportsTimedOut?.()
         this.#reportsTimedOut = undefined
         return undefined

@@ -50,6 +50,15 @@ export class DirectReports {
     return length > committed ? length : 0
   }
 
+  /** The length whose commit may depend on direct reports, whether or not any are expected; 0 if there is none. */
+  get uncommittedLength(): number {
+    const { memory, options, usesDirectReports } = this.#context
+    const { committed, point } = memory.log
+    if (!usesDirectReports || options.service?.commitsInMemory || point.length <= committed) return 0
+    // rule: every-entry-has-a-timeout
+    return this.isSteady ? point.length : 0
+  }
+
   hear(replica: ReplicaId, { directoryId, length, fingerprint }: DirectStoredMessage): void {
     // This bounds the list: it has only current holders.
     const { stored } = this.#context.group
