@@ -132,6 +132,11 @@ export class Reassembly {
     }
   }
 
+  /** Whether only the first fragments of an ordinary message of this node have arrived. */
+  isWithinMessage(node: number): boolean {
+    return (this.#normal.get(node)?.lastFragment ?? 0) !== 0
+  }
+
   /** The number of senders that have a reassembly buffer, in whichever phase has more. */
   get heldOrigins(): number {
     return Math.max(this.#normal.size, this.#transitional.size)

@@ -34,6 +34,7 @@ export class ServiceOutbox implements RingPort, FastPathPort {
   readonly nodeId: number
   readonly wire: ServiceWire
   readonly littleEndian: boolean
+  lateJoiners: readonly number[] = []
   readonly #ring: OutboxOptions['ring']
   readonly #packer: Packer
   readonly #table: ServiceTable

@@ -204,6 +204,12 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
 
   deliver(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void {
     this.reassembly.receive(buf, off, len, originNodeId, foreign)
+    // The last fragment of a message is alone in its packet.
+    if (this.#outbox.lateJoiners.length > 0 && !this.#isWithinOwnMessage) this.#outbox.lateJoiners = []
+  }
+
+  get #isWithinOwnMessage(): boolean {
+    return this.reassembly.isWithinMessage(this.#options.nodeId)
   }
 
   deliverDirect(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void {
@@ -231,6 +237,9 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
       this.sync.transitional(change.members)
       return
     }
+    // rule: late-joiner-lacks-first-frames
+    if (this.#isWithinOwnMessage)
+      this.#outbox.lateJoiners = [...new Set([...this.#outbox.lateJoiners, ...change.joined])]
     this.hasWhitetankMember = false
     this.#openais?.ringChanged(change.members)
     this.sync.regular(change.members, change.ring)

@@ -71,6 +71,8 @@ export interface RingPort {
   readonly littleEndian: boolean
   /** The position in the ring's total order of the current or most recently delivered message. */
   readonly position: number
+  /** While a message of this node is delivered: the nodes that lack it, because they joined after its first frame. */
+  readonly lateJoiners?: readonly number[]
   readonly fastPath?: FastPathPort
   /**
    * Sends an ordinary message given in two parts. Returns false if the queue is full or a synchronisation is running;

@@ -151,7 +151,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
    * many messages are waiting.
    *
    * With `safe`, it resolves when every node of the ring has the message. Rejects with DeliveryUnknownError if the ring
-   * ends first and not all of its nodes are in the next one.
+   * ends first and not all of its nodes are in the next one, or if a node joins while a long message is being sent.
    */
   async send(data: Bytes, options?: SendOptions): Promise<void> {
     const bytes = argumentBytes('data', data)

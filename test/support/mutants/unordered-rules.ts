@@ -1,5 +1,5 @@
-// The rules for read barriers and direct receipts in the CPG service, each broken, and the unit test that then fails.
-// `npm run campaign mutations` runs them.
+// The rules for read barriers, direct receipts and safe sends in the CPG service, each broken, and the unit test that
+// then fails. `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, moveAfter, rewrite, set, skip } from './edits.js'
@@ -47,6 +47,11 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
     'is not a member': [['a non-member sends receipts', set('direct-receipt-of-member', '$1')]],
     'is dropped while too many events': [['direct receipts fill the memory', skip('held-direct-receipts-are-bounded')]],
     'is the only kind of service message': [['a command bypasses the order', set('only-receipts-are-direct', '$1')]],
+  }),
+  ...caughtIn('unit/engine/services/safe-sends', {
+    'within or after its first fragment': [
+      ['a node that joins between two fragments has the message', skip('late-joiner-lacks-first-fragments')],
+    ],
   }),
   ...caughtIn('unit/library/daemon-ipc/ipc-member', {
     'an older daemon refuses': [['an older daemon gets direct receipts', force('direct-receipts-need-daemon', true)]],

@@ -303,8 +303,8 @@ export class LocalConnection implements CpgConnection {
   }
 
   /** Called when one of this connection's own messages is delivered and needs an acknowledgement. */
-  cameBack(): void {
-    this.sends?.cameBack(this.#host.beginsWaiting(this))
+  cameBack(lateJoiners: readonly number[]): void {
+    this.sends?.cameBack(this.#host.beginsWaiting(this), lateJoiners)
   }
 
   isFor(group: KnownGroup<LocalConnection>, pid: number): boolean {

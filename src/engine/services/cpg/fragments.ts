@@ -20,6 +20,8 @@ const WARNINGS_PER_RING = 100
 interface Unfinished {
   /** The connections that have joined since the first fragment. */
   readonly joiners: WeakSet<LocalConnection>
+  /** The nodes that have joined the ring since then, and so lack the message. */
+  readonly lateJoiners: Set<number>
   /** Undefined once they were dropped for lack of room. */
   fragments: Uint8Array[] | undefined
   bytes: number
@@ -40,6 +42,18 @@ export class FragmentDelivery {
 
   joined(connection: LocalConnection): void {
     for (const { joiners } of this.#unfinished.values()) joiners.add(connection)
+  }
+
+  /** These nodes lack the unfinished message of `sender`, or all unfinished messages. */
+  nodesJoined(nodeIds: readonly number[], sender?: Sender): void {
+    if (nodeIds.length === 0) return
+    for (const [from, { lateJoiners }] of this.#unfinished) {
+      if (sender === undefined || from === sender) for (const nodeId of nodeIds) lateJoiners.add(nodeId)
+    }
+  }
+
+  lateJoinersOf(sender: Sender): readonly number[] {
+    return [...(this.#unfinished.get(sender)?.lateJoiners ?? [])]
   }
 
   forget(sender: Sender): void {
@@ -78,7 +92,12 @@ export class FragmentDelivery {
   #record(sender: Sender, type: CpgPartialType, total: number, data: Uint8Array): Unfinished | undefined {
     const message: Unfinished | undefined =
       type === CpgPartial.FIRST
-        ? { joiners: new WeakSet(), fragments: total > this.#maxBytes ? undefined : [], bytes: 0 }
+        ? {
+            joiners: new WeakSet(),
+            lateJoiners: new Set(),
+            fragments: total > this.#maxBytes ? undefined : [],
+            bytes: 0,
+          }
         : this.#unfinished.get(sender)
     this.forget(sender)
     if (message === undefined || type === CpgPartial.LAST) return message

@@ -232,7 +232,9 @@ export class CpgService implements Service, LocalConnectionHost {
     this.unordered.deliverLoopbacks()
   }
 
-  configurationChanged({ kind, members, left }: ConfigurationChange): void {
+  configurationChanged({ kind, members, left, joined }: ConfigurationChange): void {
+    // rule: late-joiner-lacks-first-fragments
+    this.#fragments.nodesJoined(joined)
     if (kind !== 'transitional') return
     // rule: uncertain-before-barriers
     for (const { safe, sends } of [...this.#careful.values()]) {
@@ -364,7 +366,7 @@ export class CpgService implements Service, LocalConnectionHost {
       this.stats.malformed++
       return
     }
-    if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little))
+    if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little), this.port.lateJoiners ?? [])
     const listeners = this.#groupFor(buf, message.groupOff, message.groupLength, origin)?.listeners
     if (listeners === undefined) return
     const { pid, dataOff, dataLength } = message
@@ -401,16 +403,20 @@ export class CpgService implements Service, LocalConnectionHost {
       this.stats.malformed++
       return
     }
-    if (origin === this.port.nodeId) this.#cameBack(readCpgConn(message, buf, little))
     const group = this.#groupFor(buf, message.groupOff, message.groupLength, origin)
+    const sender = group === null ? undefined : this.#records.find(origin, message.pid, group)
+    const isOwn = origin === this.port.nodeId
+    if (isOwn) this.#cameBack(readCpgConn(message, buf, little), sender ? this.#fragments.lateJoinersOf(sender) : [])
     if (group === null) return
     this.stats.delivered += group.listeners.length
-    this.#fragments.deliver(group, origin, this.#records.find(origin, message.pid, group), message, buf)
+    this.#fragments.deliver(group, origin, sender, message, buf)
+    // The first fragment has many frames, and may itself span a ring change.
+    if (isOwn && sender) this.#fragments.nodesJoined(this.port.lateJoiners ?? [], sender)
   }
 
   /** Handles the delivery of a local multicast, whose sender may have requested an acknowledgement. */
-  #cameBack(conn: number): void {
-    if (conn >= ANSWERED_SERIAL) this.#careful.get(conn - ANSWERED_SERIAL)?.cameBack()
+  #cameBack(conn: number, lateJoiners: readonly number[]): void {
+    if (conn >= ANSWERED_SERIAL) this.#careful.get(conn - ANSWERED_SERIAL)?.cameBack(lateJoiners)
   }
 
   /** Returns the group of a multicast from `origin`, or null if it should not be delivered. */

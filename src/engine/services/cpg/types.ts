@@ -72,7 +72,7 @@ export interface CpgListener {
   torn?(): void
   /**
    * Acknowledges the oldest `messages` multicasts that were sent with `answered`. Every node has them, except possibly
-   * the `unknown` nodes, which left the ring first.
+   * the `unknown` nodes, which left the ring first, or joined it while a long message was being sent.
    */
   sendsAnswered?(messages: number, unknown: readonly number[]): void
 }

@@ -136,6 +136,40 @@ describe('a CPG multicast with delivery confirmation', () => {
     assert.deepEqual(world.answers(), ['1 safe'])
   })
 
+  it('is reported as unconfirmed for a node that joins between its frames, unlike the next message', () => {
+    const world = new World()
+    world.form(1, 2)
+    world.run()
+    world.sender.mcast('a'.repeat(100_000), true)
+    world.sender.mcast('b', true)
+    world.cluster.visit(1)
+    world.form(1, 2, 3)
+    world.run()
+    world.safe()
+    assert.deepEqual(world.answers(), ['1 unknown at 3', '1 safe'])
+  })
+
+  it('is reported as unconfirmed for a node that joins within or after its first fragment, but not before', () => {
+    const answersAfter = (sendBeforeMerge: (world: World) => void) => {
+      const world = new World()
+      const bytes = Buffer.alloc(100_001)
+      world.form(1, 2)
+      world.run()
+      const { connection } = world.sender
+      assert.equal(connection.mcastPartial(CpgPartial.FIRST, bytes.length, bytes, 0, 100_000, true), CsError.OK)
+      sendBeforeMerge(world)
+      assert.equal(connection.mcastPartial(CpgPartial.LAST, bytes.length, bytes, 100_000, 1, true), CsError.OK)
+      world.form(1, 2, 3)
+      world.run()
+      world.safe()
+      return world.answers()
+    }
+    assert.deepEqual(
+      [() => {}, (world: World) => world.cluster.visit(1), (world: World) => world.run()].map(answersAfter),
+      [['1 safe'], ['1 unknown at 3'], ['1 unknown at 3']],
+    )
+  })
+
   it('is confirmed only once if it is sent in fragments', () => {
     const world = new World()
     const bytes = Buffer.from('abc')
