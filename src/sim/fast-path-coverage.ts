@@ -24,6 +24,11 @@ export const Occurs = {
   orderedCommit: 'checked writes committed on an ordered report',
   reportTimeout: 'timeouts of direct reports',
   boundedWait: 'waits checked against the fallback bound',
+  safeSend: 'checked safe sends',
+  safeDelivery: 'checked safe deliveries',
+  barrier: 'checked read barriers',
+  receipt: 'checked receipts',
+  roundTrips: 'checked pairs of own deliveries',
 } as const
 
 type Totals = Readonly<Record<string, number>>

@@ -16,6 +16,8 @@ export const FAST_PATH_KNET_RUNS = 0.05
 /** The hold time is then 180 ms, far more than a fallback may take. */
 export const FAST_PATH_TOKEN_MS = 1000
 
+/** Among the runs of whole nodes. */
+const PROMISE_RUNS = 0.3
 const OFF_RUNS = 0.08
 const MIXED_RUNS = 0.05
 /** The runs in which only the fast path's own packets have faults, so that L8 applies. */
@@ -80,7 +82,11 @@ export function withFastPath(scenario: Scenario, options: ScenarioOptions): Scen
     conditions: isGentle ? scenario.conditions : withBackgroundFaults(prng, scenario.conditions),
     faults: hosts.length < 2 ? [] : chooseFaults(plan, isGentle),
     faultEndMs: plan.fromMs + plan.forMs,
-    workload: { ...chooseWorkload(prng, engine, hosts.length), calmFromMs: plan.fromMs + plan.forMs + AFTERMATH_MS },
+    workload: {
+      ...chooseWorkload(prng, engine, hosts.length),
+      ...(engine === 'node' ? choosePromises(new Prng(scenario.seed, 'promises'), hosts.length) : {}),
+      calmFromMs: plan.fromMs + plan.forMs + AFTERMATH_MS,
+    },
   }
   if (isGentle || planned.workload.replicas === undefined || hosts.length < 3) return planned
   if (prng.chance(STALE_READER_RUNS)) return withStaleReader(planned, plan)
@@ -129,7 +135,7 @@ function withPowerCut(scenario: Scenario, { prng, hosts }: Plan): Scenario {
   return { ...scenario, faults: [...scenario.faults, ...cuts], faultEndMs: scenario.faultEndMs + LATE_RETURN_MS }
 }
 
-/** Most runs have none, because a lost token turns the fast path off for the rest of its ring. */
+/** Most runs have none, because lost tokens keep the fast path off for much of a run. */
 function withBackgroundFaults(prng: Prng, conditions: NetworkConditions): NetworkConditions {
   return {
     ...conditions,
@@ -189,6 +195,10 @@ function scheduled({ prng, fromMs, forMs }: Plan, fault: Fault): ScheduledFault 
   if (prng.chance(0.25)) return { atMs: fromMs + prng.between(0, forMs), fault }
   const after: Trigger = { packet: prng.pick([...SHORTCUT_PACKETS, 'flaggedFrame']), nth: 1 + prng.int(15) }
   return { atMs: prng.chance(0.5) ? 0 : prng.between(0, 1), after, fault }
+}
+
+function choosePromises(prng: Prng, nodes: number): Pick<WorkloadPlan, 'promiseGapMs'> {
+  return prng.chance(PROMISE_RUNS) ? { promiseGapMs: nodes * prng.pick([20, 60]) } : {}
 }
 
 /** The gaps are those of the whole ring, so that larger rings have no more load. */

@@ -170,6 +170,7 @@ const readWorkload = object<WorkloadPlan>(
     shortcuts: probability,
     replicas: readReplicas,
     slow: readSlow,
+    promiseGapMs: number(0.1, LONGEST_MS),
     flood: readFlood,
   },
   {
@@ -179,6 +180,7 @@ const readWorkload = object<WorkloadPlan>(
     calmFromMs: undefined,
     replicas: undefined,
     slow: undefined,
+    promiseGapMs: undefined,
     flood: undefined,
   },
 )
@@ -311,6 +313,8 @@ export function readScenario(value: unknown): Scenario {
     throw new DataError('workload.safe', 'needs the engine ring')
   if (scenario.workload.shortcuts !== undefined && scenario.engine !== 'ring')
     throw new DataError('workload.shortcuts', 'needs the engine ring')
+  if (scenario.workload.promiseGapMs !== undefined && scenario.engine !== 'node')
+    throw new DataError('workload.promiseGapMs', 'needs the engine node')
   if (scenario.wire !== undefined && isTapped(scenario))
     throw new DataError('wire', 'a legacy wire generation has no fast path, and no faults or triggers by packet')
   const { replicas } = scenario.workload

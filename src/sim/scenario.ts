@@ -56,6 +56,8 @@ export interface WorkloadPlan {
   readonly replicas?: ReplicaPlan
   /** Adds a slow consumer on each node. */
   readonly slow?: SlowPlan
+  /** Adds two clients on each node, which check the promises of a process group. Their mean interval between sends. */
+  readonly promiseGapMs?: number
   readonly flood?: FloodPlan
 }
 

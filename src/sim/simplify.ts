@@ -261,7 +261,7 @@ function* lessWork(scenario: Scenario): Steps {
     ...current,
     workload: { ...current.workload, ...part },
   })
-  const without = (part: 'replicas' | 'slow' | 'safe') => (current: Scenario) => {
+  const without = (part: 'replicas' | 'slow' | 'safe' | 'promiseGapMs') => (current: Scenario) => {
     const { [part]: gone, ...workload } = current.workload
     return gone === undefined ? undefined : { ...current, workload }
   }
@@ -269,6 +269,7 @@ function* lessWork(scenario: Scenario): Steps {
     without('replicas'),
     without('slow'),
     without('safe'),
+    without('promiseGapMs'),
     current => {
       const { replicas } = current.workload
       return replicas === undefined ? undefined : change({ replicas: { ...replicas, churn: 0 } })(current)

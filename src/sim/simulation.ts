@@ -4,6 +4,7 @@
 
 import type { LogLevel, Subsystem } from '../base/log-types.js'
 import type { WireGeneration } from '../base/wire/generation.js'
+import { ExitedNodes } from '../engine/node/exited-nodes.js'
 import { PROBE_MS } from '../engine/totem/failure-detection/failure-detector.js'
 import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../engine/totem/types.js'
 import { hashBytes } from '../runtime/recorder/payload-hash.js'
@@ -11,8 +12,9 @@ import { Checker } from './checker/checker.js'
 import { FallbackBound } from './checker/fallback.js'
 import { GroupChecker } from './checker/groups.js'
 import { checkAtRest, checkFrames, checkHalfMessages } from './checker/memory.js'
-import type { Process, Violation } from './checker/model.js'
+import type { Process, RingRecord, Violation } from './checker/model.js'
 import { NoticeBound } from './checker/notice.js'
+import { PromiseChecker } from './checker/promises.js'
 import { ReplicaChecker } from './checker/replicas.js'
 import { quietOf } from './checker/rest.js'
 import { SafeChecker } from './checker/safe.js'
@@ -121,6 +123,7 @@ export class Simulation implements FaultTarget, HostEvents {
   readonly #occurrences = new Counts()
   readonly #fallback: FallbackBound
   readonly #fastPath: FastPathWatch | undefined
+  readonly #promises: PromiseChecker | undefined
   readonly #notice: NoticeBound
   readonly #slowRemovals: SlowRemovalChecker
   #waiting: ScheduledFault[] = []
@@ -169,6 +172,7 @@ export class Simulation implements FaultTarget, HostEvents {
     )
     const { model } = this.checker
     this.safe = new SafeChecker(model, this.tokens, view => this.#fastPath?.checker.acknowledgedOn(view) ?? 0)
+    if (scenario.workload.promiseGapMs !== undefined) this.#promises = new PromiseChecker(model, this.counts)
     this.#fallback = new FallbackBound(scenario, model, this.queue, () => this.#isWhole())
     if (isTapped(scenario)) {
       const { network, counts, safe } = this
@@ -201,6 +205,7 @@ export class Simulation implements FaultTarget, HostEvents {
       prng: new Prng(scenario.seed, 'workload'),
       groups: this.groups,
       replicas: this.replicas,
+      promises: this.#promises,
       hash: this.hash,
       counts: this.counts,
       ...(this.#fastPath && { fallback: this.#fallback }),
@@ -488,11 +493,10 @@ export class Simulation implements FaultTarget, HostEvents {
     })
   }
 
-  /** L6: a death notice never removes a process that is running and was in the ring. */
-  #checkExited(host: SimHost, nodeIds: readonly number[]): void {
-    const ring = this.#process(host).view?.ring
+  /** L6: a process that is running, and was in `ring`, is neither removed by a death notice nor listed as exited. */
+  #checkExited(host: SimHost, nodeIds: readonly number[], ring: RingRecord | null | undefined): void {
     for (const other of this.hosts) {
-      if (ring === undefined || other.state === 'down' || !nodeIds.includes(other.nodeId)) continue
+      if (!ring || other.state === 'down' || !nodeIds.includes(other.nodeId)) continue
       if (this.#process(other).views.has(ring)) this.#fail('L6', host.nodeId, `node ${other.nodeId} has not exited`)
     }
   }
@@ -578,7 +582,9 @@ export class Simulation implements FaultTarget, HostEvents {
   }
 
   observer(host: SimHost): TotemObserver {
-    const observer = this.#observerOf(host)
+    const own = this.#observerOf(host)
+    const promises = this.#promises?.observerOf(() => this.#process(host))
+    const observer = promises === undefined ? own : bothObservers(own, promises)
     return this.#fastPath === undefined ? observer : bothObservers(observer, this.#fastPath.observerOf(host))
   }
 
@@ -586,6 +592,7 @@ export class Simulation implements FaultTarget, HostEvents {
     const incarnation = host.incarnation
     // Events from a dead incarnation must not be attributed to its successor.
     const process = () => (host.incarnation === incarnation ? host.process : -1)
+    const exited = new ExitedNodes()
     return {
       numbered: (ring, seq, buf, off, len) => {
         this.#watch?.numbered?.(ring, seq, buf, off, len)
@@ -629,8 +636,13 @@ export class Simulation implements FaultTarget, HostEvents {
         this.#watch?.event?.(event)
         this.#emit(host.now, host.nodeId, { kind: 'totem', event })
         if (event.kind === 'deathNoticeAccepted' && event.isDeferred) this.#notice.disturbances++
+        exited.take(event)
+        if (event.kind === 'membershipFormed') {
+          const nodeIds = event.left.filter(nodeId => exited.nodeIds.includes(nodeId))
+          this.#checkExited(host, nodeIds, this.#process(host).view?.into?.from)
+        }
         if (event.kind !== 'failedByEvidence' || event.by !== host.nodeId) return
-        if (event.evidence === 'exited') this.#checkExited(host, event.nodeIds)
+        if (event.evidence === 'exited') this.#checkExited(host, event.nodeIds, this.#process(host).view?.ring)
         if (event.evidence !== 'slow') return
         const violation = this.#slowRemovals.check(this.now, this.#process(host), event.nodeIds)
         if (violation !== undefined) this.#fail('L7', host.nodeId, violation)

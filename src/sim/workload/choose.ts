@@ -1,5 +1,6 @@
 // Selects a scenario's workloads: raw packets for the single-ring engine, or group clients for full nodes, plus
-// replicas and slow clients if the plan has them. Each workload has its own random stream.
+// replicas, slow clients and the clients that check promises, if the plan has them. Each workload has its own random
+// stream.
 
 import type { SimHost } from '../host.js'
 import { Prng } from '../prng.js'
@@ -7,6 +8,7 @@ import type { ReplicaPlan, Scenario } from '../scenario.js'
 import { AgreedReplicas } from './agreed-replicas.js'
 import { CommittedReplicas } from './committed-replicas.js'
 import { ProgramWorkload } from './programs.js'
+import { PromiseWorkload } from './promises.js'
 import { RawWorkload } from './raw.js'
 import { ReplicaWorkload } from './replicas.js'
 import { SlowWorkload } from './slow.js'
@@ -14,11 +16,12 @@ import type { Workload, WorkloadContext } from './types.js'
 
 export function chooseWorkload(scenario: Scenario, context: WorkloadContext): Workload {
   if (scenario.engine === 'ring') return new RawWorkload(context)
-  const { replicas, slow } = scenario.workload
+  const { replicas, slow, promiseGapMs } = scenario.workload
   const withStream = (stream: string) => ({ ...context, prng: new Prng(scenario.seed, stream) })
   const workloads: Workload[] = [new ProgramWorkload(context)]
   if (replicas !== undefined) workloads.push(replicaWorkload(withStream('workload of replicas'), replicas))
   if (slow !== undefined) workloads.push(new SlowWorkload(withStream('workload of slow programs'), slow))
+  if (promiseGapMs !== undefined) workloads.push(new PromiseWorkload(withStream('workload of promises'), promiseGapMs))
   return workloads.length === 1 ? workloads[0]! : new SeveralWorkloads(workloads)
 }
 

@@ -3,6 +3,7 @@
 import type { FallbackBound } from '../checker/fallback.js'
 import type { GroupChecker } from '../checker/groups.js'
 import type { Process } from '../checker/model.js'
+import type { PromiseChecker } from '../checker/promises.js'
 import type { ReplicaChecker } from '../checker/replicas.js'
 import type { Counts } from '../counts.js'
 import type { EventSchedule } from '../event-schedule.js'
@@ -20,6 +21,8 @@ export interface WorkloadContext {
   readonly prng: Prng
   readonly groups: GroupChecker
   readonly replicas: ReplicaChecker
+  /** Present if the plan has `promiseGapMs`. */
+  readonly promises?: PromiseChecker | undefined
   readonly hash: TraceHash
   readonly counts?: Counts
   /** Present in runs with the fast path. */

@@ -21,7 +21,7 @@ const SEEDS_CAUGHT = 2
 
 /** The properties that the simulator checks. */
 const PROPERTIES =
-  'B1 B2 B3 B4 B5 B6 C1 C2 C3 C4 C5 C6 C7 D1 D2 D3 D4 D5 D6 D7 D8 D9 D10 L1 L2 L3 L4 L5 R4 S1 S2 S3 S4 S5 S7 T1 T2 T3 T4 T5 T6 T7'.split(
+  'B1 B2 B3 B4 B5 B6 C1 C2 C3 C4 C5 C6 C7 D1 D2 D3 D4 D5 D6 D7 D8 D9 D10 L1 L2 L3 L4 L5 L6 R4 S1 S2 S3 S4 S5 S7 S8 S9 S10 S11 T1 T2 T3 T4 T5 T6 T7'.split(
     ' ',
   )
 
@@ -67,6 +67,8 @@ const SCENARIO_TITLES: Readonly<Record<Mutation['on'], string>> = {
   groups: 'changing CPG members, partitions and crashes',
   committed: 'replicas that commit through safe delivery during partitions',
   confirmed: 'replicas that commit through explicit acknowledgements during partitions',
+  promised: 'safe sends, barriers and receipts on the fast path, with lost packets and ring changes',
+  promisedSlowly: 'safe sends, barriers and receipts without the fast path',
   restless: 'partitions during service synchronisation',
   leftBehind: 'one node isolated while the others repeatedly split and merge',
   parted: 'idle nodes that are repeatedly partitioned and merged',

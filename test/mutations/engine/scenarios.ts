@@ -134,6 +134,37 @@ function confirmed(seed: number): Scenario {
   return { ...rest, workload: { ...workload, replicas: { ...workload.replicas!, agreed: 3 } } }
 }
 
+/** Whole nodes whose clients check the promises of a group on the fast path, with lost packets and ring changes. */
+function promised(seed: number): Scenario {
+  const changes = schedule(seed, 12, prng =>
+    prng.pick<Fault>([
+      partition(prng, 3),
+      { kind: 'interface', host: prng.int(3) },
+      { kind: 'poweroff', host: prng.int(3), forMs: prng.between(20, 300) },
+    ]),
+  )
+  const hosts = [0, 1, 2]
+  const forMs = endOf(changes)
+  const losses = (['frame', 'flaggedFrame', 'safeNotice'] as const).map((packet): ScheduledFault => {
+    const share = packet === 'safeNotice' ? 0.7 : 0.05
+    const fault = { packet, senders: hosts, receivers: hosts, share, delayMs: 0, forMs }
+    return { atMs: 0, fault: { kind: 'packets', fate: 'lost', ...fault } }
+  })
+  return scenario(seed, 3, {
+    engine: 'node',
+    totem: { ...TIMERS, usesFastPath: true, parksToken: true, repeatsEarly: true },
+    faults: [...losses, ...changes],
+    faultEndMs: forMs,
+    workload: { ...SILENCE, promiseGapMs: 15, calmFromMs: forMs },
+  })
+}
+
+/** Like `promised`, without the fast path, and with few frames per visit, so that long messages span ring changes. */
+function promisedSlowly(seed: number): Scenario {
+  const { totem, ...rest } = promised(seed)
+  return { ...rest, totem: { ...totem, usesFastPath: false, maxMessages: 2, windowOffer: 0 } }
+}
+
 /** Whole nodes whose rings break again while services are synchronised; programs come and go all the time. */
 function restless(seed: number): Scenario {
   const prng = new Prng(seed, 'mutation')
@@ -248,6 +279,8 @@ export const SCENARIOS = {
   groups,
   committed,
   confirmed,
+  promised,
+  promisedSlowly,
   restless,
   leftBehind,
   parted,

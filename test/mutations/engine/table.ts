@@ -6,6 +6,7 @@ import { GROUPS } from './groups.js'
 import { KNET } from './knet.js'
 import type { Mutation } from './mutation.js'
 import { PACKETS } from './packets.js'
+import { PROMISES } from './promises.js'
 import { SAFE } from './safe.js'
 import { TOKEN } from './token.js'
 
@@ -14,6 +15,7 @@ export const TABLE: readonly Mutation[] = [
   ...SAFE,
   ...CONFIGURATIONS,
   ...GROUPS,
+  ...PROMISES,
   ...COMMITTED,
   ...KNET,
   ...TOKEN,
