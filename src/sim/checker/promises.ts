@@ -39,7 +39,7 @@ export interface SentMessage {
   readonly calledIn: RingRecord
   /** Set when its sender delivers it. */
   place?: Place
-  /** True once any member has been told that it is safe. */
+  /** True once any member has delivered it as safe. */
   isSafe?: boolean
   /** For a barrier: whether all members were in the ring at the call, and the last message that was safe on any. */
   readonly barrier?: { readonly wasRingWhole: boolean; readonly lastSafe: Place | undefined }
