@@ -597,6 +597,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/library/coordination/replica/evictor', {
     'waits for an up-to-date member list': [['an eviction trusts old members', skip('evict-by-recent-members')]],
+    'counts the lease from about the end': [
+      ['a lost heartbeat shortens the wait', set('lease-counts-from-end-of-ring', '$1')],
+    ],
     'evicts no holder in a minority partition': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
     'lease when a snapshot is installed': [['a lease counts from before it', skip('lease-counts-from-restore')]],
     'is cancelled when the log shows that a process': [

@@ -173,23 +173,27 @@ export class Evictor implements MachineObserver {
     // rule: removed-owner-gets-a-lease
     const keptMs = length.coversRemovals && ownLeaseMs === undefined ? Math.ceil(keptUntil - now) : 0
     if (stake === 'kept') return keptMs
-    let since = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
-    // rule: silent-holder-counts-from-removal
-    if (departure !== undefined && ownLeaseMs === undefined && (await this.#wasSilent(departure.at - since, leaseMs)))
-      since = departure.at
+    const heardAt = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
+    const isRemoved = departure !== undefined && ownLeaseMs === undefined
+    const since = isRemoved ? await this.#leaseStart(heardAt, departure.at, leaseMs) : heardAt
     // rule: wait-out-the-lease
     return Math.max(keptMs, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - now))
   }
 
-  /**
-   * True if a holder that was last heard so long before its removal may have been blocked. It then relies on its node
-   * instead of its lease, and that node needs time to notice a partition. For example, the application on 1 is blocked
-   * for a minute, and resumes just after 1 was partitioned. Its lease is long over, but it keeps its lock until its
-   * heartbeat fails.
-   */
-  async #wasSilent(silentMs: number, leaseMs: number): Promise<boolean> {
-    // Unless the removal was early, every holder has been silent for the membership change.
-    return silentMs > leaseMs - LEASE_REST_MS || (silentMs > SLACK_MS && (await readRemovesEarly(this.#cluster)))
+  /** From when the lease of a holder counts, if it was last heard at `heardAt`, and then removed with its node. */
+  async #leaseStart(heardAt: number, removedAt: number, leaseMs: number): Promise<number> {
+    const silentMs = removedAt - heardAt
+    // Unless the removal was early, every holder has been silent for the membership change. One that was silent for
+    // longer may be blocked, and then relies on its node instead of its lease. For example, the application on 1 is
+    // blocked for a minute, and resumes just after 1 is partitioned. It keeps its lock until 1 has noticed that.
+    const mayBeBlocked =
+      silentMs > leaseMs - LEASE_REST_MS || (silentMs > SLACK_MS && (await readRemovesEarly(this.#cluster)))
+    // rule: silent-holder-counts-from-removal
+    if (mayBeBlocked) return removedAt
+    // Behind a C daemon, a heartbeat proves only that the ring has worked, so this node may lack the last one.
+    const ringEndedAt = removedAt - (leaseMs - SLACK_MS)
+    // rule: lease-counts-from-end-of-ring
+    return Math.max(heardAt, ringEndedAt - LEASE_MARGIN_MS / 2)
   }
 
   /** True if the node's daemon is known to have exited. C daemons and older releases do not report this. */

@@ -4,10 +4,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { LEASE_MARGIN_MS, SLACK_MS } from '../../../../../src/library/coordination/common/lease.js'
 import { Evictor } from '../../../../../src/library/coordination/replica/evictor.js'
 import { ClusterContext } from '../../../../../src/library/core/context.js'
 import type { GroupEvent, Member, MemberChange } from '../../../../../src/library/core/events.js'
 import type { ClusterHandle } from '../../../../../src/library/core/handle.js'
+import { DEFAULT_RING_CHANGE_MS } from '../../../../../src/library/core/ring-change-time.js'
 import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
 import { ReplicaPresence } from '../../../../../src/library/replication/presence.js'
 import { HOLDER, OBSERVER, OwnersState } from '../../../../support/coordination/owners-state.js'
@@ -96,6 +98,23 @@ describe('the eviction of departed lock holders', () => {
     state.machine.restore(donor.machine.snapshot())
     assert.equal(await settle(), 0)
     clock.ms = 120_000
+    deliver(ring(1, 3))
+    assert.equal(await settle(), 1)
+  })
+
+  it('counts the lease from about the end of the ring, because the last heartbeat may have been lost', async () => {
+    const { state, clock, deliver, settle } = await start()
+    const leaseMs = DEFAULT_RING_CHANGE_MS + SLACK_MS
+    const ringEndedAt = 1400
+    deliver(JOINED)
+    clock.ms = ringEndedAt + DEFAULT_RING_CHANGE_MS
+    deliver(left('nodedown'), ring(1, 3))
+    state.change({ left: [HOLDER] })
+    await settle()
+    clock.ms = ringEndedAt + leaseMs
+    deliver(ring(1, 3))
+    assert.equal(await settle(), 0)
+    clock.ms += LEASE_MARGIN_MS
     deliver(ring(1, 3))
     assert.equal(await settle(), 1)
   })
