@@ -123,14 +123,16 @@ export class SnmpTraps implements WayOut {
   readonly #manager: Manager
   readonly #community: string
   readonly #log: NotifydLog
+  readonly #lookUp: typeof addressesOfName
   readonly #closed = new AbortController()
   #session: Promise<Session> | undefined
   #last = Promise.resolve()
 
-  constructor(manager: Manager, community: string, log: NotifydLog) {
+  constructor(manager: Manager, community: string, log: NotifydLog, lookUp: typeof addressesOfName = addressesOfName) {
     this.#manager = manager
     this.#community = community
     this.#log = log
+    this.#lookUp = lookUp
   }
 
   send(event: ClusterEvent): void {
@@ -173,7 +175,7 @@ export class SnmpTraps implements WayOut {
     const { host, port } = this.#manager
     const { found, failure } = isIP(host)
       ? { found: [host] }
-      : await addressesOfName(host, { signal: this.#closed.signal })
+      : await this.#lookUp(host, { signal: this.#closed.signal })
     const address = found.find(isIPv4) ?? found[0]
     if (address === undefined) throw new Error(failure ?? 'the name does not resolve')
     const snmp = createRequire(import.meta.url)('net-snmp') as NetSnmp

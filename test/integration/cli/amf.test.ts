@@ -15,6 +15,7 @@ import { amfModel, amfText } from '../../support/availability/amf-models.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
+import { itInOwnNetwork } from '../../support/processes/own-network.js'
 import { unless } from '../../support/requirements.js'
 
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
@@ -149,24 +150,28 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(stderr, /the result of lock is unknown: the cluster has not replied within 31 s/)
   })
 
-  it('rejects a mistyped IP address in an amf.conf that uses the full SA Forum syntax', async t => {
-    await using availability = await cluster.availability({ node: 'n1', model: MODEL })
-    await availability.settled('a')
-    const folder = mkdtempSync(join(tmpdir(), 'corosync-load-'))
-    t.after(() => rmSync(folder, { recursive: true }))
-    const file = join(folder, 'amf.conf')
-    writeFileSync(
-      file,
-      amfText({
-        group: 'saAmfSGRedundancyModel=2n',
-        units: ['n1', 'n2'],
-        work: ['w'],
-        category: 'local',
-        component: 'address = 203.0.113.9/24',
-      }),
-    )
-    assert.match((await run('load', '--dry-run', file)).stderr, /no interface of this host.*nothing has changed/s)
-  })
+  itInOwnNetwork(
+    import.meta.url,
+    'rejects a mistyped IP address in an amf.conf that uses the full SA Forum syntax',
+    async t => {
+      await using availability = await cluster.availability({ node: 'n1', model: MODEL })
+      await availability.settled('a')
+      const folder = mkdtempSync(join(tmpdir(), 'corosync-load-'))
+      t.after(() => rmSync(folder, { recursive: true }))
+      const file = join(folder, 'amf.conf')
+      writeFileSync(
+        file,
+        amfText({
+          group: 'saAmfSGRedundancyModel=2n',
+          units: ['n1', 'n2'],
+          work: ['w'],
+          category: 'local',
+          component: 'address = 203.0.113.9/24',
+        }),
+      )
+      assert.match((await run('load', '--dry-run', file)).stderr, /no interface of this host.*nothing has changed/s)
+    },
+  )
 
   it('names a missing node before it waits for the end of maintenance mode', async () => {
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })

@@ -22,6 +22,7 @@ import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.j
 import { Child } from '../../../support/processes/child.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { itInOwnNetwork } from '../../../support/processes/own-network.js'
 import { unless } from '../../../support/requirements.js'
 
 const LIBRARY_PROCESS = fileURLToPath(new URL('../../../support/library/library-process.js', import.meta.url))
@@ -399,9 +400,8 @@ describe('a process with an embedded node', () => {
 
 describe('the resources of an embedded node', () => {
   const descriptors = () => readdirSync('/proc/self/fd').length
-  const skip = unless('linux')
 
-  it('are released if it fails to start, and the error names the cause', { skip }, async () => {
+  itInOwnNetwork(import.meta.url, 'are released if it fails to start, and the error names the cause', async () => {
     const port = await freePort()
     const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
     const failing = (['native', 'dgram'] as const).flatMap((engine): StartOptions[] => [

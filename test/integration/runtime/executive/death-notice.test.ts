@@ -14,6 +14,7 @@ import { Child } from '../../../support/processes/child.js'
 import { until, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { isAlive } from '../../../support/processes/is-alive.js'
+import { itInOwnNetwork } from '../../../support/processes/own-network.js'
 
 const SENDER = fileURLToPath(new URL('../../../../../bin/death-notice.cjs', import.meta.url))
 const moduleUrl = (path: string) => JSON.stringify(new URL(`../../../../src/${path}.js`, import.meta.url).href)
@@ -41,11 +42,7 @@ async function listen(t: TestContext) {
   socket.on('message', bytes => received.push(bytes.toString('hex')))
   await once(socket.bind(0, '127.0.0.1'), 'listening')
   const { port } = socket.address()
-  // The first link has no such address on this host, like one that is down.
-  const routes = [
-    { from: '2001:db8::1', port, to: ['::1'] },
-    { from: '127.0.0.1', port, to: ['127.0.0.1'] },
-  ]
+  const routes = [{ from: '127.0.0.1', port, to: ['127.0.0.1'] }]
   /** Everything that was sent before this call has arrived when it resolves. */
   const drained = async () => {
     socket.send(Buffer.from('ff', 'hex'), port, '127.0.0.1')
@@ -112,6 +109,17 @@ describe("the companion process that notifies peers of a node's crash", { concur
     assert.deepEqual(await drained(), ['abcd', 'abcd', 'abcd'])
   })
 
+  itInOwnNetwork(import.meta.url, 'uses the second link if the host has lost the address of the first', async t => {
+    const { notice, drained } = await listen(t)
+    const lost = { ...notice.routes[0]!, from: '2001:db8::1', to: ['::1'] }
+    const node = keeperProcess(t, { ...notice, routes: [lost, ...notice.routes] })
+    await node.until(/kept/)
+    const companion = await companionOf(node)
+    node.kill('SIGKILL')
+    await gone(companion)
+    assert.deepEqual(await drained(), ['abcd', 'abcd', 'abcd'])
+  })
+
   it("sends nothing when its pipe closes while the node's process is still alive", async t => {
     const { notice, drained } = await listen(t)
     const worker = `import(${moduleUrl('runtime/executive/death-notice-keeper')}).then(({ DeathNoticeKeeper }) =>
@@ -143,7 +151,7 @@ describe("the crash notification that the daemon stores for systemd's ExecStopPo
     t.after(() => rmSync(directory, { recursive: true }))
     const file = join(directory, 'notice')
     const { notice, drained } = await listen(t)
-    const node = keeperProcess(t, { ...notice, routes: notice.routes.slice(1) }, '', file)
+    const node = keeperProcess(t, notice, '', file)
     const stopPost = async () => [(await new Child(process.execPath, [SENDER, file]).ended).code, await drained()]
     await node.until(/kept/)
     assert.equal(statSync(file).mode & 0o777, 0o600)

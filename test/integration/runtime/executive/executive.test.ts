@@ -10,6 +10,7 @@ import type { LogRecord } from '../../../../src/runtime/log/record.js'
 import { levelRank } from '../../../../src/runtime/log/settings.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
+import { itInOwnNetwork } from '../../../support/processes/own-network.js'
 import { unicastTransport } from '../../../support/runtime/fake-node.js'
 
 interface Running {
@@ -80,7 +81,7 @@ describe('the executive thread that runs the ring', () => {
     assert.equal((await ended).kind, 'left')
   })
 
-  it('reports a fatal error with an exit status if its address is unusable', async () => {
+  itInOwnNetwork(import.meta.url, 'reports a fatal error with an exit status if its address is unusable', async () => {
     const { ended } = await run({ transport: unicastTransport(1, ['192.0.2.1'], await freePort()) })
     const end = await ended
     assert.ok(end.kind === 'fatal')

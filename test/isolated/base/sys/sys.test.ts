@@ -41,14 +41,15 @@ describe('a native UDP socket', { skip: unless('binding') }, () => {
 describe('a failed system call', { skip: unless('binding') }, () => {
   it('throws an error with the errno name, the errno number and the name of the call', () => {
     const socket = new UdpSocket(4)
+    socket.bind(loopback, 0)
     assert.throws(
-      () => socket.bind(Uint8Array.of(192, 0, 2, 200), 0),
+      () => socket.bind(loopback, 0),
       (error: unknown) =>
         error instanceof SysError &&
-        error.code === 'EADDRNOTAVAIL' &&
-        error.errno === 99 &&
+        error.code === 'EINVAL' &&
+        error.errno === 22 &&
         error.syscall === 'bind' &&
-        error.message === 'bind: Cannot assign requested address (99)',
+        error.message === 'bind: Invalid argument (22)',
     )
     socket.close()
   })

@@ -1,6 +1,7 @@
 // The node:dgram driver with real sockets on 127.0.0.x and ::1, alone and against the real loop.
 
 import assert from 'node:assert/strict'
+import { Socket } from 'node:dgram'
 import { afterEach, describe, it, mock } from 'node:test'
 import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
@@ -153,13 +154,14 @@ describe('the portable (node:dgram) network driver', () => {
     await eventually(() => received === 2)
   })
 
-  it('counts failed sends without reporting an interface change', async () => {
+  it('counts failed sends without reporting an interface change', async t => {
     const node = new FakeNode()
-    const members = [...addresses, '240.0.0.1']
-    const driver = await driverOf(node, { transport: unicastTransport(1, members, await freePort()) })
+    const driver = await driverOf(node, { transport: unicastTransport(1, addresses, await freePort()) })
+    const error = Object.assign(new Error('send EINVAL'), { code: 'EINVAL', errno: -22 })
+    t.mock.method(Socket.prototype, 'send', (...args: unknown[]) => process.nextTick(args.at(-1) as () => void, error))
     // A failure is counted at the next send.
     await eventually(() => {
-      driver.unicast(3, new Uint8Array(20), 0, 20)
+      driver.unicast(2, new Uint8Array(20), 0, 20)
       return driver.stats.sendFailures > 0
     })
     assert.equal(node.interfaceChanges, 0)

@@ -87,10 +87,11 @@ describe('the SNMP traps of corosync-notifyd', () => {
   const received: Buffer[] = []
   const complaints: string[] = []
   const log = new NotifydLog(line => complaints.push(line))
+  const lookUp = async (name: string) => ({ found: name === 'manager.test' ? ['127.0.0.1'] : [] })
 
   async function traps(community: string, host: string, events: readonly ClusterEvent[], awaited = 0): Promise<void> {
     received.length = 0
-    const way = new SnmpTraps({ host, port: manager.address().port }, community, log)
+    const way = new SnmpTraps({ host, port: manager.address().port }, community, log, lookUp)
     for (const event of events) way.send(event)
     // The close gives up a slow lookup.
     await arrived(awaited)
@@ -118,7 +119,7 @@ describe('the SNMP traps of corosync-notifyd', () => {
   })
 
   it('have an empty community by default, and are not sent for client connection events', async () => {
-    await traps('', 'localhost', [program, quorum('quorate')], 1)
+    await traps('', 'manager.test', [program, quorum('quorate')], 1)
     assert.equal(comparable(received[0]!)[0], '0201010400a7')
   })
 

@@ -7,7 +7,7 @@ import { Errno } from '../../../../src/base/sys/errno.js'
 import { openEventFd, signalEventFd } from '../../../../src/base/sys/eventfd.js'
 import { Epoll } from '../../../../src/base/sys/layout.js'
 import { sysError } from '../../../../src/base/sys/native.js'
-import { InterfaceMonitor } from '../../../../src/base/sys/netlink.js'
+import { InterfaceMonitor, InterfaceMonitor } from '../../../../src/base/sys/netlink.js'
 import { closeFd } from '../../../../src/base/sys/thread-fd.js'
 import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import { ConfigMap } from '../../../../src/engine/config/map.js'
@@ -457,14 +457,15 @@ describe('binding the UDP transport to its address', { skip: unless('binding') }
     assert.equal(node.startedWith, 0)
   })
 
-  it('fails if no interface has the address', () => {
+  it('fails if no interface has the address', t => {
+    t.mock.method(InterfaceMonitor.prototype, 'list', () => [])
     let now = 0
-    const loop = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['192.0.2.77'], 5405), clock: () => now })
+    const loop = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['127.0.0.1'], 5405), clock: () => now })
     assert.throws(
       () => {
         for (; now < 10_000; now += 50) loop.turn(0)
       },
-      { code: 'TRANSPORT', message: 'no active network interface has the address 192.0.2.77' },
+      { code: 'TRANSPORT', message: 'no active network interface has the address 127.0.0.1' },
     )
   })
 })

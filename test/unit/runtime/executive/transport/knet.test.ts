@@ -10,6 +10,7 @@ import type { KnetTransport } from '../../../../../src/runtime/executive/transpo
 import type { KnetTransportConfig, TransportMember } from '../../../../../src/runtime/net/transport.js'
 import { WAIT_MS } from '../../../../support/processes/eventually.js'
 import { freePort } from '../../../../support/processes/free-port.js'
+import { itInOwnNetwork } from '../../../../support/processes/own-network.js'
 import { unless } from '../../../../support/requirements.js'
 import { FakeNode, keptLog, MemoryRingId } from '../../../../support/runtime/fake-node.js'
 
@@ -207,19 +208,23 @@ describe('knet with two links', { skip: unless('binding') }, () => {
 })
 
 describe('a knet node', { skip: unless('binding') }, () => {
-  it('starts at once, even if a peer is down and its own address is unavailable', async () => {
-    const port = await freePort()
-    const members = [
-      { nodeId: 1, addresses: ['192.0.2.1'] },
-      { nodeId: 2, addresses: ['192.0.2.2'] },
-    ]
-    const all = new Fixture([knetConfig(1, members, [port])])
-    all.loops[0]!.turn(0)
-    assert.equal(all.nodes[0]!.startedWith, 0)
-    const about = all.logs[0]!.lines.filter(line => line.includes('link'))
-    const configured = `info [TOTEM] Configured link number 0: local addr: 192.0.2.1, port=${port}`
-    assert.deepEqual(about.slice(0, 2), ['info [TOTEM] Configuring link 0', configured])
-  })
+  itInOwnNetwork(
+    import.meta.url,
+    'starts at once, even if a peer is down and its own address is unavailable',
+    async () => {
+      const port = await freePort()
+      const members = [
+        { nodeId: 1, addresses: ['192.0.2.1'] },
+        { nodeId: 2, addresses: ['192.0.2.2'] },
+      ]
+      const all = new Fixture([knetConfig(1, members, [port])])
+      all.loops[0]!.turn(0)
+      assert.equal(all.nodes[0]!.startedWith, 0)
+      const about = all.logs[0]!.lines.filter(line => line.includes('link'))
+      const configured = `info [TOTEM] Configured link number 0: local addr: 192.0.2.1, port=${port}`
+      assert.deepEqual(about.slice(0, 2), ['info [TOTEM] Configuring link 0', configured])
+    },
+  )
 
   it('keeps running if its port is in use, logs the error once, and binds the port when it is free', async () => {
     const port = await freePort()
@@ -239,7 +244,8 @@ describe('a knet node', { skip: unless('binding') }, () => {
 
   it('counts a ping that could not be sent as a ping error, not as a data error', async () => {
     const port = await freePort()
-    const members = ['127.0.0.1', '255.255.255.255'].map((address, i) => ({ nodeId: i + 1, addresses: [address] }))
+    // The socket may not send to the broadcast address of loopback.
+    const members = ['127.0.0.1', '127.255.255.255'].map((address, i) => ({ nodeId: i + 1, addresses: [address] }))
     const all = new Fixture([knetConfig(1, members, [port])])
     const errors = () => {
       const stats = all.transport(0).endpoint.hosts()[1]?.links[0]?.stats

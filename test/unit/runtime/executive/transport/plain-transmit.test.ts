@@ -73,7 +73,8 @@ describe('a segmented UDP send (GSO) that the kernel refuses', { skip: unless('b
 
 describe('a failed UDP send', { skip: unless('binding') }, () => {
   it('is counted, and logged at debug level at most once a second', () => {
-    const { stats, lines, time, burst } = transmitterTo('240.0.0.1')
+    // The socket may not send to the broadcast address of loopback.
+    const { stats, lines, time, burst } = transmitterTo('127.255.255.255')
     burst(1, 100)
     burst(1, 100)
     time.now = 999

@@ -16,6 +16,7 @@ import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replica
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
+import { itInOwnNetwork } from '../../../../../support/processes/own-network.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-probes-'))
 const INSTANCE = 'safSi=s,safApp=s'
@@ -180,11 +181,6 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
 
   for (const [what, pattern, replacement] of [
     ['is /bin/true', /monitor = \/bin\/sh.*/, 'monitor = /bin/true'],
-    [
-      'names the floating address',
-      /(\/monitor)(\n.*)}$/s,
-      '$1 192.0.2.1:80$2component = ip {\naddress = 192.0.2.1/24\n}\n}',
-    ],
     ['has probe = no', /monitor_interval/, 'probe = no\n$&'],
   ] as const) {
     it(`does not look for stray copies of a component whose monitor ${what}`, async t => {
@@ -192,6 +188,16 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
       assert.deepEqual([await probe(), hasCopy(), count('monitors'), count('stops')], [[], false, 0, 0])
     })
   }
+
+  itInOwnNetwork(
+    import.meta.url,
+    'does not look for stray copies of a component whose monitor names the floating address',
+    async t => {
+      const replacement = '$1 192.0.2.1:80$2component = ip {\naddress = 192.0.2.1/24\n}\n}'
+      const { probe, hasCopy, count } = standby(t, { edit: text => text.replace(/(\/monitor)(\n.*)}$/s, replacement) })
+      assert.deepEqual([await probe(), hasCopy(), count('monitors'), count('stops')], [[], false, 0, 0])
+    },
+  )
 
   it('forgets a stray copy of a component once probe = no is configured, even while it is stopping that copy', async t => {
     const stop = 'until [ -e go ]; do sleep 0.05; done; false'
@@ -229,7 +235,7 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     }
   })
 
-  it('discards its last check of a floating address once a new check is due', async t => {
+  itInOwnNetwork(import.meta.url, 'discards its last check of a floating address once a new check is due', async t => {
     const { side, node } = standby(t, {
       edit: text => text.replace(DISK, 'component = ip {\naddress = 192.0.2.1/24\n}'),
     })
