@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { CHECKOUT } from './checkout.js'
 import { missingEtcd } from './etcd.js'
+import { goEnvironment } from './go-environment.js'
 import { end } from './store.js'
 
 export const SYSTEMS = ['ours', 'etcd'] as const
@@ -15,8 +16,6 @@ export type System = (typeof SYSTEMS)[number]
 const OUR_CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.url))
 const ETCD_SOURCE = fileURLToPath(new URL('bench/etcd-client.go', CHECKOUT))
 const ETCD_CLIENT = fileURLToPath(new URL('./etcd-client', import.meta.url))
-/** Where Debian installs Go libraries. */
-const DEBIAN_GOPATH = '/usr/share/gocode'
 
 export interface Access {
   /** Empty for etcd without TLS. */
@@ -52,7 +51,7 @@ type Spawn = (command: string, args: string[]) => ChildProcess
 export function buildEtcdClient(): string | undefined {
   const missing = missingEtcd()
   if (missing !== undefined) return `${missing} is not installed`
-  const env = { GOPATH: DEBIAN_GOPATH, ...process.env, GO111MODULE: 'off' }
+  const env = goEnvironment()
   const { status, stderr } = spawnSync('go', ['build', '-o', ETCD_CLIENT, ETCD_SOURCE], { env, encoding: 'utf8' })
   if (status === 0) return undefined
   return `${stderr ?? ''}the client of etcd needs the packages golang-go and golang-etcd-server-dev`

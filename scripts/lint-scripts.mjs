@@ -10,6 +10,8 @@ import { fileURLToPath } from 'node:url'
 
 /** @typedef {'shell' | 'python' | 'go' | 'javascript'} Language */
 
+/** @type {{ goEnvironment(): NodeJS.ProcessEnv }} */
+const { goEnvironment } = await import(new URL('../dist/bench/go-environment.js', import.meta.url).href)
 const root = fileURLToPath(new URL('..', import.meta.url))
 const exempt = new Set(readFileSync(join(root, 'scripts/lint-exempt.txt'), 'utf8').split('\n'))
 
@@ -39,13 +41,15 @@ function languageOf(file) {
 /**
  * @param {string} program
  * @param {string[]} args
- * @param {string} debianPackage
+ * @param {{ debianPackage?: string, env?: NodeJS.ProcessEnv, isQuiet?: boolean }} options `isQuiet`: any output is a
+ * finding, whatever the exit status
  * @returns {string} its output if it fails, else an empty string
  */
-function findingsOf(program, args, debianPackage = program) {
-  const { error, status, stdout, stderr } = spawnSync(program, args, { cwd: root, encoding: 'utf8' })
+function findingsOf(program, args, { debianPackage = program, env = process.env, isQuiet = false } = {}) {
+  const { error, status, stdout, stderr } = spawnSync(program, args, { cwd: root, encoding: 'utf8', env })
   if (error !== undefined) return `cannot run ${program} (${error.message}); on Debian: apt install ${debianPackage}\n`
-  return status === 0 ? '' : stdout + stderr || `${program} failed without output\n`
+  if (status === 0) return isQuiet ? stdout : ''
+  return stdout + stderr || `${program} failed without output\n`
 }
 
 /**
@@ -83,10 +87,9 @@ function typeErrorsOf(files) {
  * @returns {string} the findings of vet, which also checks the types, or else of gofmt
  */
 function goFindingsOf(files) {
-  process.env.GO111MODULE = 'off'
-  process.env.GOPATH ??= '/usr/share/gocode'
-  const findings = files.map(file => findingsOf('go', ['vet', file], 'golang-go')).join('')
-  return findings || spawnSync('gofmt', ['-d', ...files], { cwd: root, encoding: 'utf8' }).stdout
+  const options = { debianPackage: 'golang-go', env: goEnvironment() }
+  const findings = files.map(file => findingsOf('go', ['vet', file], options)).join('')
+  return findings || findingsOf('gofmt', ['-d', ...files], { ...options, isQuiet: true })
 }
 
 /** @type {(file: string) => boolean} */

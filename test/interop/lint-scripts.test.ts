@@ -19,10 +19,16 @@ const FAULTY = {
   'a.mjs': 'export const twice = value => 2 * value\n',
 }
 
-function lint(t: TestContext, files: Record<string, string>, exempt: string[] = []) {
+function lint(t: TestContext, files: Record<string, string>, exempt: string[] = [], env = process.env) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-lint-test-'))
   t.after(() => rmSync(folder, { recursive: true }))
-  for (const file of ['scripts/lint-scripts.mjs', 'tsconfig.json', '.gitignore'])
+  for (const file of [
+    'scripts/lint-scripts.mjs',
+    'dist/bench/go-environment.js',
+    'package.json',
+    'tsconfig.json',
+    '.gitignore',
+  ])
     cpSync(join(ROOT, file), join(folder, file))
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
   for (const [file, text] of Object.entries({ ...files, 'scripts/lint-exempt.txt': exempt.join('\n') })) {
@@ -30,7 +36,7 @@ function lint(t: TestContext, files: Record<string, string>, exempt: string[] = 
     writeFileSync(join(folder, file), text)
   }
   execFileSync('git', ['init', '--quiet', folder])
-  return spawnSync(process.execPath, [join(folder, 'scripts/lint-scripts.mjs')], { encoding: 'utf8' })
+  return spawnSync(process.execPath, [join(folder, 'scripts/lint-scripts.mjs')], { encoding: 'utf8', env })
 }
 
 describe('the linters for shell, Python, Go and JavaScript files', { skip: interopSkip() }, () => {
@@ -40,6 +46,20 @@ describe('the linters for shell, Python, Go and JavaScript files', { skip: inter
       assert.match(stdout, finding)
     assert.deepEqual(stdout.match(/^\w+(?=: FAILED)/gm), ['shellcheck', 'flake8', 'mypy', 'go', 'tsc'])
     assert.equal(status, 1)
+  })
+
+  it('report a Go file that is only badly formatted', t => {
+    const { stdout } = lint(t, { 'a.go': 'package main\n\nfunc  main() {}\n' })
+    assert.match(stdout, /^\+func main\(\) \{\}$.*^go: FAILED/ms)
+  })
+
+  it('name the package of gofmt if that is missing', t => {
+    const PATH = mkdtempSync(join(tmpdir(), 'corosync-lint-path-'))
+    t.after(() => rmSync(PATH, { recursive: true }))
+    symlinkSync(execFileSync('sh', ['-c', 'command -v git'], { encoding: 'utf8' }).trim(), join(PATH, 'git'))
+    symlinkSync('/bin/true', join(PATH, 'go'))
+    const { stdout } = lint(t, { 'a.go': 'package main\n' }, [], { PATH })
+    assert.match(stdout, /^cannot run gofmt .*apt install golang-go\ngo: FAILED/m)
   })
 
   it('ignore exempt files even when a new file imports them, and require no types in tests', t => {
