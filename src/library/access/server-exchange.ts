@@ -1,6 +1,7 @@
 // Exchanges the addresses of all listeners in a process group, in memory only (spec: calls 5). In: this listener's
 // address, the messages of the others, and the node list. Out: the list for clients.
 
+import { SERVERS_GROUP } from '../../engine/services/cpg/shared-groups.js'
 import { DIRECTORY_SERVERS_MAX, type DirectoryEntry, type ServerDirectory } from '../call-protocol/server-directory.js'
 import type { GroupEvent } from '../core/events.js'
 import type { Group } from '../core/group.js'
@@ -9,7 +10,6 @@ import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { isLoopbackHost } from './advertised-address.js'
 import { HOST_LENGTH_MAX, parseEndpoint } from './options.js'
 
-const GROUP = 'servers of corosync-ts'
 const ADDRESS_BYTES_MAX = HOST_LENGTH_MAX + ':65535'.length
 
 export interface Directories {
@@ -66,7 +66,7 @@ export class ServerExchange {
       this.#group = undefined
     }
     this.#configured = await ConfiguredNodes.of(this.#cluster)
-    const joining = this.#cluster.cpg.join(GROUP, { onEvent: event => this.#handle(event), onEnd })
+    const joining = this.#cluster.cpg.join(SERVERS_GROUP, { onEvent: event => this.#handle(event), onEnd })
     this.#group = await joining.catch(() => undefined)
     this.#isJoining = false
     if (this.#isClosed) this.close()

@@ -13,6 +13,7 @@ import { readText } from '../../base/wire/text.js'
 import { whyClearText } from '../../engine/config/clear-text.js'
 import type { ClusterNode } from '../../engine/node/node.js'
 import { CpgIteration } from '../../engine/services/cpg/iteration.js'
+import { isBuiltInGroup } from '../../engine/services/cpg/shared-groups.js'
 import type { IntervalHistogram } from '../observe/interval-histogram.js'
 import { ringStallMs, TOKEN_AGE_KEY, TOKEN_HOLD_KEY } from '../observe/ring-stall.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
@@ -124,13 +125,13 @@ function failuresOf({ cmap }: ClusterNode, { nodeId, link }: { nodeId: number; l
   return count?.type === 'u32' ? Math.max(0, count.value - 1) : 0
 }
 
-function groupsOf({ cpg }: ClusterNode): { name: string; members: number }[] {
+function groupsOf({ cpg }: ClusterNode): { name: string; members: number; isBuiltIn: boolean }[] {
   const counts = new Map<string, number>()
   for (const { group } of cpg.iterate(CpgIteration.ALL)) {
     const name = readText(group, 0, group.length)
     counts.set(name, (counts.get(name) ?? 0) + 1)
   }
-  return [...counts].map(([name, members]) => ({ name, members }))
+  return [...counts].map(([name, members]) => ({ name, members, isBuiltIn: isBuiltInGroup(name) }))
 }
 
 function sharedCounts({ map }: ClusterNode, timeMs: number): SharedCounts | undefined {

@@ -77,7 +77,7 @@ export interface NodeSnapshot {
     readonly total: number
     readonly needed: number
   }
-  readonly groups: readonly { readonly name: string; readonly members: number }[]
+  readonly groups: readonly { readonly name: string; readonly members: number; readonly isBuiltIn: boolean }[]
   readonly programs: number
   /** Counts from the coordination services; undefined if no coordination server runs on this host. */
   readonly shared?: SharedCounts | undefined

@@ -45,7 +45,7 @@ export const SNAPSHOT: NodeSnapshot = {
   transport: { receivedBytes: 1000, sentBytes: 2000, sendFailures: 0 },
   links: [link(2, 0, true), link(2, 1, true), link(3, 0, false), link(3, 1, false)],
   quorum: { hasProvider: true, quorate: true, expected: 3, highestExpected: 3, total: 2, needed: 2 },
-  groups: [{ name: 'or"ders', members: 4 }],
+  groups: [{ name: 'or"ders', members: 4, isBuiltIn: false }],
   programs: 5,
   heapBytes: 12_000_000,
   fastPath: { isOn: true, loans: 31, acknowledgedSends: 30, rounds: 12, directMessages: 29, timeouts: 1 },

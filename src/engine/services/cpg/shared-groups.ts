@@ -6,7 +6,7 @@ export const CHANNEL_GROUP_PREFIX = `${SHARED_GROUP_PREFIX}channel `
 
 /** The group that a replica joins if its service waits for the lease of a removed node. */
 export function leaseGroupOf(service: string): string {
-  return `replicas of ${SHARED_GROUP_PREFIX}${service} with leases`
+  return `${ROSTER_GROUP_PREFIX}${service} with leases`
 }
 
 /** The group in which the nodes choose the primary component. */
@@ -14,3 +14,24 @@ export const PRIMARY_GROUP = `${SHARED_GROUP_PREFIX}primary component`
 
 /** The group that carries all EVS messages. */
 export const EVS_GROUP = `${SHARED_GROUP_PREFIX}evs`
+
+/** The group in which listeners exchange their addresses. */
+export const SERVERS_GROUP = 'servers of corosync-ts'
+
+/** The name prefix of the groups that only list the replicas of a service. */
+export const ROSTER_GROUP_PREFIX = `replicas of ${SHARED_GROUP_PREFIX}`
+
+/** The name prefix of the groups that announce the longest lease of a listener's sessions. */
+export const SESSIONS_GROUP_PREFIX = `sessions of ${SHARED_GROUP_PREFIX}with leases up to `
+
+const BUILT_IN_PREFIXES: readonly string[] = [
+  SHARED_GROUP_PREFIX,
+  ROSTER_GROUP_PREFIX,
+  SESSIONS_GROUP_PREFIX,
+  SERVERS_GROUP,
+]
+
+/** False for the groups of applications, which include channels. */
+export function isBuiltInGroup(name: string): boolean {
+  return !name.startsWith(CHANNEL_GROUP_PREFIX) && BUILT_IN_PREFIXES.some(prefix => name.startsWith(prefix))
+}

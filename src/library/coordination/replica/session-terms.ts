@@ -3,11 +3,11 @@
 
 import { constants, readFile, rm, writeFile } from 'node:fs/promises'
 import { CsError } from '../../../base/cs-errors.js'
+import { SESSIONS_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import type { SessionTerms } from '../../call-protocol/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 
-const GROUP_PREFIX = 'sessions of corosync-ts with leases up to '
 /** The number in the file never gets shorter, so it needs no truncation. */
 const REWRITE = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW
 
@@ -26,7 +26,7 @@ export async function announceSessions(
   { maxLeaseMs, socket, hasNetwork }: SessionListener,
 ): Promise<SessionTerms> {
   const announce = async (ms: number): Promise<void> => {
-    await cluster.cpg.join(`${GROUP_PREFIX}${ms} ms`, { onEvent: () => {}, onEnd: () => {} })
+    await cluster.cpg.join(`${SESSIONS_GROUP_PREFIX}${ms} ms`, { onEvent: () => {}, onEnd: () => {} })
   }
   if (hasNetwork || socket === undefined) {
     await announce(maxLeaseMs)
@@ -73,7 +73,9 @@ export async function announcedLeaseMs(cluster: ClusterHandle): Promise<number> 
 }
 
 function leaseMsIn(group: string): number {
-  return (group.startsWith(GROUP_PREFIX) && Number.parseInt(group.slice(GROUP_PREFIX.length), 10)) || 0
+  return (
+    (group.startsWith(SESSIONS_GROUP_PREFIX) && Number.parseInt(group.slice(SESSIONS_GROUP_PREFIX.length), 10)) || 0
+  )
 }
 
 /** A new state waits for all voters, but could start without the announcement of another node. */
