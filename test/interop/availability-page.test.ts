@@ -113,7 +113,7 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
     world.run(9000)
     await page.shows(/web\s+active on \w+ \(web-\d\)/)
     await page.shows(
-      /is active for instance web, after an outage of \S+ m?s[\s\S]*has failed: process 4711 was ended by SIGSEGV/,
+      /is active for instance web, after an outage of \S+ m?s from its detection[\s\S]*has failed: process 4711 was ended by SIGSEGV/,
     )
     await page.shows(/Unavailable nodes: osaka\./)
     const listed = await page.evaluate(`[...document.querySelectorAll('#events span')].map(each => each.textContent)`)

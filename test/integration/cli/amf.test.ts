@@ -109,7 +109,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     assert.match(`${checked.code} ${checked.stdout}`, /^1 WARNING: w lacks a standby\n.*corosync-amf unlock u1/s)
     assert.match(
       locked.stdout,
-      /^Instance w has no active unit\nComponent c of u1 has stopped\nComponent c of u2 has started\nUnit u2 is active for instance w, after an outage of \S+ m?s\nUnit u1 does not work: it is locked/,
+      /^Instance w has no active unit\nComponent c of u1 has stopped\nComponent c of u2 has started\nUnit u2 is active for instance w, after an outage of \S+ m?s from its detection\nUnit u1 does not work: it is locked/,
     )
     assert.match((await run('lock', 'u1')).stdout, /^lock u1: already in that state\nUnit u1 does not work/)
     assert.equal(JSON.parse((await run('--json')).stdout).applications[0].instances[0].active[0], 'u2')

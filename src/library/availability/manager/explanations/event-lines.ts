@@ -37,7 +37,8 @@ export function amfEventLines(state: AmfState): readonly AmfEventLine[] {
     if (what === 'interrupted') interrupted.set(name, at)
     if (what === 'active' && interrupted.has(instance!)) {
       const since = interrupted.get(instance!)
-      if (since !== undefined && at !== undefined && at >= since) text += `, after an outage of ${seconds(at - since)}`
+      if (since !== undefined && at !== undefined && at >= since)
+        text += `, after an outage of ${seconds(at - since)} from its detection`
       interrupted.delete(instance!)
     }
     return { event, text: `${text[0]!.toUpperCase()}${text.slice(1)}`, isBad: BAD.includes(what) }
