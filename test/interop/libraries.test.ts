@@ -13,6 +13,8 @@ import { interopSkip } from '../support/testbed/testbed.js'
 interface Script {
   readonly name: string
   readonly nodes: number
+  /** For the title. Default: the library of that name. */
+  readonly subject?: string
   readonly config?: Partial<RingConfig>
 }
 
@@ -24,6 +26,7 @@ const SCRIPTS: readonly Script[] = [
   { name: 'votequorum', nodes: 2 },
   {
     name: 'votequorum-device',
+    subject: 'libvotequorum quorum device',
     nodes: 2,
     config: { quorum: '  device {\n    model: test\n    votes: 1\n    timeout: 4000\n    sync_timeout: 2000\n  }' },
   },
@@ -57,8 +60,8 @@ for (const kinds of RINGS) {
   describe(`the stock C libraries on ${ringTitle(kinds)} return the same results as were recorded with C daemons`, {
     skip: interopSkip(),
   }, () => {
-    for (const { name, nodes, config } of SCRIPTS) {
-      it(`for a script of lib${name.replace('-device', ' quorum device')} calls`, async () => {
+    for (const { name, subject = `lib${name}`, nodes, config } of SCRIPTS) {
+      it(`for a script of ${subject} calls`, async () => {
         const cluster = await ServiceCluster.form(kinds.slice(0, nodes), config)
         try {
           const script = new LibraryScript(cluster, name)

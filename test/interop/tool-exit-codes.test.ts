@@ -9,6 +9,10 @@ import { WAIT_MS } from '../support/processes/eventually.js'
 import { AS_POSTGRES, createDatabase, postgresBin } from '../support/testbed/postgres-files.js'
 import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
+const CONDITION_TITLES: Readonly<Record<string, string>> = {
+  misconfiguredRunning: 'misconfigured and running',
+  misconfiguredStopped: 'misconfigured and stopped',
+}
 /** Applies only where the table expects a hang, so that a slow machine fails no other entry. */
 const HANG_SECONDS = 2
 const TIMED_OUT = 124
@@ -131,7 +135,7 @@ for (const name of Object.keys(FIXTURES) as (keyof typeof FIXTURES)[]) {
     after(() => setRunning(false).finally(() => testbed.down()))
 
     for (const [condition, row] of Object.entries(outcomes)) {
-      const state = condition.replace(/[A-Z]/, letter => ` and ${letter.toLowerCase()}`)
+      const state = CONDITION_TITLES[condition] ?? condition
       for (const action of ACTIONS)
         it(`behaves as the simulator assumes when asked to ${action} a service that is ${state}`, () =>
           compare(condition, action, row[action]))

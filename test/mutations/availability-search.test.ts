@@ -66,6 +66,9 @@ const FAULT_TITLES: Readonly<Record<string, string>> = {
   'stop returns early': 'the stop command returns too early',
   'monitor is missing': 'the monitor command is missing',
   'monitor lags': 'the monitor still succeeds after the stop',
+  ...Object.fromEntries(
+    Array.from({ length: 256 }, (_, code) => [`monitor ends with ${code}`, `the monitor exits with status ${code}`]),
+  ),
   'monitor ends with SIGKILL': 'the monitor is killed',
   'monitor ends with spawn ENOENT': 'the monitor cannot be spawned',
   'fence fails': 'fencing fails',
@@ -97,19 +100,15 @@ function titleOf(text: string): string {
       .join(' or ')
   const steps = faults.split(',').map(fault => fault.split('@n'))
   const events = steps.map(([name = '', node], i) => {
-    const event = FAULT_TITLES[name] ?? `the ${name.replace('ends with', 'exits with status')}`
+    const event = FAULT_TITLES[name] ?? `the ${name}`
     const again = steps[i - 1]?.join() === steps[i]?.join() ? ' again' : ''
     return node ? `${event}${again} on node ${node}` : event
   })
   const setup = [
     fencing !== 'none' && spell(fencing, FENCING_TITLES),
     level && `in an older cluster (feature level ${level})`,
-  ]
-  const where = setup
-    .filter(Boolean)
-    .map(part => `, ${part},`)
-    .join('')
-    .replace(',,', ',')
+  ].filter(Boolean)
+  const where = setup.length === 0 ? '' : `, ${setup.join(', ')},`
   const verdict = isSafetyOnly ? 'safe' : 'safe and available'
   return `stays ${verdict} for ${spell(services, SERVICE_TITLES)}${where} if ${events.join(', then ')}`
 }

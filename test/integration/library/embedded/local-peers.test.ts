@@ -15,19 +15,23 @@ import { executiveSetup } from '../../../../src/runtime/executive/setup.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
-const KINDS = ['native udpu', 'native knet', 'dgram udpu'] as const
+const KINDS = [
+  'native engine, udpu transport',
+  'native engine, knet transport',
+  'dgram engine, udpu transport',
+] as const
 const list = (...ids: number[]) => ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
 const side = (text: string) => Uint8Array.from([...SIDE_MAGIC, ...Buffer.from(text)])
 
 async function start(t: TestContext, kind: (typeof KINDS)[number], config: NodeDescription) {
-  const encryption = kind === 'native knet' && { key: 'b1946ac92492d2347c6235b4d2611184' }
+  const encryption = kind === 'native engine, knet transport' && { key: 'b1946ac92492d2347c6235b4d2611184' }
   const described = { quorum: { provider: 'corosync_votequorum' }, token: 3000, ...config }
   const configuration = await startConfiguration({ config: described, encryption, log() {} }, () => {})
   const setup = executiveSetup(configuration, { otherwise: -1, ranks: {} }, { stateDir: undefined })
   let engine!: EngineConnection
   const cluster = new Cluster(listener => {
     engine =
-      kind === 'dgram udpu'
+      kind === 'dgram engine, udpu transport'
         ? createDgramConnection(setup, listener, () => {}, undefined)
         : new WorkerConnection(setup, listener, () => {}, undefined)
     return engine
@@ -43,7 +47,7 @@ const ringOf = (members: string, ...nodes: { cluster: Cluster }[]) =>
 
 describe('the peer list of an embedded node', { concurrency: true }, () => {
   for (const kind of KINDS) {
-    it(`grows from one node, follows address changes, and shrinks (${kind.replace(' ', ' engine, ')} transport)`, async t => {
+    it(`grows from one node, follows address changes, and shrinks (${kind})`, async t => {
       const port = await freePort()
       const one = await start(t, kind, { nodeId: 1, port, nodes: list(1) })
       const configured = await ConfiguredNodes.of(one.cluster)
@@ -80,7 +84,7 @@ describe('the peer list of an embedded node', { concurrency: true }, () => {
       assert.equal(await one.value('nodelist.node.1.nodeid'), undefined)
     })
 
-    it(`does not restrict out-of-band datagrams to its peers, and drops a removed node (${kind.replace(' ', ' engine, ')} transport)`, async t => {
+    it(`does not restrict out-of-band datagrams to its peers, and drops a removed node (${kind})`, async t => {
       const port = await freePort()
       const nodes = [...list(1), { nodeId: 2, address: '127.0.0.99' }]
       const one = await start(t, kind, { nodeId: 1, port, nodes })
@@ -119,7 +123,7 @@ describe('the peer list of an embedded node', { concurrency: true }, () => {
 
   it('is unchanged after an invalid list or datagram, which is refused', async t => {
     const port = await freePort()
-    const { cluster, peers } = await start(t, 'dgram udpu', { nodeId: 1, port, nodes: list(1, 2) })
+    const { cluster, peers } = await start(t, 'dgram engine, udpu transport', { nodeId: 1, port, nodes: list(1, 2) })
     await assert.rejects(peers.setNodes(list(2)), /it lacks this node, 1/)
     await assert.rejects(peers.setNodes(list(1, 2, 2)), /node id 2 appears twice/)
     await assert.rejects(peers.setNodes([...list(1), { nodeId: 2, address: '::1' }]), /but this node uses IPv4/)
@@ -134,7 +138,7 @@ describe('the peer list of an embedded node', { concurrency: true }, () => {
 
   it('cannot be changed with a legacy wire protocol', async t => {
     const config = { nodeId: 1, port: await freePort(), nodes: list(1), totem: { wire: '2.4', secauth: 'off' } }
-    const { peers } = await start(t, 'native udpu', config)
+    const { peers } = await start(t, 'native engine, udpu transport', config)
     await assert.rejects(peers.setNodes(list(1, 2)), /totem.wire is 2.4; it must be 3/)
   })
 })

@@ -32,24 +32,33 @@ function valid(text: string) {
 
 describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => {
   const twoRings = node(1, 'ring1_addr: 10.5.1.1\n') + node(2, 'ring1_addr: 10.5.1.2\n')
-  const files: [setting: string, isAccepted: boolean, text: string][] = [
+  const files: [setting: string, isAccepted: boolean, text: string, inWords?: string][] = [
     ['rrp_mode', true, listed('transport: udpu\nrrp_mode: none')],
     ['vsftype', true, listed('vsftype: none')],
     ['threads', true, listed('threads: 0')],
     ['crypto_type', true, listed('crypto_type: aes128')],
-    ['ringnumber, bindnetaddr', true, listed('interface {\nringnumber: 0\nbindnetaddr: 10.5.0.0\n}')],
+    [
+      'ringnumber, bindnetaddr',
+      true,
+      listed('interface {\nringnumber: 0\nbindnetaddr: 10.5.0.0\n}'),
+      'ringnumber and bindnetaddr',
+    ],
     ['mcastaddr without transport', true, listed('interface {\nmcastaddr: 239.5.0.1\n}')],
     ['compatibility', true, listed('', 'compatibility: none')],
     ['service.name', true, listed('', 'service {\nname: pacemaker\n}')],
     ['qb.ipc_type', true, listed('', 'qb {\nipc_type: shm\n}')],
-    ['secauth with udpu', false, listed('transport: udpu\nsecauth: on')],
-    ['crypto_hash with udp', false, listed('transport: udp\ncrypto_hash: sha1')],
-    ['rrp_mode, ring1_addr with udp', false, listed('transport: udp\nrrp_mode: passive', '', twoRings)],
+    ['secauth with udpu', false, listed('transport: udpu\nsecauth: on'), 'secauth on the udpu transport'],
+    ['crypto_hash with udp', false, listed('transport: udp\ncrypto_hash: sha1'), 'crypto_hash on the udp transport'],
+    [
+      'rrp_mode, ring1_addr with udp',
+      false,
+      listed('transport: udp\nrrp_mode: passive', '', twoRings),
+      'rrp_mode and ring1_addr on the udp transport',
+    ],
     ['rrp_mode', false, listed('rrp_mode: passive', '', twoRings)],
     ['nodes without nodeid', false, listed('', '', 'node {\nring0_addr: 10.5.0.1\n}\n')],
   ]
-  for (const [setting, isAccepted, text] of files) {
-    const inWords = setting.replace(', ', ' and ').replace(/ with (udpu?)$/, ' on the $1 transport')
+  for (const [setting, isAccepted, text, inWords = setting] of files) {
     it(`is shown for ${isAccepted ? 'a valid' : 'a rejected'} file with ${inWords}, and works when followed`, () => {
       assert.equal(load(text).ok, isAccepted)
       const lead = isAccepted ? ' If' : '\n    help: if'

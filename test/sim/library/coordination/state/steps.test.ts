@@ -54,6 +54,13 @@ function countAccesses(t: TestContext, count: () => void): void {
   }
 }
 
+const SA_TITLES: Readonly<Record<string, string>> = {
+  'sa checkpoints': 'SA Forum checkpoints',
+  'sa events': 'SA Forum events',
+  'sa locks': 'SA Forum locks',
+  'sa messages': 'SA Forum messages',
+}
+
 for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
   function create(background?: Background, output = (): void => {}): OwnedMachine<unknown> {
     const machine = service.create(new Proxy({}, { get: () => output }) as never, background)
@@ -62,7 +69,7 @@ for (const [name, service] of Object.entries(SERVICE_HISTORIES)) {
     return machine
   }
 
-  describe(`the replicated state machine of ${name.replace('sa ', 'SA Forum ')}`, () => {
+  describe(`the replicated state machine of ${SA_TITLES[name] ?? name}`, () => {
     it('keeps a snapshot consistent while commands continue, whenever its background work runs', () => {
       const random = new Prng(1, name)
       const background = new LateBackground()

@@ -73,14 +73,14 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
 
   for (const mode of ['passive', 'active'] as const) {
     for (const security of [undefined, sealed(7)]) {
-      const how = `${mode}, ${security === undefined ? 'clear' : 'sealed'}`
+      const how = `${mode}, ${security === undefined ? 'unencrypted' : 'encrypted'}`
       const options: Omit<MadeUpOptions, 'port'> = {
         rings: 2,
         mode,
         ...(security === undefined ? { wire: '1.4' } : { security }),
       }
 
-      it(`continues when one of two redundant rings is cut, and reuses it after repair (rrp_mode ${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
+      it(`continues when one of two redundant rings is cut, and reuses it after repair (rrp_mode ${how})`, async () => {
         const { a, b } = await pair(options)
         const map = new LiveMap()
         a.loop.transport.publish(map)
@@ -99,7 +99,7 @@ describe('the ring transport of corosync 1.x and 2.x', { skip }, () => {
         turnUntil('tokens on both', tokensMore(a, 50))
       })
 
-      it(`passes no token while both redundant rings are cut, and resumes afterwards (rrp_mode ${how.replace('clear', 'unencrypted').replace('sealed', 'encrypted')})`, async () => {
+      it(`passes no token while both redundant rings are cut, and resumes afterwards (rrp_mode ${how})`, async () => {
         const { a, b } = await pair(options)
         turnUntil('tokens', tokensMore(a, 10))
         for (const node of [a, b]) for (const ring of [0, 1]) node.cut(ring)

@@ -252,15 +252,16 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
     assert.deepEqual(await excusedCodes(probe), [5, 6, 7])
   })
 
-  for (const [lines, codes, verdict] of [
-    ['ocf = a:b', [190], 'running'],
-    ['ocf = a:b', [1], 'unclear'],
-    ['ocf = a:b\nmonitor = /check', [190], 'stopped'],
-    ['systemd = db', [1, 1, 0], 'running'],
-    ['systemd = db', [1, 7], 'stopped'],
-    ['systemd = db\nmonitor_timeout = 1', [1], 'unclear'],
+  for (const [keys, codes, verdict] of [
+    [['ocf = a:b'], [190], 'running'],
+    [['ocf = a:b'], [1], 'unclear'],
+    [['ocf = a:b', 'monitor = /check'], [190], 'stopped'],
+    [['systemd = db'], [1, 1, 0], 'running'],
+    [['systemd = db'], [1, 7], 'stopped'],
+    [['systemd = db', 'monitor_timeout = 1'], [1], 'unclear'],
   ] as const) {
-    it(`reports "${verdict}" if it exits with ${codes.join(', then ')} (configured with "${lines.replace('\n', '; ')}")`, async () => {
+    it(`reports "${verdict}" if it exits with ${codes.join(', then ')} (configured with "${keys.join('; ')}")`, async () => {
+      const lines = keys.join('\n')
       const left: number[] = [...codes]
       const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
       assert.equal(
