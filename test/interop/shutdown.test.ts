@@ -57,15 +57,6 @@ for (const kinds of RINGS) {
       await silent.end()
     })
 
-    it("is still cancelled by one client's veto when another client dies without replying", async () => {
-      const [refusing, going] = [await tracker(cluster, '0'), await tracker(cluster, 'none')]
-      const answer = requester.ask('shutdown 0')
-      await going.waitFor('the question', lines => lines.includes('SHUTDOWN_ASKED flags=0'))
-      await going.kill()
-      assert.deepEqual(await answer, TIMED_OUT)
-      await refusing.end()
-    })
-
     it('is refused while another shutdown request is pending', async () => {
       const silent = await tracker(cluster, 'none')
       const second = cluster.client(1, 'cfg')
@@ -122,6 +113,22 @@ for (const kinds of RINGS) {
       await cluster.settled()
       assert.equal(await cluster.stop(1), 0)
       await cluster.settled([2, 3])
+    })
+
+    it('succeeds if the only client that has not replied dies', async () => {
+      cluster.start(1)
+      await cluster.settled()
+      // At the timeout, a missing reply would cancel the request.
+      await cluster.host(1).run('corosync-cmapctl', ['-s', 'cfg.shutdown_timeout', 'u32', String(SETTLE_MS)])
+      const [administrator, going] = [cluster.client(1, 'cfg'), await tracker(cluster, 'none')]
+      await administrator.connect()
+      const answer = administrator.ask('shutdown 0')
+      await going.waitFor('the question', lines => lines.includes('SHUTDOWN_ASKED flags=0'))
+      await going.kill()
+      assert.match((await answer)[0] ?? '', /^SHUTDOWN 0 rc=[129]$/)
+      assert.equal(await cluster.daemon(1).exited, 0)
+      await cluster.settled([2, 3])
+      await administrator.end()
     })
   })
 }
