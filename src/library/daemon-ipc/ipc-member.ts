@@ -33,7 +33,7 @@ import {
 import { JOIN_IN_SLOT } from '../../base/wire/cpg-slots-ipc.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { readText } from '../../base/wire/text.js'
-import { CHANNEL_GROUP_PREFIX, EVS_GROUP, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { CHANNEL_GROUP_PREFIX, EVS_GROUP, ROSTER_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { Assembly } from '../core/assembly.js'
@@ -63,11 +63,9 @@ const RETRY_MAX_MS = 20
 /** A message up to this length fits into the queue of a C daemon, unless it follows a longer one. */
 const SHORT_BYTES = 16 << 10
 /**
- * The prefix of roster groups, which only list the replicas of a built-in service. They use small connection buffers:
- * full-sized ones would make the coordination server fill a container's default 64 MiB of /dev/shm.
+ * The maximum message size on a roster group's connection; enough for a membership event with thousands of members.
+ * Full-sized buffers would make the coordination server fill a container's default 64 MiB of /dev/shm.
  */
-const ROSTER_PREFIX = `replicas of ${SHARED_GROUP_PREFIX}`
-/** The maximum message size on a roster group's connection; enough for a membership event with thousands of members. */
 const ROSTER_MESSAGE_BYTES = 128 << 10
 /** The flags that older daemons refuse, newest first. A replica works without them. */
 const OPTIONAL_JOIN_FLAGS = [JOIN_DIRECT_RECEIPTS, JOIN_EARLY_RECEIPTS]
@@ -131,7 +129,7 @@ export class IpcMemberConnection implements MemberConnection {
       if ((flags & JOIN_SAFELY) !== 0 && !(await this.#asksSafety())) return CsError.NOT_SUPPORTED
       const text = readText(name, 0, name.length)
       this.#poolsMessages = text === EVS_GROUP
-      const options = text.startsWith(ROSTER_PREFIX)
+      const options = text.startsWith(ROSTER_GROUP_PREFIX)
         ? { ...this.#options, maxMessage: ROSTER_MESSAGE_BYTES }
         : this.#options
       const listener: ServiceListener = {
