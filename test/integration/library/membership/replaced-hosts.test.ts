@@ -42,7 +42,11 @@ describe('a host that returns with its old disk after being replaced', {
     await three.close()
     await assert.rejects(refusalOf(site.start(3, FIRST_LIST)), SUPERSEDED)
     await assert.rejects(refusalOf(site.join(3, { nodeId: 3 })), SUPERSEDED)
-    assert.equal(site.lines.filter(line => line.startsWith('1: Node 3 at 127.0.0.3 is refused')).length, 1)
+    const advice = 'Stop that host. To use it again, add it as a new node.'
+    assert.deepEqual(
+      site.lines.filter(line => line.startsWith('1: Node 3 at 127.0.0.3 is refused')),
+      [`1: Node 3 at 127.0.0.3 is refused: another disk has replaced its own. ${advice}`],
+    )
     const back = await startNew()
     await untilVoters(ALL, one, two, back)
 

@@ -349,6 +349,13 @@ describe('the encryption settings of a file with a nodelist', () => {
     assert.equal(missing.key, 'totem.secauth')
   })
 
+  it('come with the advice to copy the key of another node if the key file is missing', () => {
+    assert.match(
+      firstProblem(text('secauth: on')).help,
+      /needs a key file: copy the key of another node\. For a new cluster, create one with corosync-keygen$/,
+    )
+  })
+
   it('count the string terminator in the length of an inline key, as the C daemon does', () => {
     assert.equal(firstProblem(text(`secauth: on\nkey: ${'k'.repeat(126)}`)).message, 'key is too short')
     const { crypto } = configured(text(`secauth: on\nkey: ${'k'.repeat(127)}`))
