@@ -22,6 +22,8 @@ import { type ClusterSettings, parseSettings } from './settings.js'
 const REPLY_MS = 250
 /** The first lookups get this long even if `waitMs` is shorter, so that one attempt is made. */
 const FIRST_LOOKUP_MS = 2000
+/** A shorter wait is routine, and is not reported. */
+const QUIET_WAIT_MS = 2000
 
 export interface JoinAttempt
   extends Pick<MessageOfKind<'join'>, 'clusterId' | 'nodeId' | 'name' | 'sharedState' | 'rejoin'> {
@@ -35,6 +37,8 @@ export interface JoinAttempt
   readonly waitMs: () => number
   /** A member has yet to add this node, or has another node with its id in the ring. */
   readonly mustWait: () => void
+  /** Called once for each reason why the node is still not admitted. */
+  readonly warn: (message: string) => void
   readonly signal: AbortSignal | undefined
 }
 
@@ -68,8 +72,19 @@ export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
   let hasAsked = false
   const awaitsFirstLookup = (): boolean =>
     !hasAsked && names.some(name => !results.has(name)) && performance.now() - start < FIRST_LOOKUP_MS
+  const unresolved = (): readonly string[] =>
+    names.flatMap(name => {
+      const { found, failure } = results.get(name) ?? { found: [], failure: LOOKUP_TIMED_OUT }
+      return found.length > 0 ? [] : [`${failure ?? 'the name does not resolve'} (${name})`]
+    })
+  const cause = (): string => reason ?? [...(hasAsked ? [`no reply; ${advice}`] : []), ...unresolved()].join('; ')
+  const reported = new Set<string>()
   try {
     do {
+      if (performance.now() - start >= QUIET_WAIT_MS && !reported.has(cause())) {
+        reported.add(cause())
+        attempt.warn(`Waiting up to ${waitMs() / 1000} s to join the cluster of ${members.join(', ')}: ${cause()}`)
+      }
       for (const name of names) lookups.start(name)
       if (hosts().length === 0) {
         await settledWithin(
@@ -91,12 +106,7 @@ export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
   } finally {
     lookups.close()
   }
-  const unresolved = names.flatMap(name => {
-    const { found, failure } = results.get(name) ?? { found: [], failure: LOOKUP_TIMED_OUT }
-    return found.length > 0 ? [] : [`${failure ?? 'the name does not resolve'} (${name})`]
-  })
-  reason ??= [...(hasAsked ? [`no reply; ${advice}`] : []), ...unresolved].join('; ')
-  throw new WaitTimeoutError(`cannot join the cluster of ${members.join(', ')} within ${waitMs()} ms: ${reason}`)
+  throw new WaitTimeoutError(`cannot join the cluster of ${members.join(', ')} within ${waitMs()} ms: ${cause()}`)
 }
 
 /** The local address that has a route to this numeric address; undefined if there is none. */

@@ -19,7 +19,7 @@ import { localAddressTowards, requestJoin, type Welcome } from '../membership/jo
 import { type StoredNode, storedNodes } from '../membership/list-file.js'
 import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
 import { compareLists, findNode, memberOf } from '../membership/node-list.js'
-import { launchNode, NODE_CHECKS, prepareListener, type StartOptions } from './start.js'
+import { launchNode, logOf, NODE_CHECKS, prepareListener, type StartOptions } from './start.js'
 
 const DEFAULT_PORT = 5405
 const WAIT_MS = 30_000
@@ -119,6 +119,7 @@ async function admission(options: JoinClusterOptions, stored: StoredNode | undef
       mustWait: () => {
         mustWait = true
       },
+      warn: message => logOf(options)({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message }),
       signal: options.signal ?? undefined,
     })
   } catch (error) {

@@ -149,11 +149,7 @@ export function startNode(options: StartOptions): Promise<Cluster> {
 export async function launchNode(options: StartOptions, joined: JoinedList | undefined): Promise<Cluster> {
   checkStart(options)
   const listen = await prepareListener(options)
-  const rank = levelRank(options.logLevel ?? 'info')
-  const log = (record: LogRecord): void => {
-    const adapted = applicationRecord(record)
-    if (levelRank(adapted.level) <= rank) options.log?.(adapted)
-  }
+  const log = logOf(options)
   const configuration = await startConfiguration(options, log)
   configuredLevel(configuration)
   warnOfClearText(configuration, options, log)
@@ -204,6 +200,15 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     throw error
   }
   return cluster
+}
+
+/** Passes the records of the chosen levels to the `log` option, if there is one. */
+export function logOf(options: Pick<StartOptions, 'log' | 'logLevel'>): (record: LogRecord) => void {
+  const rank = levelRank(options.logLevel ?? 'info')
+  return record => {
+    const adapted = applicationRecord(record)
+    if (levelRank(adapted.level) <= rank) options.log?.(adapted)
+  }
 }
 
 /** Checks the files of `listen`, and returns the function that starts the listener. Its code is loaded only if used. */
