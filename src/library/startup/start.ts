@@ -18,7 +18,7 @@ import type { HostInfo } from '../../engine/config/localnode.js'
 import { unknownKeyWarning } from '../../engine/config/unknown-keys.js'
 import { threadProblem } from '../../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost, resolveNames } from '../../runtime/executive/host.js'
-import { loadWithOwnAddress } from '../../runtime/executive/own-address.js'
+import { awaitOwnAddress, loadWithOwnAddress } from '../../runtime/executive/own-address.js'
 import { portableWarnings } from '../../runtime/executive/portable-limits.js'
 import { ringIdFailureOf } from '../../runtime/executive/ring-id-file.js'
 import { type ExecutiveSetup, executiveSetup } from '../../runtime/executive/setup.js'
@@ -309,6 +309,7 @@ interface NativeFailure {
 async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   const problem = nativeProblem()
   if (problem !== undefined) return { problem }
+  await checkKnetAddress(start)
   const recording = recordingOf(start)
   let connection: WorkerConnection | undefined
   try {
@@ -320,6 +321,17 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
     if (connection !== undefined && !connection.died) throw error
     return { problem: (error as Error).message, cause: error }
   }
+}
+
+/** A native knet socket binds to any address, so a node with a wrong one would start, and stay alone. */
+async function checkKnetAddress({ setup: { transport }, log }: Start): Promise<void> {
+  if (transport.transport !== 'knet') return
+  const own = transport.members.find(({ nodeId }) => nodeId === transport.nodeId)?.addresses ?? []
+  const problem = await awaitOwnAddress(
+    own.filter(address => address !== ''),
+    message => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message }),
+  )
+  if (problem !== undefined) throw new EngineError(problem)
 }
 
 async function startDgram(start: Start, options: StartOptions): Promise<Cluster> {
