@@ -23,7 +23,6 @@ import { Child } from '../../../support/processes/child.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { itInOwnNetwork } from '../../../support/processes/own-network.js'
-import { unless } from '../../../support/requirements.js'
 
 const LIBRARY_PROCESS = fileURLToPath(new URL('../../../support/library/library-process.js', import.meta.url))
 
