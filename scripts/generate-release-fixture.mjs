@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { writeAgents } from '../dist/test/support/releases/agents.js'
+import { hasDivergedFiles, writeDivergedFiles } from '../dist/test/support/releases/diverged-files.js'
 import { writeHostFiles } from '../dist/test/support/releases/host-files.js'
 import { writePrimary } from '../dist/test/support/releases/primary.js'
 import {
@@ -28,8 +29,9 @@ const folder = mkdtempSync(join(tmpdir(), 'corosync-fixture-'))
 try {
   if (version === '0.1.0') await writeLevelOne(release, folder)
   else await writeHostFiles(release.build, folder, version)
-  if (releaseHas(version, 'runStates')) await writeAgents(release, folder)
+  if (releaseHas(version, 'runStates')) await writeAgents(release, folder, version)
   if (releaseHas(version, 'primaryComponent')) await writePrimary(release.build, folder)
+  if (hasDivergedFiles(version)) await writeDivergedFiles(release, folder)
   await writeState(release, folder, version)
   // The copies of a file compress better next to each other.
   const kindOf = path => path.split('/').slice(2).join('/')

@@ -1,9 +1,9 @@
 // Replicas of this build beside those of 0.3.0, in the model of the search of elections. The cluster first diverges
-// under 0.3.0, by a second opening of a term.
+// under 0.3.0, by a second opening of a term. The search also runs beside the previous release.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { previousBuild } from '../support/releases/release.js'
+import { PREVIOUS_RELEASE, previousBuild } from '../support/releases/release.js'
 import { loadCode } from '../support/replication/search/code.js'
 import { DivergedCluster } from '../support/replication/search/diverged-cluster.js'
 import { MODES, type Mode } from '../support/replication/search/modes.js'
@@ -130,10 +130,17 @@ describe('in a cluster that mixes this release with 0.3.0', () => {
     cluster.start([2], NEW).stop([3]).start([3], NEW).stop([1]).write(2, 'd').stop([3]).start([3]).write(3, 'e')
     assert.equal(cluster.acknowledged, 'bcde')
   })
-
-  for (const [name, mode] of Object.entries(MODES)) {
-    it(`no single fault or restart loses a write to ${SUBJECTS[name] ?? name}`, () => {
-      assert.equal(searchBounds(mode, releases, 'running', { faults: 1 }), undefined)
-    })
-  }
 })
+
+for (const [version, mixed] of [
+  ['0.3.0', releases],
+  [PREVIOUS_RELEASE, [await loadCode(previousBuild(PREVIOUS_RELEASE)), releases[NEW]!]],
+] as const) {
+  describe(`in a search of a cluster that mixes this release with ${version}`, () => {
+    for (const [name, mode] of Object.entries(MODES)) {
+      it(`no single fault or restart loses a write to ${SUBJECTS[name] ?? name}`, () => {
+        assert.equal(searchBounds(mode, mixed, 'running', { faults: 1 }), undefined)
+      })
+    }
+  })
+}

@@ -7,12 +7,14 @@ import { filesOf } from '../../support/releases/read-state.js'
 import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 import { unless } from '../../support/requirements.js'
 
-describe('after an upgrade from release 0.3.0 that keeps the state files', {
-  skip: unless('binding', 'loopback network'),
-  timeout: 300_000,
-}, () => {
-  const folder = filesOf('0.3.0')
+for (const version of ['0.4.0', '0.3.0'] as const) {
+  describe(`after an upgrade from release ${version} that keeps the state files`, {
+    skip: unless('binding', 'loopback network'),
+    timeout: 300_000,
+  }, () => {
+    const folder = filesOf(version)
 
-  testStoredPrimary(folder, () => THIS_BUILD)
-  testStoredAgents(folder, () => loadRelease(THIS_BUILD))
-})
+    testStoredPrimary(folder, () => THIS_BUILD, version)
+    testStoredAgents(folder, () => loadRelease(THIS_BUILD), version)
+  })
+}

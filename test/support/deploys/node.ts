@@ -4,7 +4,7 @@
 
 import { openSync, writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StartOptions } from '../../../src/index.js'
+import type { Lock, StartOptions } from '../../../src/index.js'
 import type { FinalState, JournalLine } from './journal.js'
 
 export interface NodeSetup {
@@ -23,6 +23,8 @@ export interface NodeSetup {
 export type NodeRequest =
   | { readonly kind: 'fill'; readonly entries: number; readonly bytes: number }
   | { readonly kind: 'read'; readonly bytes: number }
+  /** Takes this lock and keeps it, unless it has already been taken. */
+  | { readonly kind: 'hold'; readonly name: string }
   /** `quiet` stops the load, and `working` continues it. `durable` waits until all services are on disk. */
   | { readonly kind: 'quiet' | 'working' | 'ready' | 'durable' | 'finalize' | 'levels' | 'locks' | 'close' }
 
@@ -37,6 +39,8 @@ export interface NodeEvent {
   readonly levels?: readonly number[]
   /** The fencing token of each lock that is held. */
   readonly fences?: Readonly<Record<string, number | undefined>>
+  /** The fencing token of the lock of `hold`. Undefined if that lock has been lost. */
+  readonly heldFence?: number | undefined
 }
 
 const MAP_WRITERS = 4
@@ -68,6 +72,7 @@ const ballastValue = (key: number, bytes: number) => Buffer.alloc(bytes, `${key}
 
 let isLoading = true
 let count = 0
+const kept = new Map<string, Lock>()
 const acknowledged = new Set<() => Promise<void>>()
 
 async function setKey(): Promise<void> {
@@ -167,6 +172,11 @@ async function perform(request: NodeRequest): Promise<void> {
     case 'locks': {
       const fences = Object.fromEntries((await cluster.locks()).map(lock => [lock.name, lock.holders[0]?.fence]))
       return void emit({ kind: 'locks', fences })
+    }
+    case 'hold': {
+      const lock = kept.get(request.name) ?? (await cluster.lock(request.name, { waitMs: READY_MS }))
+      kept.set(request.name, lock)
+      return void emit({ kind: 'hold', heldFence: lock.isHeld && !lock.signal.aborted ? lock.fence : undefined })
     }
     case 'close':
       await cluster.close()

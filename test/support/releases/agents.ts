@@ -1,4 +1,4 @@
-// The state of an availability manager at feature level 6, whose agents have reported where components have stopped.
+// The state of an availability manager from feature level 6 on, whose agents have reported where components have stopped.
 // The service `web` has moved from n1 to n2, `db` is locked, and the node `gone` is confirmed down.
 
 import assert from 'node:assert/strict'
@@ -10,19 +10,23 @@ import type { Availability, Cluster, ServicesDescription } from '../../../src/in
 import { eventually } from '../processes/eventually.js'
 import { assertNothingSetAside, Nodes } from './nodes.js'
 import { nodesOnCopy } from './read-state.js'
-import type { Release } from './release.js'
+import { type Release, type ReleasedVersion, releaseHas } from './release.js'
 
 const NODES = ['n1', 'n2', 'gone']
-const MONITORED = { monitor: ['/bin/sh', '-c', 'exit 7'], monitorStoppedCodes: [7], monitorFailures: 2 }
-const MODEL: ServicesDescription = {
-  services: [
-    { name: 'web', nodes: NODES, components: [{ name: 'server', run: ['/bin/sleep', '86400'] }] },
-    { name: 'db', nodes: NODES, components: [{ name: 'store', run: ['/bin/sleep', '86400'], ...MONITORED }] },
-  ],
-}
 const EXITED = /^On n1, server .* is stopped \(last evidence: its processes have exited/
 const CONFIRMED_DOWN = /^On gone, server .* is stopped \(last evidence: the node was fenced or confirmed down/
 const ACTIVE = /^On n[12], server .* is running/
+
+function modelOf(version: ReleasedVersion): ServicesDescription {
+  const monitorStoppedCodes = releaseHas(version, 'highStoppedCodes') ? [7, 255] : [7]
+  const monitored = { monitor: ['/bin/sh', '-c', 'exit 7'], monitorStoppedCodes, monitorFailures: 2 }
+  return {
+    services: [
+      { name: 'web', nodes: NODES, components: [{ name: 'server', run: ['/bin/sleep', '86400'] }] },
+      { name: 'db', nodes: NODES, components: [{ name: 'store', run: ['/bin/sleep', '86400'], ...monitored }] },
+    ],
+  }
+}
 
 /** Runs the agents of n1 and n2 during `use`, with run records of their own. */
 async function withAgents(clusters: readonly Cluster[], use: () => Promise<void>): Promise<void> {
@@ -50,12 +54,12 @@ async function awaitExplanation(availability: Availability, pattern: RegExp): Pr
 }
 
 /** Node 3 is added last, so it has the evidence in a snapshot. The copy is made while the agents run. */
-export async function writeAgents(release: Release, folder: string): Promise<void> {
+export async function writeAgents(release: Release, folder: string, version: ReleasedVersion): Promise<void> {
   const nodes = await Nodes.create(release, mkdtempSync(join(folder, 'running-')))
   try {
     const [one, two] = await Promise.all([nodes.start(1, [1, 2]), nodes.start(2, [1, 2])])
     await nodes.ready()
-    const availability = await one.availability({ model: MODEL })
+    const availability = await one.availability({ model: modelOf(version) })
     await availability.lock('db')
     await availability.lockInstantiation('db')
     await withAgents([one, two], async () => {
@@ -74,7 +78,7 @@ export async function writeAgents(release: Release, folder: string): Promise<voi
   }
 }
 
-export function testStoredAgents(folder: string, reader: () => Promise<Release>): void {
+export function testStoredAgents(folder: string, reader: () => Promise<Release>, version: ReleasedVersion): void {
   it('the availability manager restores monitor settings and a confirmed-down node, and then starts its service', async t => {
     const nodes = await nodesOnCopy(t, await reader(), folder, { part: 'agents' })
     await nodes.startAll()
@@ -82,7 +86,7 @@ export function testStoredAgents(folder: string, reader: () => Promise<Release>)
     const clusters = await nodes.restart()
     const views = await Promise.all(clusters.map(cluster => cluster.availability()))
     for (const availability of views) await awaitExplanation(availability, CONFIRMED_DOWN)
-    assert.equal((await views[2]!.previewModel(MODEL)).isChanged, false)
+    assert.equal((await views[2]!.previewModel(modelOf(version))).isChanged, false)
     await withAgents(clusters.slice(0, 2), () => awaitExplanation(views[2]!, ACTIVE))
     assertNothingSetAside(nodes.stateDir)
   })

@@ -3,11 +3,13 @@
 
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { Cluster } from '../../../src/index.js'
+import { PROFILE_FILE, readLabel, readProfile } from '../../../src/library/coordination/replica/disk/profile-file.js'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { DirectoryFiles } from '../../../src/library/replication/storage/files.js'
 import { eventually, until } from '../processes/eventually.js'
 import { freePort } from '../processes/free-port.js'
 import { type HostProcess, Testbed } from '../testbed/testbed.js'
@@ -15,7 +17,15 @@ import { checkContent, type Receipt } from './content.js'
 import { assertNothingSetAside, type Nodes, WAIT } from './nodes.js'
 import type { PrimaryRequest } from './primary-node.js'
 import { nodesOnCopy } from './read-state.js'
-import { loadRelease, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
+import {
+  hasLowerLevel,
+  loadRelease,
+  previousBuild,
+  RELEASES,
+  type ReleasedVersion,
+  releaseHas,
+  THIS_BUILD,
+} from './release.js'
 import { checkSaContent } from './sa-content.js'
 
 const PROGRAM = fileURLToPath(new URL('./primary-node.js', import.meta.url))
@@ -114,8 +124,11 @@ export async function writePrimary(build: string, folder: string, heldLevel?: nu
   }
 }
 
-/** `build` is called when a test starts, and returns the release that opens the files of `writePrimary`. */
-export function testStoredPrimary(folder: string, build: () => string): void {
+/**
+ * `build` is called when a test starts, and returns the release that opens the files of `writePrimary`.
+ * They have the features of `version`.
+ */
+export function testStoredPrimary(folder: string, build: () => string, version: ReleasedVersion): void {
   async function startAlone(t: TestContext, part: string, nodeId: number): Promise<[Nodes, Cluster, string[]]> {
     const nodes = await nodesOnCopy(t, await loadRelease(build()), folder, { part: `primary/${part}/${nodeId}` })
     const config = writeConfiguration(join(nodes.stateDir, 'conf'), nodeId, '127.0.0.1', await freePort())
@@ -136,6 +149,26 @@ export function testStoredPrimary(folder: string, build: () => string): void {
     await nodes.ready()
     await checkData(nodes, cluster)
   })
+
+  if (releaseHas(version, 'historyLabels')) {
+    it('a node keeps the stored identity of its disk, the profile of its primary, and the labels of its logs', async t => {
+      const identityIn = async (stateDir: string) => {
+        const files = readdirSync(stateDir, { recursive: true, encoding: 'utf8' })
+        const directory = dirname(join(stateDir, files.find(file => basename(file) === PROFILE_FILE)!))
+        const { identities, profiles } = await readProfile(new DirectoryFiles(directory), 3, undefined)
+        return {
+          identities: identities.map(({ nodeId, salt }) => [nodeId, salt]),
+          roots: profiles.map(({ root }) => root),
+          label: await readLabel(directory, 'maps'),
+        }
+      }
+      const stored = await identityIn(join(folder, 'primary/closed/3'))
+      assert.ok(stored.roots.includes(stored.label!), JSON.stringify(stored))
+      const [nodes] = await startAlone(t, 'closed', 3)
+      await nodes.ready()
+      assert.deepEqual(await identityIn(nodes.stateDir), stored)
+    })
+  }
 
   for (const [part, event] of Object.entries({ closed: 'has stopped first', killed: 'was killed with the others' })) {
     it(`a node that ${event} waits for the stored primary component, and has the data after a forced recovery`, async t => {
@@ -200,7 +233,7 @@ export function testPrimaryUpgrade(version: ReleasedVersion): void {
     await site.call(1, { kind: 'ready', members: 1 })
     assert.equal(await count(1, 200), 200)
     site.testbed.host(1).heal()
-    await site.call(1, { kind: 'stopped' })
+    if (hasLowerLevel(version)) await site.call(1, { kind: 'stopped' })
     await site.call(2, { kind: 'ready', members: 3 })
     assert.equal(await count(2, 1), 2)
 

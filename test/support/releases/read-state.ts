@@ -11,6 +11,7 @@ import { newStateFolder } from '../library/loopback.js'
 import { eventually } from '../processes/eventually.js'
 import { checkAvailability, checkContent, checkDeadlines, checkOwnersDropped, openLedger } from './content.js'
 import { checkHolderContent, checkNextHolder } from './holder-content.js'
+import { checkLockSetContent, checkNextSetHolders } from './lock-set-content.js'
 import { assertNothingSetAside, Nodes } from './nodes.js'
 import { type Release, type ReleasedVersion, THIS_BUILD } from './release.js'
 import { checkSaContent, trySaLock } from './sa-content.js'
@@ -65,6 +66,7 @@ async function checkData(
   }
   for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionContent(cluster, receipt)
   for (const receipt of writtenIn(folder).holders ?? []) await checkHolderContent(cluster, receipt)
+  for (const name of writtenIn(folder).lockSets ?? []) await checkLockSetContent(cluster, name)
   await checkAvailability(cluster, writtenIn(folder).isInMaintenance ?? false)
   assertNothingSetAside(stateDir)
 }
@@ -77,6 +79,7 @@ async function checkLocks(folder: string, { release }: Nodes, cluster: Cluster, 
   }
   for (const receipt of writtenIn(folder).sessions ?? []) await checkSessionsExpired(cluster, receipt)
   for (const receipt of writtenIn(folder).holders ?? []) await checkNextHolder(cluster, receipt)
+  for (const name of writtenIn(folder).lockSets ?? []) await checkNextSetHolders(cluster, name)
 }
 
 /** `reader` is called when a test starts. By then, `folder` must have the files. */

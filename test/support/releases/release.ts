@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { type FeatureRule, hasRule } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../../src/library/replication/consensus/feature-rules.js'
 
 export const THIS_BUILD = fileURLToPath(new URL('../../../../', import.meta.url))
 
@@ -21,16 +21,26 @@ export const RELEASES = {
     hasSessions: true,
     refusal: /features of a later release\. Upgrade this process, which runs version 0\.3\.0/,
   },
+  '0.4.0': {
+    level: 7,
+    hasSessions: true,
+    refusal: /features of a later release\. Upgrade this process, which runs version 0\.4\.0/,
+  },
 } as const
 
 export type ReleasedVersion = keyof typeof RELEASES
 
 /** The release from which CI upgrades, and the default of scripts/build-previous-release.sh. */
-export const PREVIOUS_RELEASE: ReleasedVersion = '0.3.0'
+export const PREVIOUS_RELEASE: ReleasedVersion = '0.4.0'
 export const RELEASED_VERSIONS = Object.keys(RELEASES) as readonly ReleasedVersion[]
 
 export function releaseHas(version: ReleasedVersion, rule: FeatureRule): boolean {
   return hasRule(RELEASES[version].level, rule)
+}
+
+/** False if this checkout has the same feature level, so that the release can open all of its files. */
+export function hasLowerLevel(version: ReleasedVersion): boolean {
+  return RELEASES[version].level < FEATURE_LEVEL
 }
 
 export function isReleased(version: string): version is ReleasedVersion {

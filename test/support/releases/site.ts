@@ -1,10 +1,12 @@
 // Three hosts under load, each of which can run either release. In: starts and stops. Out: failed assertions if an
-// acknowledged write is missing. A host has an embedded node, or a daemon, a coordination server and two clients: one
-// of each release, which keep running while the others restart. So do the network clients of the previous release.
+// acknowledged write is missing, or a lock is lost. A host has an embedded node, or a daemon, a coordination server and
+// two clients: one of each release, which keep running while the others restart. So do the network clients of the
+// previous release. The fast path is allowed, which is the default of embedded nodes.
 
 import assert from 'node:assert/strict'
 import { appendFileSync, closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { SERVICE_NAMES } from '../../../src/library/operations/services.js'
 import { READY } from '../daemon/single-daemon.js'
 import { readJournal, summaryOf, violationsOf } from '../deploys/journal.js'
@@ -15,7 +17,7 @@ import { type Host, type HostProcess, Testbed } from '../testbed/testbed.js'
 import { NetworkClient } from './network-clients.js'
 import { assertNothingSetAside, storedFiles } from './nodes.js'
 import { Programs } from './programs.js'
-import { entryPoint, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
+import { entryPoint, PREVIOUS_RELEASE, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
 
 export type SiteKind = 'embedded nodes' | 'daemons'
 export type Version = 'previous' | 'current'
@@ -25,10 +27,21 @@ const STALL_MS = 120_000
 const TOKEN_MS = 10_000
 /** The lease of the network clients. No lock is granted for this long after each start of all nodes. */
 const LEASE_MS = TOKEN_MS
+/** Exceeds the lease of an application, which is a membership change plus 5 s, and the margin before its eviction. */
+const OWNER_LEASE_MS = 3 * TOKEN_MS
 /** Leaves processor time for the test file that runs beside this one. */
 const WRITE_PAUSE_MS = 100
 const BALLAST = { entries: 200, bytes: 4000 }
 const LOG_TAIL_CHARS = 6000
+
+interface RollOptions {
+  /** The first host receives the ballast from the other release, in a transfer of several chunks. */
+  readonly losesMaps?: boolean
+  /** These hosts run the coordination server of the other release on their daemon. */
+  readonly mixed?: readonly number[]
+  /** The applications must renew their locks after the first host, where the releases are mixed. */
+  readonly outlastsLease?: boolean
+}
 
 export class UpgradeSite {
   readonly #kind: SiteKind
@@ -41,6 +54,10 @@ export class UpgradeSite {
   readonly #applications = new Map<Host, readonly NodeProcess[]>()
   readonly #servers = new Map<Host, HostProcess>()
   readonly #previous: (typeof RELEASES)[ReleasedVersion]
+  /** True if each application holds a lock for as long as its host is not restarted. */
+  readonly #hasHolders: boolean
+  /** The lock of the applications of each host has a new name after each start. */
+  readonly #lockNames = new Map<Host, string>()
   #clients: readonly NetworkClient[] = []
   #starts = 0
 
@@ -58,6 +75,7 @@ export class UpgradeSite {
 
   private constructor(kind: SiteKind, testbed: Testbed, builds: Record<Version, string>, from: ReleasedVersion) {
     this.#previous = RELEASES[from]
+    this.#hasHolders = from === PREVIOUS_RELEASE
     this.#kind = kind
     this.#testbed = testbed
     this.#builds = builds
@@ -85,18 +103,15 @@ export class UpgradeSite {
     await this.#first.call({ kind: 'fill', ...BALLAST })
   }
 
-  /**
-   * Restarts one host after the other. Every application writes in every mix of releases. With `losesMaps`, the first
-   * host receives the ballast from the other release, in a transfer of several chunks. The hosts in
-   * `mixed` run the coordination server of the other release on their daemon.
-   */
-  async roll(version: Version, losesMaps = false, mixed: readonly number[] = []): Promise<void> {
+  /** Restarts one host after the other. Every application writes in every mix of releases. */
+  async roll(version: Version, { losesMaps, mixed = [], outlastsLease }: RollOptions): Promise<void> {
     for (const host of this.#testbed.hosts) {
       await this.#stop(host)
       if (losesMaps && host.index === 1) removeMaps(host)
       const other = version === 'current' ? 'previous' : 'current'
       await this.#start(host, version, mixed.includes(host.index) ? other : version)
       await this.#working()
+      if (outlastsLease && this.#hasHolders && host.index === 1) await this.#outlastLease()
     }
   }
 
@@ -125,6 +140,16 @@ export class UpgradeSite {
     assert.deepEqual(storedFiles(host.directory), files)
     await this.#start(host, 'current')
     await this.#working()
+  }
+
+  /** Without a new feature level, the previous release still serves after a finalization. */
+  async rollBackOne(): Promise<void> {
+    const host = this.#testbed.host(3)
+    for (const version of ['previous', 'current'] as const) {
+      await this.#stop(host)
+      await this.#start(host, version)
+      await this.#working()
+    }
   }
 
   async finalize(): Promise<void> {
@@ -193,6 +218,27 @@ export class UpgradeSite {
   async #working(): Promise<void> {
     await this.#all(each => each.call({ kind: 'ready' }))
     await Promise.all([this.#all(each => each.call({ kind: 'working' })), ...this.#clients.map(each => each.working())])
+    if (this.#hasHolders) await this.#checkHolders()
+  }
+
+  /** The applications of a restarted host take a lock. All others must still hold theirs, as the cluster confirms. */
+  async #checkHolders(): Promise<void> {
+    for (const [host, applications] of this.#applications) {
+      for (const [i, application] of applications.entries()) {
+        const name = `${this.#lockNames.get(host)}.${i}`
+        const { heldFence } = await application.call({ kind: 'hold', name })
+        assert.notEqual(heldFence, undefined, `the lock '${name}' is lost`)
+        const { fences } = await application.call({ kind: 'locks' })
+        assert.equal(fences![name], heldFence, `the holder of the lock '${name}'`)
+      }
+    }
+  }
+
+  /** Without the load, the ring uses the fast path. */
+  async #outlastLease(): Promise<void> {
+    await this.#all(each => each.call({ kind: 'quiet' }))
+    await sleep(OWNER_LEASE_MS)
+    await this.#working()
   }
 
   async #startAll(version: Version): Promise<void> {
@@ -204,6 +250,7 @@ export class UpgradeSite {
   }
 
   async #start(host: Host, version: Version, serverVersion = version): Promise<void> {
+    this.#lockNames.set(host, `host ${host.index} start ${++this.#starts}`)
     if (this.#kind === 'embedded nodes') return this.#launch(host, [version])
     const logged = host.log().length
     const daemon = host.start([process.execPath, join(this.#builds[version], 'bin/corosync')])

@@ -9,10 +9,12 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { testStoredAgents } from './agents.js'
+import { hasDivergedFiles, testDivergedFiles, writeDivergedFiles } from './diverged-files.js'
 import { Nodes, storedFiles } from './nodes.js'
 import { testStoredPrimary, writePrimary } from './primary.js'
 import { nodesOnCopy, testStoredBackup, testStoredState } from './read-state.js'
 import {
+  hasLowerLevel,
   loadRelease,
   PREVIOUS_RELEASE,
   previousBuild,
@@ -31,23 +33,25 @@ type Step = readonly [name: string, step: (site: UpgradeSite) => Promise<void>, 
 
 function stepsOf(version: ReleasedVersion): readonly Step[] {
   const heldLevel = RELEASES[version].level
-  // An old server on a new daemon, whose ring uses the fast path.
+  // An old server on a new daemon.
   const mixed = version === PREVIOUS_RELEASE ? [2] : []
   return [
     ['previous release', site => site.found()],
-    ['upgrade with the hold', site => site.roll('current', false, mixed), heldLevel],
+    ['upgrade with the hold', site => site.roll('current', { mixed, outlastsLease: true }), heldLevel],
     ['crash of all nodes with the hold', site => site.crash(), heldLevel],
-    ['rollback', site => site.roll('previous', true)],
-    ['second upgrade', site => site.roll('current', true), heldLevel],
+    ['rollback', site => site.roll('previous', { losesMaps: true, outlastsLease: true })],
+    ['second upgrade', site => site.roll('current', { losesMaps: true }), heldLevel],
     ['finalize', site => site.finalize(), FEATURE_LEVEL],
-    ['refused rollback', site => site.attemptRollback(), FEATURE_LEVEL],
+    hasLowerLevel(version)
+      ? ['refused rollback', site => site.attemptRollback(), FEATURE_LEVEL]
+      : ['rollback of one node after finalizing', site => site.rollBackOne(), FEATURE_LEVEL],
     ['crash of all nodes', site => site.crash(), FEATURE_LEVEL],
   ]
 }
 
 export function testUpgradeFrom(version: ReleasedVersion, kind: 'embedded nodes' | 'daemons'): void {
   describe(`an upgrade from ${version} under load, with a rollback`, () => {
-    it(`loses no acknowledged write on ${kind}`, async t => {
+    it(`loses no acknowledged write and no lock on ${kind}`, async t => {
       const site = await UpgradeSite.create(kind, version)
       t.after(() => site.down())
       for (const [name, step, level] of stepsOf(version)) {
@@ -78,17 +82,20 @@ export function testRollbackFiles(version: ReleasedVersion): void {
     const reader = () => loadRelease(previousBuild(version))
     before(async () => {
       process.env.COROSYNC_MAX_FEATURE_LEVEL = `${released.level}`
-      if (hasAgents) execFileSync(process.execPath, [AGENTS_WRITER, folder])
+      if (hasAgents) execFileSync(process.execPath, [AGENTS_WRITER, folder, version])
       if (hasPrimary) await writePrimary(THIS_BUILD, folder, released.level)
       await writeState(await loadRelease(THIS_BUILD), folder, version)
+      if (hasDivergedFiles(version)) await writeDivergedFiles(await loadRelease(THIS_BUILD), folder)
       delete process.env.COROSYNC_MAX_FEATURE_LEVEL
     })
     after(() => rmSync(folder, { recursive: true }))
 
     testStoredState(folder, reader)
     testStoredBackup(folder, reader)
-    if (hasAgents) testStoredAgents(folder, reader)
-    if (hasPrimary) testStoredPrimary(folder, () => previousBuild(version))
+    if (hasAgents) testStoredAgents(folder, reader, version)
+    if (hasPrimary) testStoredPrimary(folder, () => previousBuild(version), version)
+    if (hasDivergedFiles(version)) testDivergedFiles(folder, reader)
+    if (!hasLowerLevel(version)) return
 
     it('refuses the files on all nodes if the new features were enabled later, and leaves the files unchanged', async t => {
       const upgraded = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'closed' })

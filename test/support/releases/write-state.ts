@@ -9,6 +9,7 @@ import type { Cluster } from '../../../src/index.js'
 import { eventually } from '../processes/eventually.js'
 import { openLedger, type Receipt, writeAvailability, writeBasics, writeContent, writeMaintenance } from './content.js'
 import { endSession, type HolderReceipt, writeHolderContent } from './holder-content.js'
+import { writeLockSetContent } from './lock-set-content.js'
 import { Nodes } from './nodes.js'
 import { Programs } from './programs.js'
 import { entryPoint, RELEASES, type Release, type ReleasedVersion, releaseHas } from './release.js'
@@ -21,6 +22,7 @@ export interface Written {
   readonly receipts: readonly Receipt[]
   readonly sessions?: readonly SessionReceipt[]
   readonly holders?: readonly HolderReceipt[]
+  readonly lockSets?: readonly string[]
   readonly isInMaintenance?: boolean
 }
 
@@ -66,6 +68,12 @@ export async function writeState(release: Release, folder: string, version: Rele
     holders.push(await writeHolderContent(holderClients.at(-1)!, name))
     await endSession(new Programs(release.build, folder), listen.socket, name)
   }
+  const lockSets: string[] = []
+  async function writeLockSet(cluster: Cluster, name: string): Promise<void> {
+    if (!releaseHas(version, 'lockSets')) return
+    await writeLockSetContent(cluster, name)
+    lockSets.push(name)
+  }
   try {
     const [one, two] = await Promise.all([
       nodes.start(1, [1, 2], hasSessions ? { listen } : {}),
@@ -76,6 +84,7 @@ export async function writeState(release: Release, folder: string, version: Rele
     if (hasSessions) client = await connectClient(release, listen.socket)
     const sessions = client ? [await writeSessionContent(client, 'early session')] : []
     await writeHolder('early-holder')
+    await writeLockSet(one, 'early set')
     await one.addNode({ nodeId: 3, address: '127.0.0.3', name: 'added' })
     const three = await nodes.start(3)
     await nodes.ready()
@@ -85,13 +94,14 @@ export async function writeState(release: Release, folder: string, version: Rele
     if (isInMaintenance) await writeMaintenance(one)
     const ledgers = await Promise.all([one, two, three].map(cluster => openLedger(release, cluster, nodes.stateDir)))
     for (const [i, ledger] of ledgers.entries()) await ledger.submit(Buffer.from(`${i + 1}`))
+    await writeLockSet(two, 'late set')
     await writeHolder('late-holder')
     await one.backup(join(folder, 'shop.backup'))
     await flushLocks(nodes, one)
     cpSync(nodes.stateDir, join(folder, 'killed'), { recursive: true, filter: path => !statSync(path).isSocket() })
     writeFileSync(
       join(folder, 'written.json'),
-      JSON.stringify({ at: Date.now(), receipts, sessions, holders, isInMaintenance } satisfies Written),
+      JSON.stringify({ at: Date.now(), receipts, sessions, holders, lockSets, isInMaintenance } satisfies Written),
     )
     assert.deepEqual(nodes.errors, [])
   } finally {

@@ -1,0 +1,10 @@
+// This release opens the halted and the kept states that an earlier release has left for an operator.
+
+import { describe } from 'node:test'
+import { testDivergedFiles } from '../../support/releases/diverged-files.js'
+import { filesOf } from '../../support/releases/read-state.js'
+import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
+
+describe('the current release, given diverged states written by release 0.4.0,', { timeout: 300_000 }, () =>
+  testDivergedFiles(filesOf('0.4.0'), () => loadRelease(THIS_BUILD)),
+)
