@@ -91,72 +91,74 @@ class Parked extends Rotation {
 }
 
 const HISTORIES: Record<string, (ring: Parked) => void> = {
-  'nothing in a token loan to a member': ring => {
+  'accepts a token loan to a member': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.borrow(ring.member, 4)
   },
-  'nothing in a token loan to the representative after a liveness check': ring => {
+  'accepts a token loan to the representative after a liveness check': ring => {
     ring.round()
     ring.borrow(ring.lender)
   },
-  'nothing in a message that is declared safe after a direct acknowledgement': ring => {
+  'accepts a message that is declared safe after a direct acknowledgement': ring => {
     ring.deliverOn(ring.lender, ring.member)
     ring.acknowledge(ring.member, 1)
     ring.safe.reached(ring.lender, 1)
   },
-  'D8 in a message that is declared safe before every member has acknowledged it': ring => {
+  'detects a message that is declared safe before every member has acknowledged it (rule D8)': ring => {
     ring.deliverOn(ring.lender, ring.member)
     ring.safe.reached(ring.lender, 1)
   },
-  'F1 in a node that acknowledges a message that it has not received': ring => {
+  'detects a node that acknowledges a message that it has not received (rule F1)': ring => {
     ring.deliverOn(ring.lender)
     ring.acknowledge(ring.member, 1)
   },
-  'F1 in a node that acknowledges messages while it is in the gather state': ring => {
+  'detects a node that acknowledges messages while it is in the gather state (rule F1)': ring => {
     ring.fast.entered(ring.member, 'gather')
     ring.acknowledge(ring.member)
   },
-  'F2 in a message sent without the token or a loan': ring => ring.borrow(ring.member),
-  'F2 in a sender that exceeds the limit of four frames per token loan': ring => {
+  'detects a message sent without the token or a loan (rule F2)': ring => ring.borrow(ring.member),
+  'detects a sender that exceeds the limit of four frames per token loan (rule F2)': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.borrow(ring.member, 5)
   },
-  'F2 in a token loan that is used after the next token visit': ring => {
+  'detects a token loan that is used after the next token visit (rule F2)': ring => {
     ring.fast.lends(ring.lender, 2, 0)
     ring.pass(ring.member)
     ring.borrow(ring.member)
   },
-  'F2 in a loan of a token that has already been passed on': ring => {
+  'detects a loan of a token that has already been passed on (rule F2)': ring => {
     ring.fast.tokenLeft(ring.lender, ring.token.tokenSeq)
     ring.fast.lends(ring.lender, 2, 0)
   },
-  'F2 in a token holder that sends without first checking that all members are alive': ring => ring.borrow(ring.lender),
-  'F2 in a token holder that sends although it is not receiving any datagrams': ring => {
+  'detects a token holder that sends without first checking that all members are alive (rule F2)': ring =>
+    ring.borrow(ring.lender),
+  'detects a token holder that sends although it is not receiving any datagrams (rule F2)': ring => {
     ring.round()
     ring.borrow(ring.lender, 1, false)
   },
-  'F3 in an aru that changes between two token visits': ring =>
+  'detects an aru that changes between two token visits (rule F3)': ring =>
     ring.fast.accepted(ring.member, { ...ring.token, aru: 1 }),
-  'F3 in messages that are freed outside a token visit': ring => ring.fast.released(ring.lender),
-  'F4 in a token that is held too long': ring => {
+  'detects messages that are freed outside a token visit (rule F3)': ring => ring.fast.released(ring.lender),
+  'detects a token that is held too long (rule F4)': ring => {
     ring.checker.at(HOLD_MS + 1)
     ring.fast.checkHold(ring.lender)
   },
-  'F5 in a liveness check that is completed by a reply to an earlier check': ring => {
+  'detects a liveness check that is completed by a reply to an earlier check (rule F5)': ring => {
     ring.acknowledge(ring.member)
     ring.fast.roundStarted(ring.lender, 1)
     ring.fast.roundCompleted(ring.lender, 1)
   },
-  'F5 in a liveness check that completes without having been started': ring => ring.fast.roundCompleted(ring.lender, 1),
+  'detects a liveness check that completes without having been started (rule F5)': ring =>
+    ring.fast.roundCompleted(ring.lender, 1),
 }
 
 describe('the checker of the Totem fast path, where an idle ring lends its token to a sender,', () => {
   for (const [title, write] of Object.entries(HISTORIES)) {
-    it(title.replace(/^nothing in/, 'accepts').replace(/^([A-Z]\d+) in (.*)/, 'detects $2 (rule $1)'), () => {
+    it(title, () => {
       const ring = new Parked()
       write(ring)
       const found = ring.checker.violations.map(({ property }) => property)
-      assert.equal(found.join(' ') || 'nothing', title.split(' ')[0])
+      assert.deepEqual(found, title.match(/(?<=\(rule )\w+/g) ?? [])
     })
   }
 })
