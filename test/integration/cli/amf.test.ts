@@ -169,7 +169,8 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
           component: 'address = 203.0.113.9/24',
         }),
       )
-      assert.match((await run('load', '--dry-run', file)).stderr, /no interface of this host.*nothing has changed/s)
+      const { stderr } = await daemon.run(AMF, 'load', '--dry-run', file)
+      assert.match(stderr, /no interface of this host.*nothing has changed/s)
     },
   )
 
