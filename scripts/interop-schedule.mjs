@@ -6,8 +6,8 @@ import { basename } from 'node:path'
 /** The approximate duration of each file in seconds, and the average number of cores that it uses. */
 const COSTS = {
   // Their clients must keep their leases during restarts under load, which other files can starve for longer.
-  'upgrade-daemons': [240, 2],
-  upgrade: [95, 2],
+  'upgrade-daemons': [300, 2],
+  upgrade: [155, 2],
   'operate-node': [45, 2],
   tools: [239, 0.4],
   'upgrade-files': [120, 0.6],
