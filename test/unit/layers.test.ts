@@ -62,8 +62,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                              library/availability library/saforum library/backup`,
   'library/cluster':        `engine/config library/core library/embedded library/coordination library/health
                              library/membership library/evs library/availability library/operations`,
-  'library/access':         `library/core library/call-protocol library/coordination library/health library/membership
-                             library/operations library/cluster`,
+  'library/access':         `engine/services library/core library/call-protocol library/coordination library/health
+                             library/membership library/operations library/cluster`,
   'library/startup':        `engine/config runtime/log runtime/recorder runtime/executive library/core
                              library/embedded library/daemon-ipc library/coordination library/health
                              library/membership library/backup library/operations library/cluster library/access`,

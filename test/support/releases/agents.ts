@@ -1,5 +1,5 @@
-// The state of an availability manager from feature level 6 on, whose agents have reported where components have stopped.
-// The service `web` has moved from n1 to n2, `db` is locked, and the node `gone` is confirmed down.
+// The state of an availability manager from feature level 6 on, whose agents have reported where components have
+// stopped. The service `web` has moved from n1 to n2, `db` is locked, and the node `gone` is confirmed down.
 
 import assert from 'node:assert/strict'
 import { cpSync, mkdtempSync, rmSync, statSync } from 'node:fs'

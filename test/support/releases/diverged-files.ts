@@ -1,5 +1,5 @@
 // Two clusters of three, each with a state of the maps that it has given up. In `kept`, node 1 has the files of a state
-// that a forced recovery has replaced. In `halted`, node 3 has stopped, because its log differs from that of the others.
+// that a forced recovery has replaced. In `halted`, node 3 has stopped, because its log differs from the majority's.
 
 import assert from 'node:assert/strict'
 import { cpSync, existsSync, renameSync, rmSync } from 'node:fs'
