@@ -8,6 +8,7 @@ import { Faults } from './history/faults.js'
 import { GroupWorkload } from './history/groups.js'
 import { GuardedWrites } from './history/guarded-writes.js'
 import { JobWorkload } from './history/jobs.js'
+import { Ledger } from './history/ledger.js'
 import { Liveness } from './history/liveness.js'
 import { LockWorkload } from './history/locks.js'
 import { MapWorkload } from './history/maps.js'
@@ -18,9 +19,6 @@ const WORKLOADS = { locks: LockWorkload, maps: MapWorkload, queues: JobWorkload,
 const FAULTS_MAX = 5
 /** The share of faults that the next one may overlap. */
 const OVERLAP = 0.35
-/** Whole nodes have more of both, because many protocol events occur only during a fault. */
-const ENGINE_FAULTS_MAX = 8
-const ENGINE_OVERLAP = 0.55
 
 export class SharingHistory {
   readonly #stage: Stage
@@ -34,9 +32,11 @@ export class SharingHistory {
     const stage = new Stage(seed, client => this.#started(client), tell, focus)
     this.#stage = stage
     const { services, engine } = stage.setup
-    const isGuarded = engine !== undefined && services.includes('locks') && services.includes('maps')
-    const workloads = services.map(service => new WORKLOADS[service](stage))
-    this.#workloads = isGuarded ? [...workloads, new GuardedWrites(stage)] : workloads
+    const workloads: Workload[] = services.map(service => new WORKLOADS[service](stage))
+    if (engine !== undefined && services.includes('maps')) {
+      workloads.unshift(new Ledger(stage), ...(services.includes('locks') ? [new GuardedWrites(stage)] : []))
+    }
+    this.#workloads = workloads
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -61,13 +61,13 @@ export class SharingHistory {
     await stage.until(() => deployment.isSettled, 'the services do not start')
     const liveness = setup.engine && (await Liveness.start(stage))
     const repairs: Promise<void>[] = []
-    for (let left = 1 + prng.int(liveness ? ENGINE_FAULTS_MAX : FAULTS_MAX); left > 0; left--) {
+    for (let left = 1 + prng.int(setup.engine?.faultsMax ?? FAULTS_MAX); left > 0; left--) {
       stage.burst()
       await scheduler.sleep(prng.int(25))
       // If the clients finish during a fault, no later release makes up for one that was dropped.
       this.#isOver = left === 1 && prng.chance(0.5)
       repairs.push(faults.inject().catch(scheduler.fail))
-      if (!prng.chance(liveness ? ENGINE_OVERLAP : OVERLAP)) await repairs.at(-1)
+      if (!prng.chance(setup.engine?.overlap ?? OVERLAP)) await repairs.at(-1)
       await scheduler.sleep(prng.int(prng.pick([50, 5000])))
     }
     await Promise.all(repairs)

@@ -6,7 +6,7 @@ import { force, rewrite, set, skip } from './edits.js'
 
 export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('integration/library/coordination/replica/partitioned-holders', {
-    'does not get its grant, with the': [
+    'does not get its grant': [
       ['own deliveries renew a lease', rewrite('heartbeat-reaches-every-node', 'return this.#sendTwice()')],
     ],
     'is notified before the next grant': [

@@ -53,8 +53,8 @@ export class Scheduler {
   now = 0
   /** Undefined while the simulation itself runs. */
   current: SimulatedProcess | undefined
-  /** Called after each task and its promise callbacks. */
-  afterStep: (() => void) | undefined
+  /** Called after each task and its promise callbacks. It returns the process in which it has caused further ones. */
+  afterStep: (() => SimulatedProcess | undefined) | undefined
   /** Sorted, with the next task at the end. */
   readonly #later: Task[] = []
   readonly #due = new Fifo<Task>()
@@ -138,10 +138,10 @@ export class Scheduler {
   readonly #step = (): void => {
     if (this.#stop === undefined) return
     try {
-      this.afterStep?.()
-      const task = this.#next()
-      this.current = task.process
-      task.act()
+      this.current = this.afterStep?.()
+      const task = this.current === undefined ? this.#next() : undefined
+      this.current ??= task?.process
+      task?.act()
     } catch (error) {
       this.fail(error)
     }

@@ -34,5 +34,13 @@ export interface RingChange {
 }
 
 /** The protocol events at which a fault may start. */
-export const PROTOCOL_EVENTS = ['grants', 'heartbeats', 'loans', 'election reports', 'chunks', 'ring changes'] as const
+export const PROTOCOL_EVENTS = [
+  'grants',
+  'acknowledgements',
+  'heartbeats',
+  'loans',
+  'election reports',
+  'chunks',
+  'ring changes',
+] as const
 export type ProtocolEvent = (typeof PROTOCOL_EVENTS)[number]

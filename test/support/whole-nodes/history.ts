@@ -7,7 +7,7 @@ import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/histo
 import type { Tell } from '../coordination/history/stage.js'
 import { SharingHistory } from '../coordination/sharing-history.js'
 import { SessionHistory } from '../sessions/history.js'
-import { PROTOCOL_EVENTS } from '../simulation/types.js'
+import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
 
 /** The share of histories whose clients are network clients, and not the embedded nodes themselves. */
 const SESSIONS = 0.25
@@ -33,7 +33,7 @@ const FAULTS: readonly FaultName[] = [
     'freeze',
     'pauseRepeatedly',
   ] as const),
-  ...(['partition', 'partition', 'partition', 'loss', 'kill', 'wipe', 'rollingRestart'] as const),
+  ...(['partition', 'loss', 'kill', 'kill', 'wipe', 'rollingRestart'] as const),
 ]
 
 export class WholeNodeHistory {
@@ -57,7 +57,7 @@ export class WholeNodeHistory {
 }
 
 function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
-  const { nodes = Array.from({ length: prng.pick([3, 3, 3, 4, 4, 5, 5, 5, 6, 7]) }, (_, i) => i + 1) } = focus
+  const { nodes = Array.from({ length: prng.pick([3, 3, 3, 4, 5, 5, 5, 5, 6, 7]) }, (_, i) => i + 1) } = focus
   const voters = prng.chance(0.5) ? nodes : prng.shuffled(nodes).slice(0, 3 + prng.int(nodes.length - 2))
   const drawn = focus.services ?? prng.pick(SERVICES)
   const services = hasSessions ? drawn.map(name => (name === 'events' ? 'maps' : name)).slice(0, 3) : drawn
@@ -77,22 +77,41 @@ function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
     ...{ kind: 'embedded', nodes, voters: voters.toSorted(), services, isDurable, hasWrongClocks, isTolerable },
     ...{ isAgreedOnly: false, changesVoters: false, wrongClockNode: prng.pick(nodes) },
     engine: transfers === 'sets' ? { ...engine, heldLevel: undefined } : engine,
-    removesSlowNodes: prng.chance(0.5),
+    removesSlowNodes: prng.chance(0.6),
     tokenMs: prng.pick([1000, 1000 + (nodes.length - 2) * TOKEN_PER_NODE_MS, 3000]),
     ...(transfers && { transfers }),
-    ...(!isTolerable && { faults: prng.shuffled(kinds).slice(0, prng.pick([1, 2, 2, 3, 4, kinds.length])) }),
+    ...(!isTolerable && { faults: drawFaults(prng, kinds) }),
   }
+}
+
+/** Half of the faults of a history are of one kind, and the others of a few more. */
+function drawFaults(prng: Prng, kinds: readonly FaultName[]): readonly FaultName[] {
+  const main = prng.chance(0.3) ? 'partition' : prng.pick(kinds)
+  return prng
+    .shuffled(kinds)
+    .slice(0, prng.pick([1, 2, 3, kinds.length]))
+    .flatMap(kind => [kind, main])
 }
 
 function drawEngine(prng: Prng, nodes: number, services: Setup['services'], hasSessions: boolean): EngineSetup {
   // Below level 6, sessions cannot be ended, jobs not postponed, and writes not guarded.
   const lowestLevel = hasSessions || services.length > 1 || services.includes('queues') ? 6 : 4
   const hasLargeState = !hasSessions && services.includes('maps') && prng.chance(0.35)
+  const usesFastPath = prng.chance(0.7)
+  const sources: Partial<Record<ProtocolEvent, boolean>> = {
+    grants: services.includes('locks'),
+    acknowledgements: services.includes('maps') && !hasSessions,
+    loans: usesFastPath,
+  }
+  const occurs = (event: ProtocolEvent): boolean => sources[event] ?? true
   const bytes = Math.round((prng.pick(TRANSFERS_MS) * SLOW_BYTES_PER_MS) / (nodes - 1))
   return {
-    usesFastPath: prng.chance(0.7),
+    usesFastPath,
     heldLevel: prng.chance(0.2) ? lowestLevel + prng.int(7 - lowestLevel) : undefined,
-    triggers: prng.shuffled(PROTOCOL_EVENTS).slice(0, prng.pick([1, 2, PROTOCOL_EVENTS.length])),
+    triggers: prng.shuffled(PROTOCOL_EVENTS.filter(occurs)).slice(0, prng.pick([1, 2, PROTOCOL_EVENTS.length])),
+    // Histories of locks alone are the cheapest.
+    faultsMax: `${services}` === 'locks' ? 24 : 8,
+    overlap: prng.pick([0, 0.3, 0.7]),
     skipsSeries: prng.chance(0.5),
     activity: prng.pick([0.5, 1]),
     delayMs: prng.pick([0.1, 0.1, 0.5, 2, 5]),

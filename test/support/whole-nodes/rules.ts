@@ -24,7 +24,12 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
   ...rulesOf(
     ['maps'],
     [
-      ['a read is stale', rewrite('sync-before-read', 'await this.open()'), /no order explains/, ['partition']],
+      [
+        'a read is stale',
+        rewrite('sync-before-read', 'await this.open()'),
+        /no order explains|ms (early|late)/,
+        ['partition'],
+      ],
       [
         'a transaction ignores its conditions',
         set('transaction-checks-versions', 'true'),
@@ -34,15 +39,16 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
       [
         'a write is acknowledged before it is on disk',
         force('commit-waits-for-disks', false),
-        /no order explains|stands for two changes|ms early/,
+        /acknowledged write \d+ is lost|stands for two changes|ms early/,
         ['stopAll'],
-        { isDurable: true, engineFocus: { syncMs: 20 } },
+        { isDurable: true, engineFocus: { syncMs: 20, triggers: ['acknowledgements'] } },
       ],
       [
         'a frozen leader stops a healthy majority',
         force('silent-leader-is-replaced', true),
         /do not serve .* beside a healthy majority/,
-        ['hang', 'kill'],
+        ['hang', 'hang', 'kill'],
+        { engineFocus: { triggers: ['election reports'] } },
       ],
       ['a node is never ready', set('ready-with-vote', 'false'), /does not become ready/, ['kill']],
     ],
@@ -58,10 +64,11 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
         { removesSlowNodes: true },
       ],
       [
-        'a holder that resumes believes in a lock that has passed on',
-        skip('paused-node-gets-no-grace'),
-        /has two holders: .* the signal has not aborted/,
-        ['freeze', 'partition'],
+        'a lock is granted again just when the lease of its holder ends',
+        set('wait-out-the-lease', 'Math.ceil(since + leaseMs + 50 - now)'),
+        /only \d+ ms after the end of the lease/,
+        ['partition'],
+        { removesSlowNodes: true },
       ],
       [
         'the last waiter is served first',
@@ -95,8 +102,8 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
         ['loss'],
       ],
       [
-        'a safe send resolves before the others have its message',
-        set('send-waits-until-safe', '-1'),
+        'a safe send resolves although a node has left without its message',
+        set('lost-nodes-are-unknown', '[]'),
         /misses the safe send/,
         ['partition'],
       ],

@@ -25,8 +25,8 @@ export interface Holder {
 interface Observation {
   /** A later grant that excludes this one. */
   successor: Holder | undefined
-  /** When `isHeld` was last true, or the process blocked. */
-  heldAt: number
+  /** When `isHeld` was first false. */
+  lostAt: number | undefined
 }
 
 export class Exclusion {
@@ -37,7 +37,10 @@ export class Exclusion {
 
   constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler
-    scheduler.afterStep = () => this.#holders.forEach(this.#look)
+    scheduler.afterStep = () => {
+      for (const [holder, observation] of this.#holders) if (this.#look(holder, observation)) return holder.process
+      return undefined
+    }
   }
 
   /** Returns the function to call just before the release. */
@@ -46,19 +49,17 @@ export class Exclusion {
     const successor = grants.find(grant => supersedes(grant, holder))
     for (const [other, observation] of this.#holders) if (supersedes(holder, other)) observation.successor ??= holder
     this.#grants.set(holder.name, [...grants, holder])
-    this.#holders.set(holder, { successor, heldAt: this.#scheduler.now })
+    this.#holders.set(holder, { successor, lostAt: undefined })
     return () => this.#holders.delete(holder)
   }
 
-  readonly #look = (observation: Observation, holder: Holder): void => {
+  /** Returns true if reading `isHeld` has aborted the signal. */
+  #look(holder: Holder, observation: Observation): boolean {
     const { now } = this.#scheduler
     const { who, process, name, held } = holder
     const { successor } = observation
     if (!process.isAlive) this.#holders.delete(holder)
-    if (!process.isAlive || now <= process.stall.to + RESUME_MS) {
-      observation.heldAt = now
-      return
-    }
+    if (!process.isAlive || now <= process.stall.to + RESUME_MS) return false
     // The signal comes first, because reading `isHeld` may abort it.
     const { aborted } = held.signal
     const isHeld = this.#scheduler.readIn(process, () => held.isHeld)
@@ -69,12 +70,14 @@ export class Exclusion {
     if (aborted) {
       assert.ok(!isHeld, `${who} has lost ${name}, and isHeld is true`)
       this.#holders.delete(holder)
-    } else if (isHeld) observation.heldAt = now
-    else
+    } else if (!isHeld) {
+      observation.lostAt ??= now
       assert.ok(
-        now <= observation.heldAt + TIMER_MS,
+        now <= observation.lostAt + TIMER_MS,
         `isHeld of ${name} is false in ${who}, but its signal does not abort`,
       )
+    }
+    return held.signal.aborted !== aborted
   }
 }
 

@@ -51,7 +51,7 @@ export class Faults {
       overflow: () => (setup.kind === 'server' && prng.chance(0.4) ? this.#overflowClient(host) : this.#overflow(host)),
       freeze: () => this.#freeze(host),
       suspend: () => (`${setup.services}` === 'maps' ? this.#suspend(host) : this.#freeze(host)),
-      partition: () => (setup.engine && prng.chance(0.6) ? this.#isolate(host) : this.#partition()),
+      partition: () => (setup.engine && prng.chance(0.6) ? this.#cutRing(host) : this.#partition()),
       kill: () => this.#restart(host, () => this.#kill(host)),
       rollingRestart: () => this.#rollingRestart(),
       stopAll: () => this.#stopAll(),
@@ -211,15 +211,18 @@ export class Faults {
     return this.#split(sides, this.#durationMs())
   }
 
-  /** Partitions the host from the majority, together with any number of other nodes. */
-  #isolate(host: Host): Promise<void> {
-    const { prng, deployment } = this.#stage
-    const side = [host]
-    for (const other of prng.shuffled(deployment.hosts.filter(other => other !== host))) {
-      const rest = deployment.hosts.filter(each => each !== other && !side.includes(each))
-      if (prng.chance(0.7) && deployment.isMajority(rest)) side.push(other)
-    }
-    return this.#split([side.map(({ nodeId }) => nodeId)], this.#durationMs())
+  /**
+   * Partitions a minority of neighbours in the ring, among which the token still moves. It starts at the host, or at the
+   * representative, where the token of an idle ring rests.
+   */
+  #cutRing(host: Host): Promise<void> {
+    const { prng, deployment, setup } = this.#stage
+    const place = deployment.hosts.indexOf(host)
+    const first = prng.chance(0.75) ? 0 : place
+    const order = [...setup.nodes.slice(first), ...setup.nodes.slice(0, first)]
+    let size = 1
+    while ((first + size <= place || prng.chance(0.5)) && deployment.isMajority(order.slice(size + 1))) size++
+    return this.#split([order.slice(0, size)], Math.max(this.#durationMs(), this.#durationMs()))
   }
 
   /** A later partition replaces this one. */

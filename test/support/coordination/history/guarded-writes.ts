@@ -7,6 +7,7 @@ import type { Client } from './deployment.js'
 import type { Act, Stage, Workload } from './stage.js'
 
 const NAME = 'guarded'
+const TTL_MS = 2000
 
 export class GuardedWrites implements Workload {
   readonly acts: readonly Act[] = [client => this.#append(client)]
@@ -24,15 +25,18 @@ export class GuardedWrites implements Workload {
     if (!this.#stage.setup.isDurable) this.#first = this.#fates.length
   }
 
-  async #append({ cluster, name }: Client): Promise<void> {
+  async #append(client: Client): Promise<void> {
     const stage = this.#stage
-    await cluster.lock(NAME, stage.prng.chance(0.3) ? { ttlMs: 2000 } : {}, async lock => {
+    const { cluster, name } = client
+    await cluster.lock(NAME, stage.prng.chance(0.4) ? { ttlMs: TTL_MS } : {}, async lock => {
       const map = lock.map<number[]>(NAME)
       const numbers = (await map.get(NAME)) ?? []
       if (stage.prng.chance(0.5)) await stage.pause()
       const number = this.#fates.push('unknown') - 1
       try {
-        await map.set(NAME, [...numbers, number])
+        const writing = map.set(NAME, [...numbers, number])
+        if (stage.prng.chance(0.1)) this.#block(client)
+        await writing
         this.#fates[number] = 'yes'
       } catch (error) {
         if (error instanceof ClusterError && error.applied === 'no') this.#fates[number] = 'no'
@@ -43,6 +47,18 @@ export class GuardedWrites implements Workload {
           `${name} writes ${number}: ${this.#fates[number]}`,
         )
       }
+    })
+  }
+
+  /** The holder is blocked before its write has left the process, until the next holder may have written. */
+  #block({ process }: Client): void {
+    const { scheduler, deployment } = this.#stage
+    this.#stage.fault('blocks', `process ${process.pid} blocks for ${2 * TTL_MS} ms`)
+    scheduler.block(process)
+    deployment.review()
+    scheduler.after(2 * TTL_MS, undefined, () => {
+      scheduler.unblock(process, false)
+      deployment.review()
     })
   }
 

@@ -10,6 +10,8 @@ import type { Stage } from './stage.js'
 
 /** Tolerance for messages in flight. */
 const SLACK_MS = 100
+/** The documented wait between the end of a lease and the next grant. */
+const LEASE_MARGIN_MS = 1000
 
 export interface Grant {
   readonly client: Client
@@ -35,6 +37,8 @@ export interface Hold extends Grant {
 export class Holds {
   readonly #stage: Stage
   readonly #holds = new Set<Hold>()
+  /** When each holder has lost its grant because its lease ended in a minority. */
+  readonly #expired = new Map<Hold, number>()
 
   constructor(stage: Stage) {
     this.#stage = stage
@@ -59,6 +63,7 @@ export class Holds {
     if (held.signal.aborted) this.#lost(hold)
     else {
       for (const other of this.#holds) this.#checkExclusion(other, hold)
+      for (const [other, lostAt] of this.#expired) this.#checkMargin(other, lostAt, hold)
       this.#holds.add(hold)
       held.signal.addEventListener('abort', () => this.#holds.delete(hold) && this.#lost(hold))
     }
@@ -106,6 +111,9 @@ export class Holds {
     const { client, name } = hold
     const { message } = hold.held.signal.reason as Error
     stage.tell(`${client.name} loses ${name}: ${message}`)
+    const { setup, now } = stage
+    const hasExpired = client.inMinority.holds && client.blocked.last < now - 2 * setup.leaseMs && !client.isEnding
+    if (setup.engine && setup.removesSlowNodes && hasExpired && hold.ttlMs === undefined) this.#expired.set(hold, now)
     const cause = this.#causeOfLoss(hold)
     if (cause !== undefined) stage.count(`losses by ${cause}`)
     else
@@ -138,6 +146,15 @@ export class Holds {
     } else if (!isOvertaken || granted.ttlMs === undefined || !this.#isPaused(granted.client)) {
       assert.fail(`${granted.client.name} gets ${held.name} before the signal of ${held.client.name} aborts`)
     }
+  }
+
+  /** While the former holder's node cannot report the loss, the cluster waits for longer than its lease. */
+  #checkMargin(expired: Hold, lostAt: number, granted: Hold): void {
+    const { client, name } = expired
+    const ms = Math.floor(this.#stage.now - lostAt)
+    if (ms >= LEASE_MARGIN_MS - SLACK_MS || !client.process.isAlive) this.#expired.delete(expired)
+    else if (name === granted.name && !(expired.isShared && granted.isShared) && client.inMinority.lasts(ms))
+      assert.fail(`${granted.client.name} gets ${name} only ${ms} ms after the end of the lease of ${client.name}`)
   }
 
   /** If its lease expired during a stall, a holder checks with its node before it aborts. */

@@ -23,6 +23,9 @@ export interface EngineSetup {
   /** The protocol events at which faults start, and whether they start only at the first of a series. */
   readonly triggers: readonly ProtocolEvent[]
   readonly skipsSeries: boolean
+  readonly faultsMax: number
+  /** The share of faults that the next one may overlap. Many protocol events occur only during a fault. */
+  readonly overlap: number
   /** The share of its kinds of actions that a client performs. */
   readonly activity: number
   readonly delayMs: number

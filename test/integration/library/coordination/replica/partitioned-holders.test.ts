@@ -10,7 +10,7 @@ import type { EngineSetup } from '../../../../support/coordination/history/setup
 
 const ENGINE: EngineSetup = {
   ...{ usesFastPath: true, heldLevel: undefined, delayMs: 0.1, loss: 0, syncMs: 1, largeState: undefined },
-  ...{ triggers: [], skipsSeries: false, activity: 1 },
+  ...{ triggers: [], skipsSeries: false, activity: 1, faultsMax: 0, overlap: 0 },
 }
 
 class Nodes extends Fixture {
