@@ -18,7 +18,7 @@ import type { HostInfo } from '../../engine/config/localnode.js'
 import { unknownKeyWarning } from '../../engine/config/unknown-keys.js'
 import { threadProblem } from '../../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost, resolveNames } from '../../runtime/executive/host.js'
-import { awaitOwnAddress, loadWithOwnAddress } from '../../runtime/executive/own-address.js'
+import { isOnHost, loadWithOwnAddress } from '../../runtime/executive/own-address.js'
 import { portableWarnings } from '../../runtime/executive/portable-limits.js'
 import { ringIdFailureOf } from '../../runtime/executive/ring-id-file.js'
 import { type ExecutiveSetup, executiveSetup } from '../../runtime/executive/setup.js'
@@ -282,7 +282,11 @@ function withStateDirAdvice(error: unknown, configuration: Configuration, option
 async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {
   if (options.engine === 'dgram') return startDgram(start, options)
   const started = await startNative(start)
-  if (started instanceof Cluster) return started
+  if (started instanceof Cluster) {
+    // The node runs, so a failed look at the interfaces must not fail its start.
+    await warnOfMissingAddress(start, message => alert(options, start.log, message)).catch(() => {})
+    return started
+  }
   const problem = `the native engine does not run here: ${started.problem}`
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
   const message = `This node runs over node:dgram, on the application's thread, because ${problem}`
@@ -309,7 +313,6 @@ interface NativeFailure {
 async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   const problem = nativeProblem()
   if (problem !== undefined) return { problem }
-  await checkKnetAddress(start)
   const recording = recordingOf(start)
   let connection: WorkerConnection | undefined
   try {
@@ -323,15 +326,13 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   }
 }
 
-/** A native knet socket binds to any address, so a node with a wrong one would start, and stay alone. */
-async function checkKnetAddress({ setup: { transport }, log }: Start): Promise<void> {
+/** A native knet socket binds to any address, so a node with a wrong or a late one starts, and stays alone. */
+async function warnOfMissingAddress({ setup: { transport } }: Start, warn: (message: string) => void): Promise<void> {
   if (transport.transport !== 'knet') return
   const own = transport.members.find(({ nodeId }) => nodeId === transport.nodeId)?.addresses ?? []
-  const problem = await awaitOwnAddress(
-    own.filter(address => address !== ''),
-    message => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message }),
-  )
-  if (problem !== undefined) throw new EngineError(problem)
+  const addresses = own.filter(address => address !== '')
+  if ((await Promise.all(addresses.map(isOnHost))).includes(true)) return
+  warn(`No network interface has the address ${addresses.join(' or ')}. This node stays alone until one has it.`)
 }
 
 async function startDgram(start: Start, options: StartOptions): Promise<Cluster> {

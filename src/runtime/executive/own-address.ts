@@ -1,6 +1,5 @@
-// Waits at the start until this host has the node's address. The name of a container may appear late, or have its
-// previous address until caches expire, and a booting host may get its address late. In: a function that loads the
-// configuration, or the node's addresses. Out: the last result.
+// Waits at the start until this node's own name leads to this host. The name of a container may appear late, or have
+// its previous address until caches expire. In: a function that loads the configuration. Out: its last result.
 
 import { setTimeout } from 'node:timers/promises'
 import { parseIp } from '../../engine/config/ip.js'
@@ -36,24 +35,8 @@ export async function loadWithOwnAddress(
   }
 }
 
-/** Resolves with the problem if the host has none of these numeric addresses in time. `warn` is called at most once. */
-export async function awaitOwnAddress(
-  addresses: readonly string[],
-  warn: (message: string) => void,
-  waitMs = OWN_ADDRESS_WAIT_MS,
-): Promise<string | undefined> {
-  const until = performance.now() + waitMs
-  const problem = `no network interface has the address ${addresses.join(' or ')}`
-  for (let isFirst = true; !(await Promise.all(addresses.map(isOnHost))).includes(true); isFirst = false) {
-    if (isFirst) warn(`This node cannot start yet: ${problem}. Waiting up to ${waitMs / 1000} s for it.`)
-    else if (performance.now() >= until) return `${problem} (waited ${waitMs / 1000} s)`
-    await setTimeout(RETRY_MS)
-  }
-  return undefined
-}
-
-/** An interface that is down counts, because a node without a cable starts alone. So does a local route. */
-async function isOnHost(text: string): Promise<boolean> {
+/** True if the host has this numeric address, even on an interface that is down, or by a local route. */
+export async function isOnHost(text: string): Promise<boolean> {
   const address = parseIp(text)
   const listed = hostAddresses().map(each => ({ ...each, up: true }))
   return (address !== undefined && selectAddress(listed, address, true, undefined) !== undefined) || isOwnAddress(text)
