@@ -68,6 +68,30 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'releases its view of the state when too': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
     'keeps entries intact for a state': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
+  ...caughtIn('sim/library/replication/majority/long-transfers', {
+    'completes while the lowest holder blocks': [
+      ['holders wait for an idle leader', force('idle-leader-is-not-awaited', true)],
+    ],
+    'outlasts the views of a replica whose': [
+      ['a transfer ends with its term', force('transfer-outlives-term', true)],
+      ['chunks of an earlier view are dropped', skip('chunks-outlive-term')],
+    ],
+    'completes while its receiver blocks': [
+      ['an excluded receiver drops its chunks', skip('excluded-receiver-keeps-chunks')],
+    ],
+    'completes although all possible donors': [
+      ['the timeout is reset during a transfer', set('transfer-keeps-timeout', 'true')],
+    ],
+    'outlasts the elections that a blocked': [
+      ['a receiver gets a second transfer', set('resuming-replica-needs-no-transfer', 'true')],
+    ],
+    'gets another donor if its donor freezes': [['a frozen donor is awaited', skip('silent-donor-is-not-resumed')]],
+    'keeps its backlog if a view ends': [['a view drops the backlog', set('backlog-outlives-term', 'false')]],
+    'is released by its donor': [['a donor keeps its view for good', skip('unused-transfer-expires')]],
+    'get no new credit when another': [['each departure releases the writers', force('departure-keeps-pace', true)]],
+    'may take 30 s, while the other': [['a slow snapshot counts as frozen', set('snapshot-extends-timeout', 'false')]],
+    'may take as long behind C daemons': [['a slow donor is excluded', set('view-waits-for-snapshot', '0')]],
+  }),
   ...caughtIn('integration/library/replication/storage/damage', {
     'is not reported after a mere torn': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
     'never loses data silently if': [

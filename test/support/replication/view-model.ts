@@ -74,6 +74,12 @@ class Process {
     this.#isTorn = true
   }
 
+  overhear(): void {}
+
+  snapshotTicksOf(): number {
+    return 0
+  }
+
   membershipChanged(members: readonly ReplicaAddress[]): void {
     this.members = [...members].sort(compareAddresses)
   }

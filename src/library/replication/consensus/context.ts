@@ -11,6 +11,9 @@ import type { ReplicaMemory } from './memory.js'
 import type { AnyGroupMessage, StatusReport } from './messages.js'
 import type { PendingCommands } from './pending-commands.js'
 import type { ReplicaAddress, ReplicaId } from './replica-id.js'
+import type { InterruptedTransfer } from './transfer/interrupted-transfer.js'
+import type { SentTransfers } from './transfer/sent-transfers.js'
+import type { TransferPace } from './transfer/transfer-pace.js'
 
 /** Decodes a snapshot beside the current state, as it arrives. */
 export interface StateReceiver {
@@ -233,12 +236,18 @@ export interface ReplicaContext {
   readonly pending: PendingCommands
   readonly comparison: LogComparison
   readonly lineage: PrimaryLineage
+  /** These three outlast a term, so that a transfer does. */
+  readonly sent: SentTransfers
+  readonly interrupted: InterruptedTransfer
+  readonly pace: TransferPace
   /** The nodes in the current ring. */
   readonly nodes: readonly number[]
   /** The same with the nodes of excluded replicas, if the ring is a view. */
   readonly totemNodes: readonly number[] | undefined
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
+  /** True from the end of a Totem ring until a view of the next one. The end of a view alone does not set it. */
+  readonly isRingEnding: boolean
   /** False if all members have safe delivery, so that no log can have missed a message at the end of a ring. */
   readonly mayHaveGaps: boolean
   /** True if the process group accepts reports that need not be ordered. */

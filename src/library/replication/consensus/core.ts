@@ -25,7 +25,7 @@ import {
 import { isBackup, isOfLaterEra, isOnePrimary, outlasts, restoredAtOf, winsMerge } from './election/precedence.js'
 import { PrimaryLineage } from './election/primary-lineage.js'
 import { reportedLevels, reportedLog, statusReports } from './election/status.js'
-import { ElectionTimeout } from './election-timeout.js'
+import { ElectionTimeout, type LeaderWait } from './election-timeout.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type SavedReplica } from './journal.js'
@@ -42,6 +42,8 @@ import {
   type LeaveMessage,
   MarkerFlag,
   type OpenMessage,
+  type ResumeMarker,
+  type ResumeRequest,
   type StatusReport,
   type TransferMarker,
 } from './messages.js'
@@ -67,6 +69,9 @@ import {
   sameLog,
   type Term,
 } from './term.js'
+import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
+import { SentTransfers } from './transfer/sent-transfers.js'
+import { TransferPace } from './transfer/transfer-pace.js'
 import { isOneStep } from './voters.js'
 
 /**
@@ -101,10 +106,14 @@ export class ConsensusCore implements ReplicaContext {
   readonly comparison: LogComparison = new LogComparison(this)
   readonly lineage: PrimaryLineage
   readonly stalled = new StalledVoters()
+  readonly sent: SentTransfers = new SentTransfers(this)
+  readonly interrupted: InterruptedTransfer
+  readonly pace = new TransferPace()
   nodes: readonly number[] = []
   totemNodes: readonly number[] | undefined
   survivors: readonly number[] | undefined
   isCertain = false
+  isRingEnding = false
   mayHaveGaps = true
   usesDirectReports = false
   hasSeenWholeView = true
@@ -130,6 +139,7 @@ export class ConsensusCore implements ReplicaContext {
   constructor(options: ConsensusOptions) {
     this.options = options
     this.lineage = new PrimaryLineage(this)
+    this.interrupted = new InterruptedTransfer(this, this.#electionTimeout)
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
     this.memory = new ReplicaMemory(this.journal, !options.service?.commitsInMemory)
@@ -183,13 +193,19 @@ export class ConsensusCore implements ReplicaContext {
     return this.#term?.follows ?? false
   }
 
-  /** True while this replica receives a state transfer. */
+  /** True while this replica receives a state transfer in an open term. */
   get isReceiving(): boolean {
-    return this.#term?.isReceiving ?? false
+    return this.#term !== undefined && (this.#term.isReceiving || this.interrupted.transfer !== undefined)
   }
 
   get transferPhase(): TransferPhase | undefined {
-    return this.#term?.transferPhase
+    return this.interrupted.transfer === undefined ? this.#term?.transferPhase : 'receiving'
+  }
+
+  /** The ticks for which a member may be silent because it takes a snapshot for a transfer; otherwise 0. */
+  snapshotTicksOf(member: ReplicaId): number {
+    const isSlow = this.options.service === undefined && this.#term?.donors.isTakingSnapshot(member)
+    return isSlow ? this.#electionTimeout.ticksFor(true) : 0
   }
 
   /** True while a transfer waits for calls of `step`. */
@@ -205,18 +221,26 @@ export class ConsensusCore implements ReplicaContext {
   tick(): void {
     this.#watchLeader()
     this.#term?.tick()
+    this.sent.tick()
+    this.interrupted.tick(this.isCertain && this.#term !== undefined)
     // A log that commits in memory is written in the background.
     this.stalled.tick(this.options.service?.commitsInMemory ? [] : this.group.stored, this.memory.log.committed)
   }
 
+  get #wait(): LeaderWait {
+    if (this.isCertain && this.#term !== undefined) return this.#term.wait
+    const leader = this.isCertain ? this.#election?.winner : undefined
+    return { leader, isTakingSnapshot: false, isUnsettled: leader !== undefined, hasTransfer: false }
+  }
+
   #watchLeader(): void {
-    const leader = this.isCertain ? (this.#election?.winner ?? this.#term?.awaitedLeader) : undefined
-    const isDue = this.#electionTimeout.tick(leader, this.#term?.id)
+    const wait = this.#wait
+    const isDue = this.#electionTimeout.tick(wait, this.#term?.id)
     // In an election, the repeated status is the heartbeat.
     if (this.#term !== undefined && this.#electionTimeout.needsHeartbeat) this.comparison.report(this.#term.id, false)
     // rule: silent-leader-is-replaced
     if (!isDue) return
-    this.options.output.leaderTimedOut?.(leader!)
+    this.options.output.leaderTimedOut?.(wait.leader!)
     // The others count this replica as a holder until they read its report, so it also stays in the term until then.
     const next = { ...this.#ring!, round: this.#ring!.round + 1 }
     // rule: holders-leave-term-together
@@ -226,6 +250,8 @@ export class ConsensusCore implements ReplicaContext {
   /** Releases the snapshots of transfers. */
   close(): void {
     this.#term?.close()
+    this.sent.close()
+    this.interrupted.close()
   }
 
   /** Why nothing is committed, as far as this replica can tell: no term is open, or too few voters hold its log. */
@@ -519,10 +545,10 @@ export class ConsensusCore implements ReplicaContext {
 
   #takeCommand(term: Term): AnyGroupMessage | undefined {
     // rule: writers-keep-pace
-    if (!this.#term?.pace.allowsCommands) return undefined
+    if (!this.pace.allowsCommands) return undefined
     // The voters may still crash and forget the takeover. With a write, a non-voter's copy would then win the merge.
     // rule: commands-wait-for-takeover
-    if (this.#term.isTakingOver) return undefined
+    if (this.#term!.isTakingOver) return undefined
     // This first start may still fail. With a write, its log would then look like that of another cluster.
     // rule: commands-wait-for-first-commit
     if (this.memory.log.isDurable && this.memory.log.committed === 0) return undefined
@@ -543,7 +569,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Called after a timeout while this replica follows no log or waits for disks, since some replies may never come. */
   repliesTimedOut(): void {
     this.#haveDisksTimedOut = this.awaitsDisks
-    if (!this.isCertain || this.follows || this.isReceiving) return
+    if (!this.isCertain || this.follows || this.#term?.isReceiving) return
     // The report is repeated in case it was lost, or a term is open that this replica does not know of.
     if (!this.#election?.isComplete) this.reportStatus()
     this.#election?.repliesTimedOut()
@@ -589,6 +615,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#mustReportRelease ||= members.length > before - left.length
     this.comparison.membersLeft(left)
     this.lineage.membersLeft(left)
+    this.interrupted.membersLeft(left)
     // The next ring starts with the full member list.
     if (!this.isCertain) {
       this.survivors = undefined
@@ -621,6 +648,7 @@ export class ConsensusCore implements ReplicaContext {
     this.comparison.viewChanged()
     this.memory.copies.ringStarts(this.group.members)
     this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
+    this.isRingEnding = false
     if (won !== undefined) this.#election!.repeat(won)
     if (this.#isDeparting) this.#announceDeparture()
   }
@@ -629,11 +657,16 @@ export class ConsensusCore implements ReplicaContext {
    * The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. If
    * just a view ends, `observed` also has the nodes of excluded replicas, which cannot open a view unnoticed.
    */
-  uncertain(nodes: readonly number[], observed = nodes): void {
+  uncertain(nodes: readonly number[], observed = nodes, isViewOnly = false): void {
     this.isCertain = false
+    this.isRingEnding ||= !isViewOnly
     this.survivors = this.survivors?.filter(node => nodes.includes(node))
     this.#term?.ringEnds()
     this.memory.ringEnds(nodes, observed)
+    if (!this.isRingEnding) return
+    this.sent.close()
+    this.interrupted.close()
+    this.pace.release()
   }
 
   /** Messages may be missing from here on, up to the next ring. */
@@ -642,19 +675,30 @@ export class ConsensusCore implements ReplicaContext {
     this.#isTorn = true
   }
 
+  /** Like `deliver`, for a message of a view that has excluded this replica. */
+  overhear({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
+    const message = this.interrupted.transfer && decodeGroupMessage(bytes)
+    if (message?.type === GroupMessage.CHUNK)
+      this.interrupted.receive({ nodeId, pid, incarnation: message.incarnation }, message)
+  }
+
   /** Handles a message from the group, and takes ownership of the bytes. */
   deliver({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
     const ring = this.#ring
     if (ring === undefined || this.#isTorn || this.#isUnfit) return
     const message = decodeGroupMessage(bytes)
-    if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
+    if (message === undefined) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
+    // rule: chunks-outlive-term
+    if (message.type === GroupMessage.CHUNK) this.interrupted.receive(sender, message)
+    if (message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
     if (message.type === GroupMessage.DIRECT_STORED) {
       this.#term?.storedDirect(sender, message)
       return
     }
     if (!this.group.heard(sender)) return
     this.#electionTimeout.heard(sender)
+    this.interrupted.heard(sender)
     if (message.type === GroupMessage.LEAVE) {
       this.#hearDeparture(sender, message)
       return
@@ -677,16 +721,29 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
     else if (message.type === GroupMessage.MARKER || message.type === GroupMessage.CATCH_UP)
       this.#marked(sender, message)
+    else if (message.type === GroupMessage.RESUME) this.#resumed(sender, message)
+    else if (message.type === GroupMessage.RESUME_REQUEST) this.#hearResumeRequest(message)
     else if (this.#term === undefined) return
     else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ this.#hearOther(message.term)
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
-    else if (message.type === GroupMessage.CHUNK) this.#term.receive(message)
+    else if (message.type === GroupMessage.CHUNK) this.#term.receive(sender, message)
     else if (message.type === GroupMessage.DECODED) this.#term.decoded(message)
     else if (message.type === GroupMessage.STORED) this.#term.stored(sender, message)
     else if (message.type === GroupMessage.STORED_REQUEST) this.#term.reports.orderUpTo(message.length)
     else if (message.type === GroupMessage.COMMAND && !keepsState(this.options.self)) {
       this.#term.append(sender, { ...message, data: new Uint8Array() })
     } else this.#term.append(sender, message)
+  }
+
+  #resumed(sender: ReplicaId, message: ResumeMarker): void {
+    if (message.counter === 0) this.interrupted.resume(sender, message.previous, 0)
+    else this.#marked(sender, message)
+  }
+
+  #hearResumeRequest({ donor, counter }: ResumeRequest): void {
+    if (!sameReplica(donor, this.options.self)) return
+    this.sent.request(counter)
+    this.#term?.review()
   }
 
   #hearChecksum(sender: ReplicaId, message: ChecksumMessage): void {
@@ -719,6 +776,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#term = undefined
     this.group.termEnded()
     this.comparison.reset()
+    this.sent.requested.clear()
     this.#electionTimeout.roundBegan()
     this.#election = new Election(this, ring)
     this.memory.expect(nextTerm(ring, [this.memory]))
@@ -802,14 +860,14 @@ export class ConsensusCore implements ReplicaContext {
     this.#enter(message.term).open(sender, message, statuses)
   }
 
-  #marked(sender: ReplicaId, message: TransferMarker | CatchUpMarker): void {
+  #marked(sender: ReplicaId, message: TransferMarker | CatchUpMarker | ResumeMarker): void {
     const { round } = message.term
     const current = this.#ring!.round
     if (round < current) return
     const known = this.#term
     // A replica that joined after OPEN learns of the term here. It may have seen another OPEN that had no effect.
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
-    const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
+    const isFree = round > current || /* rule: leave-void-term */ !(this.follows || known?.isReceiving)
     if (isOther && !isFree) return
     // rule: earlier-term-restarts-election
     if (isEarlierTerm(known, message.term)) {
@@ -819,6 +877,7 @@ export class ConsensusCore implements ReplicaContext {
     const term = isOther ? this.#enter(message.term) : known
     if (mayHaveTwoLogs(this, term, sender)) this.electAgain()
     else if (message.type === GroupMessage.MARKER) term.marked(sender, message)
+    else if (message.type === GroupMessage.RESUME) term.resumeMarked(sender, message)
     else term.catchUpMarked(sender, message)
   }
 
@@ -860,5 +919,6 @@ export class ConsensusCore implements ReplicaContext {
     for (const report of statusReports(this, this.#ring!, { ...extra, inTerm: this.#term !== undefined })) {
       this.send(report)
     }
+    this.interrupted.request(this.#ring!)
   }
 }

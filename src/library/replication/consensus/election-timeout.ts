@@ -11,13 +11,27 @@ import { countVoters, majorityOf } from './voters.js'
 export const ELECTION_TIMEOUT_TICKS = 5
 /** Most waits end within milliseconds, and need no heartbeat. A live leader is silent for at most this long. */
 const HEARTBEAT_TICKS = 2
-/** A timeout that has doubled is reset after this long with a live leader. */
+/** An application's `snapshot()` may be synchronous, and its donor then looks frozen. */
+export const SNAPSHOT_TIMEOUT_TICKS = 30
+/** A timeout that has doubled is reset after this long with a live leader, and without a transfer. */
 export const TIMEOUT_RESET_TICKS = 10
+
+/** What a replica waits for. */
+export interface LeaderWait {
+  /** Undefined if this replica waits for no member. */
+  readonly leader: ReplicaId | undefined
+  /** True from the leader's marker of a snapshot until its first chunk. */
+  readonly isTakingSnapshot: boolean
+  /** True while any member may wait for another. */
+  readonly isUnsettled: boolean
+  readonly hasTransfer: boolean
+}
 
 export class ElectionTimeout {
   readonly #context: ReplicaContext
   #leader: ReplicaId | undefined
-  /** The ticks since this replica began to wait, and since the last message of the leader. */
+  #isTakingSnapshot = false
+  /** The ticks since a member began to wait, and since the last message of the leader. */
   #waitedTicks = 0
   #silentTicks = 0
   /** The nodes that have sent a message since the last tick, and in the interval before. */
@@ -42,26 +56,43 @@ export class ElectionTimeout {
     else this.#heard.add(sender.nodeId)
   }
 
+  silentTicksOf(replica: ReplicaId): number {
+    return this.#leader !== undefined && sameReplica(replica, this.#leader) ? this.#silentTicks : 0
+  }
+
+  /** How long a leader may be silent. A coordination service takes its snapshots in steps. */
+  ticksFor(isTakingSnapshot: boolean): number {
+    // rule: snapshot-extends-timeout
+    const isSlow = isTakingSnapshot && this.#context.options.service === undefined
+    return this.#timeoutTicks * (isSlow ? SNAPSHOT_TIMEOUT_TICKS / ELECTION_TIMEOUT_TICKS : 1)
+  }
+
   roundBegan(): void {
-    if (this.#silentTicks > HEARTBEAT_TICKS) {
-      // Every donor may need that long for its snapshot.
-      // rule: election-timeout-doubles
-      this.#timeoutTicks *= 2
-      this.#ticksUntilReset = TIMEOUT_RESET_TICKS
-    }
+    // The replica that has asked for the election may have heard the leader earlier.
+    if (this.#silentTicks + HEARTBEAT_TICKS >= this.ticksFor(this.#isTakingSnapshot)) this.double()
     this.#silentTicks = 0
   }
 
+  /** Every donor may be silent for that long. */
+  double(): void {
+    // rule: election-timeout-doubles
+    this.#timeoutTicks *= 2
+    this.#ticksUntilReset = TIMEOUT_RESET_TICKS
+  }
+
   /** `term` is the open term, if any. Returns true if this replica should ask for an election. */
-  tick(leader: ReplicaId | undefined, term: Term | undefined): boolean {
+  tick({ leader, isTakingSnapshot, isUnsettled, hasTransfer }: LeaderWait, term: Term | undefined): boolean {
     const isSame = leader !== undefined && this.#leader !== undefined && sameReplica(leader, this.#leader)
     this.#leader = leader
-    this.#waitedTicks = leader === undefined ? 0 : this.#waitedTicks + 1
+    this.#isTakingSnapshot = isTakingSnapshot
+    this.#waitedTicks = isUnsettled ? this.#waitedTicks + 1 : 0
     this.#silentTicks = isSame ? this.#silentTicks + 1 : Number(leader !== undefined)
-    const isLive = term !== undefined && this.#silentTicks <= HEARTBEAT_TICKS
+    const isLive =
+      term !== undefined && this.#silentTicks <= HEARTBEAT_TICKS && /* rule: transfer-keeps-timeout */ !hasTransfer
     if (isLive && this.#ticksUntilReset > 0 && --this.#ticksUntilReset === 0)
       this.#timeoutTicks = ELECTION_TIMEOUT_TICKS
-    const isDue = leader !== undefined && this.#silentTicks >= this.#timeoutTicks && this.#mayReplace(leader, term)
+    const isDue =
+      leader !== undefined && this.#silentTicks >= this.ticksFor(isTakingSnapshot) && this.#mayReplace(leader, term)
     this.#heardBefore = this.#heard
     this.#heard = new Set()
     return isDue

@@ -310,9 +310,12 @@ export class ReplicaGroup {
     this.#refused.delete(addressKey(status.replica))
   }
 
-  /** The members that have asked for the state and support its feature level. */
+  /** The members that have asked for a new transfer, and support the feature level of the state. */
   awaitingState(level: number): readonly ReplicaStatus[] {
-    return [...this.#awaitingState.values()].filter(({ replica }) => !this.isOutdated(replica, level))
+    return [...this.#awaitingState.values()].filter(
+      ({ replica, report }) =>
+        !this.isOutdated(replica, level) && /* rule: resuming-replica-needs-no-transfer */ !report.resumesTransfer,
+    )
   }
 
   /** The members that have asked for the state and do not support its feature level, once for each request. */

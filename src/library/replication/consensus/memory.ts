@@ -15,6 +15,8 @@ const LAST_ROUND = 0xffffffff
 export class ReplicaMemory {
   log = new ReplicaLog()
   recent = new RecentEntries()
+  /** On a donor: the entries since the first marker of the transfers that it can resume. */
+  retained: RecentEntries | undefined
   readonly copies = new Copies()
   /**
    * True if the log may lack entries committed in memory: it came from disk, or another replica acted for this node.
@@ -224,6 +226,7 @@ export class ReplicaMemory {
     const { fingerprint } = log.point
     if (!log.append(entry)) return false
     if (log.isDurable && this.#keepsRecent) this.recent.add(entry, log.point.length, fingerprint)
+    this.retained?.add(entry, log.point.length, fingerprint)
     return true
   }
 

@@ -10,7 +10,7 @@
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
 //                Flags from the host's marker: 32768 unread state, 65536 was durable
-//                131072: the whole log is committed
+//                131072: the whole log is committed; 262144: an interrupted transfer waits to be resumed
 //                Bits 20 to 23 of the flags: the number of levels that a hold keeps back
 //                Without the optional fields, the root is the last of the directories, as a directory of node 0
 //   OPEN     34  new state u32, state id 8, point 36, voters, directories, holders, members
@@ -33,6 +33,8 @@
 //   HISTORY  51  root f64
 //   DIRECT_STORED  52  a STORED with a checksum that need not be ordered
 //   STORED_REQUEST 53  length f64
+//   RESUME         54  counter u32, previous counter u32
+//   RESUME_REQUEST 55  counter u32, donor 12
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -84,13 +86,18 @@ export const GroupMessage = {
   HISTORY: 51,
   DIRECT_STORED: DIRECT_RECEIPT_TYPE,
   STORED_REQUEST: 53,
+  RESUME: 54,
+  RESUME_REQUEST: 55,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
 const RECORD = 44
 
-/** Flags in the counter of a transfer. A refusal has the log's feature level in the other bits. */
-export const MarkerFlag = { IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
+/**
+ * Flags in the counter of a transfer. A refusal has the log's feature level in the other bits. RESUMABLE: the donor keeps
+ * the transfer when the term ends. RESUMED: the transfer follows a RESUME.
+ */
+export const MarkerFlag = { RESUMED: 2 ** 28, RESUMABLE: 2 ** 29, IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
 
 const StatusFlag = {
   REMEMBERS: 1,
@@ -111,6 +118,7 @@ const StatusFlag = {
   UNREAD_STATE: 32768,
   WAS_DURABLE: 65536,
   COMMITTED: 131072,
+  RESUMES: 262144,
 } as const
 const HELD_SHIFT = 20
 const HELD_MASK = 15
@@ -178,6 +186,8 @@ export interface StatusReport extends Header {
   readonly wasDurable?: boolean
   /** True if all of the log is committed. Otherwise a CHECKSUM precedes the report, from version 0.4.0 on. */
   readonly isCommitted?: boolean
+  /** True if the sender needs no new transfer, because it resumes an interrupted one. */
+  readonly resumesTransfer?: boolean
   /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
   readonly details?: StatusDetails | undefined
   /** The state's original id, in a report without `details`. Older releases do not send it. */
@@ -259,6 +269,23 @@ export interface CatchUpMarker extends Header {
   readonly counter: number
   readonly target: ReplicaId
   readonly base: LogPoint
+}
+
+/**
+ * The entries since the marker of the sender's transfer `previous` follow in chunks, for its receivers. Counter 0 refuses
+ * that.
+ */
+export interface ResumeMarker extends Header {
+  readonly type: typeof GroupMessage.RESUME
+  readonly counter: number
+  readonly previous: number
+}
+
+/** Asks a donor for the rest of a transfer whose term has ended, and then for RESUME. */
+export interface ResumeRequest extends Header {
+  readonly type: typeof GroupMessage.RESUME_REQUEST
+  readonly counter: number
+  readonly donor: ReplicaId
 }
 
 /** The sender is closing. It sends nothing else from here on, in any ring. */
@@ -365,6 +392,8 @@ export type AnyGroupMessage =
   | StoredRequest
   | LeaveMessage
   | CatchUpMarker
+  | ResumeMarker
+  | ResumeRequest
 
 function capacityOf(message: AnyGroupMessage): number | undefined {
   if (message.type === GroupMessage.COMMAND) return COMMAND_BYTES
@@ -410,6 +439,14 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.u32(message.counter)
       writeReplicaId(fields, message.target)
       writePoint(fields, message.base)
+      break
+    case GroupMessage.RESUME:
+      fields.u32(message.counter)
+      fields.u32(message.previous)
+      break
+    case GroupMessage.RESUME_REQUEST:
+      fields.u32(message.counter)
+      writeReplicaId(fields, message.donor)
       break
     case GroupMessage.COMMAND:
       fields.u53(message.number)
@@ -481,6 +518,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (status.hasUnreadState ? StatusFlag.UNREAD_STATE : 0) |
       (status.wasDurable ? StatusFlag.WAS_DURABLE : 0) |
       (status.isCommitted ? StatusFlag.COMMITTED : 0) |
+      (status.resumesTransfer ? StatusFlag.RESUMES : 0) |
       (status.isInSync ? StatusFlag.IN_SYNC : 0) |
       ((status.heldBack ?? 0) << HELD_SHIFT) |
       (status.supportedLevel << LEVEL_SHIFT),
@@ -589,6 +627,10 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
       return { type, ...header, isSure: fields.u32() !== 0, point: readPoint(fields) }
     case GroupMessage.CATCH_UP:
       return { type, ...header, counter: fields.u32(), target: readReplicaId(fields), base: readPoint(fields) }
+    case GroupMessage.RESUME:
+      return { type, ...header, counter: fields.u32(), previous: fields.u32() }
+    case GroupMessage.RESUME_REQUEST:
+      return { type, ...header, counter: fields.u32(), donor: readReplicaId(fields) }
     default:
       return undefined
   }
@@ -625,6 +667,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     supportedLevel: flags >>> LEVEL_SHIFT,
     ...(heldBack > 0 && { heldBack }),
     ...((flags & StatusFlag.COMMITTED) !== 0 && { isCommitted: true }),
+    ...((flags & StatusFlag.RESUMES) !== 0 && { resumesTransfer: true }),
     isUnused: (flags & StatusFlag.UNUSED) !== 0,
     hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
     isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,

@@ -6,6 +6,7 @@ import type { ReplicaStatus } from './election/choice.js'
 import { followsInterruptedTakeover } from './election/interrupted-takeover.js'
 import { hasDurableWrites } from './election/status.js'
 import { winsOverUnrelated } from './election/unrelated.js'
+import type { LeaderWait } from './election-timeout.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
@@ -18,6 +19,7 @@ import {
   type LogChecksum,
   MarkerFlag,
   type OpenMessage,
+  type ResumeMarker,
   type StatusReport,
   type StoredMessage,
   type SubmittedCommand,
@@ -38,9 +40,10 @@ import {
   sameLog,
   type Term,
 } from './term.js'
+import { ActiveDonors } from './transfer/active-donors.js'
 import { Donor } from './transfer/donor.js'
+import { IncomingTransfer } from './transfer/incoming-transfer.js'
 import { type ReceivingTerm, TransferReceiver } from './transfer/receiver.js'
-import { TransferPace } from './transfer/transfer-pace.js'
 import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
 
@@ -55,7 +58,7 @@ export type TransferPhase = 'sending' | 'receiving' | 'catching up'
 
 export class OpenTerm {
   readonly id: Term
-  readonly pace = new TransferPace()
+  readonly donors = new ActiveDonors()
   readonly reports: LogReports
   readonly direct: DirectReports
   readonly #context: ReplicaContext
@@ -85,7 +88,7 @@ export class OpenTerm {
     this.id = id
     this.direct = new DirectReports(context)
     this.reports = new LogReports(context, id, this.direct)
-    this.#giving = new Donor(context, id, this.pace)
+    this.#giving = new Donor(context, id)
   }
 
   /** This replica has the whole log of the term, and appends to it. */
@@ -111,19 +114,40 @@ export class OpenTerm {
     this.#giving.step()
   }
 
-  /** The donor of this replica, or the leader while it has a state to send or a change to record. */
-  get awaitedLeader(): ReplicaId | undefined {
+  get wait(): LeaderWait {
+    const { interrupted } = this.#context
+    const isUnsettled = !this.follows || !this.#isSettled
+    const leader = isUnsettled ? this.#awaitedLeader : undefined
+    const isTakingSnapshot = leader !== undefined && this.donors.isTakingSnapshot(leader)
+    const hasTransfer = this.donors.first !== undefined || interrupted.transfer !== undefined
+    return { leader, isTakingSnapshot, isUnsettled, hasTransfer }
+  }
+
+  /** True if all members are holders, and no change is left to record. */
+  get #isSettled(): boolean {
     const { group, memory } = this.#context
-    if (this.#receiver !== undefined) return this.#receiver.donor
-    if (!this.follows) return group.leader ?? /* rule: silent-member-may-lead */ group.possibleLeader
     const { members, announced } = memory.log
     const isRecorded = (holder: ReplicaId): boolean => members.some(member => sameReplica(member, holder))
     const hasAll = group.members.length === members.length && group.holders.filter(isRecorded).length === members.length
-    return hasAll && announced === undefined && this.#newDirectory === undefined ? undefined : group.leader
+    return hasAll && announced === undefined && this.#newDirectory === undefined
+  }
+
+  /** The leader while it has a transfer to start or a change to record, and otherwise a donor. */
+  get #awaitedLeader(): ReplicaId | undefined {
+    const { group, interrupted, memory } = this.#context
+    if (this.#receiver !== undefined) return this.#receiver.donor
+    // It has its own timeout, because it needs no election to choose another donor.
+    if (interrupted.transfer !== undefined) return undefined
+    if (!this.follows) return group.leader ?? /* rule: silent-member-may-lead */ group.possibleLeader
+    const { members, announced, features } = memory.log
+    const hasChange =
+      announced !== undefined || this.#newDirectory !== undefined || !sameReplicas(members, group.identify(members))
+    // rule: idle-leader-is-not-awaited
+    return hasChange || group.nextTransfer(features.level) !== undefined ? group.leader : this.donors.first
   }
 
   tick(): void {
-    this.pace.tick()
+    this.#context.pace.tick()
     this.#giving.tick()
     if (this.follows && this.#context.isCertain) this.reports.tick()
   }
@@ -155,7 +179,7 @@ export class OpenTerm {
 
   /** Nothing more is sent in this term, but the last chunks of a transfer may still arrive. */
   ringEnds(): void {
-    if (this.#receiver?.isCatchingUp) this.#receiver.interrupt()
+    if (this.#receiver?.isCatchingUp || !this.#context.isRingEnding) this.#receiver?.interrupt()
     this.#giving.close()
   }
 
@@ -282,7 +306,8 @@ export class OpenTerm {
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
-    if (left.length > 0) this.pace.release()
+    // rule: departure-keeps-pace
+    if (this.donors.remove(left)) this.#context.pace.release()
     this.#receiver?.membersLeft(left)
     this.review()
   }
@@ -299,7 +324,7 @@ export class OpenTerm {
 
   append(from: ReplicaId, message: SubmittedCommand | SubmittedSync | EntryMessage): void {
     const data = message.type === GroupMessage.COMMAND ? message.data : NOTHING.data
-    this.pace.commandDelivered(data.length)
+    this.#context.pace.commandDelivered(data.length)
     if (this.follows) this.#append(from, message, data)
     else this.#receiver?.postpone(() => this.#append(from, message, data), data.length)
   }
@@ -443,9 +468,7 @@ export class OpenTerm {
     const { group, memory } = this.#context
     const { members, membersAt } = memory.log
     const present = group.identify(members)
-    const isSame = (list: readonly ReplicaId[]) =>
-      list.length === present.length && list.every((member, i) => sameReplica(member, present[i]!))
-    if (isSame(this.#recorded ?? members)) return
+    if (sameReplicas(this.#recorded ?? members, present)) return
     this.#recorded = present
     this.propose({ kind: EntryKind.MEMBERS, number: membersAt, members: present })
   }
@@ -543,6 +566,7 @@ export class OpenTerm {
   /** Call this when members may need the state, or the lowest holder may have changed. */
   review(): void {
     const { group, memory, options } = this.#context
+    this.#giving.resume(this.follows)
     if (this.follows && group.speaks(options.self)) {
       if (memory.log.announced !== undefined) this.#replaceVoters()
       this.#recordMembers()
@@ -552,13 +576,26 @@ export class OpenTerm {
   }
 
   marked(sender: ReplicaId, { counter, isForWitnesses }: TransferMarker): void {
-    const { comparison, group, memory, options } = this.#context
-    // The report of this replica causes another transfer.
-    // rule: transfer-follows-comparison
-    const isCompared = comparison.isReported || !memory.remembers
+    const { group, options } = this.#context
     const served = group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
+    this.donors.marked(sender, !isForWitnesses)
     if (sameReplica(sender, options.self)) this.#giving.sendSnapshot(counter, isForWitnesses, served)
-    else if (keepsState(options.self) !== isForWitnesses && isCompared) this.#expect(sender, counter, false)
+    else if (keepsState(options.self) !== isForWitnesses && this.#isCompared) this.#expect(sender, counter, false)
+  }
+
+  /** If false, the report of this replica is still in flight, and causes another transfer. */
+  get #isCompared(): boolean {
+    const { comparison, memory } = this.#context
+    // rule: transfer-follows-comparison
+    return comparison.isReported || !memory.remembers
+  }
+
+  resumeMarked(sender: ReplicaId, marker: ResumeMarker): void {
+    const { interrupted, options } = this.#context
+    this.donors.marked(sender, false)
+    if (sameReplica(sender, options.self)) this.#giving.sendResumed(marker)
+    const transfer = this.#isCompared ? interrupted.resume(sender, marker.previous, marker.counter) : undefined
+    if (transfer !== undefined) this.#startReceiver(transfer)
   }
 
   catchUpMarked(sender: ReplicaId, marker: CatchUpMarker): void {
@@ -566,6 +603,7 @@ export class OpenTerm {
     const { target, base, counter } = marker
     const { point } = memory.log
     group.transferBegan(replica => sameReplica(replica, target))
+    this.donors.marked(sender, false)
     if (sameReplica(sender, options.self)) this.#giving.sendMissed(marker)
     if (!sameReplica(target, options.self) || this.follows || !memory.remembers) return
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
@@ -589,8 +627,14 @@ export class OpenTerm {
   }
 
   #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
-    if (this.#hasLog || this.isReceiving) return
+    const { interrupted, options } = this.#context
+    if (this.#hasLog || this.isReceiving || interrupted.transfer !== undefined) return
+    this.#startReceiver(new IncomingTransfer(sender, counter, hasEntries, options.output))
+  }
+
+  #startReceiver(transfer: IncomingTransfer): void {
     const { lineage, memory } = this.#context
+    const { donor: sender, counter } = transfer
     const historyRoot = lineage.rootOf(sender)
     if ((counter & MarkerFlag.IN_USE) !== 0) memory.usedState ??= NO_FINGERPRINT
     const term: ReceivingTerm = {
@@ -607,7 +651,7 @@ export class OpenTerm {
       },
     }
     // rule: keep-log-during-transfer
-    this.#receiver = new TransferReceiver(this.#context, term, sender, counter, hasEntries)
+    this.#receiver = new TransferReceiver(this.#context, term, transfer)
   }
 
   takeChunk(): TransferChunk | undefined {
@@ -616,14 +660,20 @@ export class OpenTerm {
 
   readonly #reviewAgain = (): void => this.review()
 
-  receive(chunk: TransferChunk): void {
-    this.pace.chunkDelivered(chunk, !hasRule(this.#context.memory.log.features.level, 'transferProgress'))
+  receive(sender: ReplicaId, chunk: TransferChunk): void {
+    const { memory, pace } = this.#context
+    pace.chunkDelivered(chunk, !hasRule(memory.log.features.level, 'transferProgress'))
+    this.donors.chunkDelivered(sender, chunk)
     this.#giving.chunkDelivered(chunk)
-    this.#receiver?.receive(chunk)
+    this.#receiver?.receive(sender, chunk)
   }
 
   reportDecoded(): void {
-    this.#receiver?.reportDecoded()
+    const { interrupted, options, isCertain, send } = this.#context
+    const transfer = this.#receiver?.transfer ?? interrupted.transfer
+    const progress = isCertain && options.service !== undefined ? transfer?.takeProgress() : undefined
+    if (progress === undefined) return
+    send({ type: GroupMessage.DECODED, incarnation: options.self.incarnation, term: this.id, ...progress })
   }
 
   decoded(message: DecodedMessage): void {
@@ -659,10 +709,11 @@ export class OpenTerm {
   }
 
   #begin(historyRoot: number | undefined): void {
-    const { comparison, lineage, memory, options, pending } = this.#context
+    const { comparison, interrupted, lineage, memory, options, pending } = this.#context
     const { self, output } = options
     const { log } = memory
     this.#hasLog = true
+    interrupted.close()
     comparison.reset()
     memory.caughtUp()
     lineage.follow(historyRoot)
@@ -690,6 +741,10 @@ export class OpenTerm {
 function winsOverSender(self: ReplicaId, sender: ReplicaId, statuses: readonly ReplicaStatus[]): boolean {
   const [own, other] = [self, sender].map(id => statuses.find(({ replica }) => sameReplica(replica, id)))
   return own !== undefined && other !== undefined && winsOverUnrelated(own, other, statuses)
+}
+
+function sameReplicas(a: readonly ReplicaId[], b: readonly ReplicaId[]): boolean {
+  return a.length === b.length && a.every((replica, i) => sameReplica(replica, b[i]!))
 }
 
 function isSubmitted(kind: EntryKindCode): boolean {

@@ -1,6 +1,7 @@
 // The second verdict of the search. In: a cluster whose actors are at rest. It lets time pass, and throws unless the
 // replicas that the manual promises to serve become ready, have every acknowledged write, and commit another one.
 
+import { SNAPSHOT_TIMEOUT_TICKS } from '../../../../src/library/replication/consensus/election-timeout.js'
 import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
 import { Violation } from './checker.js'
 import type { Cluster } from './cluster.js'
@@ -15,12 +16,14 @@ type Goal = (summary: Summary, slot: number) => boolean
 
 /** Returns the slots that have not reached the goal, or still have calls, at the end of that time. */
 function waitFor(cluster: Cluster, slots: readonly number[], goal: Goal): readonly number[] {
+  // The manual: the donor of an application's state may be silent while it takes its snapshot.
+  const limit = RECOVERY_SECONDS + (cluster.setup.mode.service ? 0 : SNAPSHOT_TIMEOUT_TICKS)
   cluster.run()
   for (let seconds = 0; ; seconds++) {
     // A process that was closing may have exited only now.
     for (const slot of slots) if (cluster.summary(slot) === undefined) cluster.start(slot)
     const waiting = slots.filter(slot => !goal(cluster.summary(slot)!, slot) || cluster.summary(slot)!.hasCalls)
-    if (waiting.length === 0 || seconds === RECOVERY_SECONDS) return waiting
+    if (waiting.length === 0 || seconds === limit) return waiting
     cluster.passSecond()
   }
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import {
   ELECTION_TIMEOUT_TICKS,
+  SNAPSHOT_TIMEOUT_TICKS,
   TIMEOUT_RESET_TICKS,
 } from '../../../../src/library/replication/consensus/election-timeout.js'
 import type { ReplicaCode } from './code.js'
@@ -10,6 +11,7 @@ import { MODES, onFiveNodes } from './modes.js'
 import { Script } from './script.js'
 
 const { durable, locks, memory, voters } = MODES
+const serviceInMemory = { ...memory, service: {} }
 
 export const LEADER_HISTORIES = {
   'the other replicas start a term if the winner of an election is frozen': (code: ReplicaCode) =>
@@ -28,7 +30,7 @@ export const LEADER_HISTORIES = {
     new Script([code], durable, 'running').run('kill 3').run('stall 1', 'start 3').run('check majority').finish(),
 
   'a state transfer restarts if its sender is frozen': (code: ReplicaCode) =>
-    new Script([code], memory, 'running')
+    new Script([code], serviceInMemory, 'running')
       .run('kill 3')
       .move('start 3')
       .until(/^1: MARKER/)
@@ -116,7 +118,7 @@ export const LEADER_HISTORIES = {
   'the election timeout doubles if taking a snapshot keeps freezing its sender, and is reset later': (
     code: ReplicaCode,
   ) => {
-    const script = new Script([code], memory, 'running').run('kill 3').move('start 3')
+    const script = new Script([code], serviceInMemory, 'running').run('kill 3').move('start 3')
     const pause = () => script.until(/^1: MARKER/).run('stall 1')
     pause().wait(ELECTION_TIMEOUT_TICKS).move('wake 1')
     pause()
@@ -144,7 +146,7 @@ export const LEADER_HISTORIES = {
       .requestRecovery(0)
       .until(/^1: MARKER/)
       .run('stall 1')
-      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .wait(2 * SNAPSHOT_TIMEOUT_TICKS)
       .run('wake 1')
       .assertServing(1),
 
@@ -154,7 +156,7 @@ export const LEADER_HISTORIES = {
       .move('start 3')
       .until(/^1: MARKER/)
       .run('stall 1')
-      .wait(ELECTION_TIMEOUT_TICKS - 1)
+      .wait(SNAPSHOT_TIMEOUT_TICKS - 1)
       .run('pause order 2', 'tick 2')
       .until(/^2: STATUS/)
       .run('kill 3', 'wake 1', 'write 1')

@@ -231,6 +231,8 @@ export class ConfirmedDelivery {
     if (!view?.isOwn) {
       // rule: excluded-replica-abstains
       if (this.#mayMakeSiblingHolder(bytes)) this.#core.memory.stayBehind(true)
+      // rule: excluded-receiver-keeps-chunks
+      this.#core.overhear(from, bytes)
       return
     }
     if (!view.hear(from) && !this.#isEnding && /* rule: missed-view-steps-out */ this.#isOfView(bytes)) {
@@ -377,7 +379,7 @@ export class ConfirmedDelivery {
     // rule: companions-of-view
     const survivors = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
     // rule: view-end-is-uncertain
-    core.uncertain(survivors, view.isOwn ? this.#nodes : survivors)
+    core.uncertain(survivors, view.isOwn ? this.#nodes : survivors, true)
     const entry = !isNew ? 'joined' : this.#view?.isOwn ? 'successor' : 'first'
     // rule: flush-old-view
     if (this.#view?.isOwn) this.#flush()
@@ -505,7 +507,10 @@ export class ConfirmedDelivery {
   #leaveOut(): void {
     const view = this.#view
     if (!view?.isOwn) return
-    const late = view.takeLate(member => this.#roster.timeoutsOf(member))
+    // Without this donor, the next one would take its snapshot, and be excluded too.
+    const late = view.takeLate(member =>
+      Math.max(this.#roster.timeoutsOf(member), /* rule: view-waits-for-snapshot */ this.#core.snapshotTicksOf(member)),
+    )
     const isWorking = !this.#isConfirming
     // If this replica's own confirmation has not come back, the ring is stalled and no member can confirm.
     this.#isConfirming = false

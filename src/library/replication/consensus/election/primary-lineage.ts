@@ -65,9 +65,9 @@ export class PrimaryLineage {
   /** The message that must precede this one, if any. */
   announcementOf({ type, incarnation, term }: AnyGroupMessage): HistoryMessage | undefined {
     const primary = this.#context.options.service?.primary
-    const { STATUS, OPEN, MARKER, CATCH_UP, HISTORY } = GroupMessage
-    if (primary === undefined || (type !== STATUS && type !== OPEN && type !== MARKER && type !== CATCH_UP))
-      return undefined
+    const { STATUS, OPEN, MARKER, CATCH_UP, RESUME, HISTORY } = GroupMessage
+    const isMarker = type === MARKER || type === CATCH_UP || type === RESUME
+    if (primary === undefined || (type !== STATUS && type !== OPEN && !isMarker)) return undefined
     const root = type === OPEN ? (primary.root ?? this.#root) : this.#root
     return { type: HISTORY, incarnation, term, root: root ?? NO_ROOT }
   }

@@ -1,18 +1,26 @@
 // The sending side of state transfers in an open term. In: members that lack the log. Out: a snapshot, or only the
 // entries that a member has missed, or a refusal for a member of an older release. open-term.ts receives them.
+// It also resumes the transfers of earlier terms (sent-transfers.ts).
 
 import { FieldWriter } from '../../../codecs/fields.js'
-import { STEP_BYTES } from '../../../codecs/snapshot-view.js'
+import { type SnapshotView, STEP_BYTES } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
 import type { ReplicaStatus } from '../election/choice.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
 import { ReplicaLog } from '../log.js'
-import { type CatchUpMarker, type DecodedMessage, GroupMessage, MarkerFlag, type TransferChunk } from '../messages.js'
+import {
+  type CatchUpMarker,
+  type DecodedMessage,
+  GroupMessage,
+  MarkerFlag,
+  type ResumeMarker,
+  type TransferChunk,
+} from '../messages.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
+import type { SentTransfer } from './sent-transfers.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
-import type { TransferPace } from './transfer-pace.js'
 
 const NO_BYTES = new Uint8Array()
 /** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
@@ -28,27 +36,26 @@ export const RECEIVER_TIMEOUT_TICKS = 10
 export class Donor {
   readonly #context: ReplicaContext
   readonly #term: Term
-  readonly #pace: TransferPace
-  /** True from the marker of a transfer until its last chunk is sent. */
-  #isGiving = false
-  #outgoing: OutgoingState | undefined
+  /** True while a marker of this replica is in flight. */
+  #isAnnouncing = false
+  /** The latest transfer that this replica has started or resumed in this term. */
+  #transfer: SentTransfer | undefined
+  /** The counter of the transfer that this one continues, or 0. */
+  #previous = 0
   /** How much of the outgoing transfer is no longer in flight. */
   #deliveredBytes = 0
-  /** The ticks since the outgoing transfer began. */
+  /** The bytes that earlier terms have sent, and the ticks since then. */
+  #startBytes = 0
   #ticks = 0
-  /** The progress of the fastest receiver of the latest snapshot. Undefined if one is of a release without reports. */
-  #progress: { readonly counter: number; readonly offset: number; silentTicks: number } | undefined
   /** The next chunk needs more steps. */
   #isEncoding = false
   #isClosed = false
-  #transfers = 0
   /** The replicas that were already offered their missed entries. Each gets one offer per term. */
   readonly #offered: ReplicaId[] = []
 
-  constructor(context: ReplicaContext, term: Term, pace: TransferPace) {
+  constructor(context: ReplicaContext, term: Term) {
     this.#context = context
     this.#term = term
-    this.#pace = pace
   }
 
   get #header(): { readonly incarnation: number; readonly term: Term } {
@@ -59,12 +66,21 @@ export class Donor {
     return this.#context.options.chunkBytes ?? DEFAULT_CHUNK_BYTES
   }
 
+  get #outgoing(): OutgoingState | undefined {
+    return this.#transfer?.outgoing
+  }
+
+  /** True from the marker of a transfer until its last chunk is sent. */
+  get #isGiving(): boolean {
+    return this.#isAnnouncing || this.#transfer?.isOpen === true
+  }
+
   get isSending(): boolean {
     return this.#outgoing !== undefined
   }
 
   get hasSteps(): boolean {
-    return this.#isEncoding
+    return this.#isEncoding && this.isSending
   }
 
   step(): void {
@@ -74,25 +90,29 @@ export class Donor {
       // A broken view stops this replica, not its process.
       const { output } = this.#context.options
       this.close()
+      this.#context.sent.close()
       if (output.violated === undefined) throw error
       output.violated(error as Error)
     }
   }
 
-  /** Releases the snapshot, because nothing more is sent in this term. */
+  /** Nothing more is sent in this term. A later one may resume the transfer. */
   close(): void {
     this.#isClosed = true
-    this.#setOutgoing(undefined)
+    const counter = this.#transfer?.counter ?? MarkerFlag.RESUMABLE
+    if ((counter & MarkerFlag.RESUMABLE) === 0) this.#context.sent.drop(counter)
+    this.#transfer = undefined
   }
 
-  #setOutgoing(outgoing: OutgoingState | undefined): void {
-    // rule: donor-closes-view
-    this.#outgoing?.close()
-    this.#outgoing = outgoing
-    this.#deliveredBytes = 0
+  #send(transfer: SentTransfer, previous = 0): void {
+    this.#isAnnouncing = false
+    this.#transfer = transfer
+    this.#previous = previous
+    this.#deliveredBytes = transfer.outgoing?.sentBytes ?? 0
+    this.#startBytes = this.#deliveredBytes
     this.#ticks = 0
     this.#isEncoding = false
-    if (this.#isClosed && outgoing !== undefined) this.close()
+    if (this.#isClosed) this.close()
   }
 
   chunkDelivered({ incarnation, counter, offset, data }: TransferChunk): void {
@@ -101,17 +121,18 @@ export class Donor {
   }
 
   decoded({ counter, offset }: DecodedMessage): void {
-    if (counter !== this.#progress?.counter || offset <= this.#progress.offset) return
-    this.#progress = { counter, offset, silentTicks: 0 }
+    const transfer = this.#transfer
+    if (counter !== transfer?.counter || transfer.progress === undefined || offset <= transfer.progress.offset) return
+    transfer.progress = { offset, silentTicks: 0 }
   }
 
   /** A slow receiver delays its transfer, unless writers, another member or the safety of the state wait for that. */
-  #awaitsReceiver({ counter, sentBytes }: OutgoingState): boolean {
-    const progress = this.#progress
-    if (progress?.counter !== counter || sentBytes - progress.offset < UNDECODED_BYTES_MAX) return false
+  #awaitsReceiver({ sentBytes }: OutgoingState): boolean {
+    const { group, memory, pace } = this.#context
+    const progress = this.#transfer?.progress
+    if (progress === undefined || sentBytes - progress.offset < UNDECODED_BYTES_MAX) return false
     // rule: slow-receiver-spares-writers
-    if (this.#pace.needsChunks) return false
-    const { group, memory } = this.#context
+    if (pace.needsChunks) return false
     const { features, isDurable, voters } = memory.log
     if (progress.silentTicks >= RECEIVER_TIMEOUT_TICKS || group.nextTransfer(features.level) !== undefined) return false
     // Without disks, a receiver counts as a copy from its last chunk on, even if it has not decoded it.
@@ -119,34 +140,64 @@ export class Donor {
   }
 
   #isWindowFull({ sentBytes }: OutgoingState): boolean {
-    const { group, memory, options } = this.#context
+    const { group, memory, options, pace } = this.#context
     const { stepBytes = STEP_BYTES } = options
     // The first tick may come at once.
-    const isLate = sentBytes < (this.#ticks - 1) * LEAST_STEPS_PER_TICK * stepBytes
-    const isUrgent = isLate || this.#pace.needsChunks || !group.isQuorate(memory.log.voters)
+    const isLate = sentBytes - this.#startBytes < (this.#ticks - 1) * LEAST_STEPS_PER_TICK * stepBytes
+    const isUrgent = isLate || pace.needsChunks || !group.isQuorate(memory.log.voters)
     return sentBytes - this.#deliveredBytes >= (isUrgent ? WINDOW_STEPS : SMALL_WINDOW_STEPS) * stepBytes
   }
 
   /** Opens the window again, because a C daemon may lose messages. */
   tick(): void {
-    this.#deliveredBytes = this.#outgoing?.sentBytes ?? 0
+    const transfer = this.#transfer
+    if (!transfer?.isOpen) return
+    transfer.idleTicks = 0
+    if (transfer.outgoing === undefined) return
+    this.#deliveredBytes = transfer.outgoing.sentBytes
     this.#ticks++
-    if (this.#progress !== undefined) this.#progress.silentTicks++
+    if (transfer.progress !== undefined) transfer.progress.silentTicks++
+  }
+
+  /** Continues a transfer of an earlier term, if a receiver has asked for that. They go before new ones. */
+  resume(follows: boolean): void {
+    const { group, options, sent, send } = this.#context
+    if (this.#isClosed) return
+    if (follows && group.holders.length === group.members.length && !options.excluded?.().length)
+      sent.dropExcept(this.#transfer?.isOpen ? this.#transfer : undefined)
+    for (const previous of sent.requested) {
+      const transfer = follows ? sent.resumable(previous) : undefined
+      if (transfer === undefined) {
+        sent.requested.delete(previous)
+        sent.drop(previous)
+        send({ type: GroupMessage.RESUME, ...this.#header, counter: 0, previous })
+      } else if (this.#isGiving) continue
+      else if (transfer.isOpen) this.#send(transfer)
+      else {
+        const counter = this.#announce(MarkerFlag.RESUMABLE | MarkerFlag.RESUMED)
+        send({ type: GroupMessage.RESUME, ...this.#header, counter, previous })
+      }
+    }
+  }
+
+  /** Returns the counter for the marker. */
+  #announce(flags: number): number {
+    const { comparison, memory, sent } = this.#context
+    this.#isAnnouncing = true
+    // This shows the receivers that their committed entries are compared.
+    comparison.report(this.#term, true)
+    return sent.nextNumber() | flags | (memory.log.isUnused ? 0 : MarkerFlag.IN_USE)
   }
 
   /** Announces the next transfer, if one is needed. Only the lowest holder calls this. */
   review(): void {
     const { group, memory, send } = this.#context
-    const { log } = memory
-    const { level } = log.features
+    const { level } = memory.log.features
     // rule: refuse-older-replicas
     for (const { replica } of group.takeOutdated(level)) this.refuse(replica)
     const nextTransfer = group.nextTransfer(level)
     if (this.#isGiving || nextTransfer === undefined) return
-    this.#isGiving = true
-    // This shows the receivers that their committed entries are compared.
-    this.#context.comparison.report(this.#term, true)
-    const counter = ++this.#transfers | (log.isUnused ? 0 : MarkerFlag.IN_USE)
+    const counter = this.#announce(nextTransfer === 'witnesses' ? 0 : MarkerFlag.RESUMABLE)
     for (const status of group.awaitingState(level)) {
       const base = this.#baseOf(status)
       if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
@@ -188,14 +239,16 @@ export class Donor {
 
   /** Starts a snapshot once this replica's MARKER is delivered. */
   sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly ReplicaStatus[]): void {
-    const { group, memory, options, send } = this.#context
+    const { group, memory, options, sent, send } = this.#context
     const level = Math.min(...receivers.map(({ report }) => report.supportedLevel))
     const isForOlder = !hasRule(memory.log.features.level, 'reportedLevel') && !supportsLevel(level, BASE_LEVEL)
-    this.#progress = hasRule(level, 'transferProgress') ? { counter, offset: 0, silentTicks: 0 } : undefined
+    const transfer = sent.begin(counter)
+    transfer.progress = hasRule(level, 'transferProgress') ? { offset: 0, silentTicks: 0 } : undefined
+    this.#send(transfer)
     memory.give()
     const history = encodeTransferHistory(memory.log, group, isForOlder)
     if (isForWitnesses) {
-      this.#setOutgoing(new OutgoingState(counter, history, NO_BYTES))
+      sent.start(transfer, new OutgoingState(counter, history, NO_BYTES))
       return
     }
     const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
@@ -203,11 +256,11 @@ export class Donor {
       const outgoing = new OutgoingState(counter, history, state)
       const { total } = outgoing
       if (total <= stateBytes) {
-        this.#setOutgoing(outgoing)
+        sent.start(transfer, outgoing)
         return
       }
       outgoing.close()
-      this.#isGiving = false
+      sent.drop(counter)
       send({ type: GroupMessage.CHUNK, ...this.#header, counter, offset: 0, total, data: NO_BYTES })
       output.tooLarge(total)
     })
@@ -215,10 +268,20 @@ export class Donor {
 
   /** Starts sending the missed entries once this replica's CATCH_UP is delivered. */
   sendMissed({ counter, base }: CatchUpMarker): void {
-    const { group, memory } = this.#context
-    // If the entries were dropped meanwhile, the receiver gets none, and asks again.
-    const missed = encodeMissed(memory.log, group, memory.recent.after(base.length))
-    this.#setOutgoing(new OutgoingState(counter, missed, NO_BYTES))
+    this.#sendEntries(counter, this.#context.memory.recent.after(base.length), 0)
+  }
+
+  /** The same for its RESUME. */
+  sendResumed({ counter, previous }: ResumeMarker): void {
+    this.#sendEntries(counter, this.#context.sent.entriesAfter(previous), previous)
+  }
+
+  /** If the entries were dropped meanwhile, the receiver gets none, and asks again. */
+  #sendEntries(counter: number, entries: SnapshotView, previous: number): void {
+    const { group, memory, sent } = this.#context
+    const transfer = sent.begin(counter)
+    sent.start(transfer, new OutgoingState(counter, encodeMissed(memory.log, group, entries), NO_BYTES))
+    this.#send(transfer, previous)
   }
 
   /**
@@ -234,8 +297,9 @@ export class Donor {
     if (this.#isEncoding || this.#isClosed) return undefined
     const chunk = outgoing.take(this.#chunkBytes)
     if (outgoing.isSent) {
-      this.#setOutgoing(undefined)
-      this.#isGiving = false
+      this.#transfer!.close()
+      // Requests may have crossed the RESUME.
+      this.#context.sent.requested.delete(this.#previous)
       onDone()
     }
     return { type: GroupMessage.CHUNK, ...this.#header, counter: outgoing.counter, ...chunk }

@@ -1,5 +1,5 @@
 // Brings a replica that lacks the log into an open term. In: the chunks of one transfer, and the term's events since
-// its marker. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up
+// its marker, which may be that of a RESUME. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up
 // in steps, and counts as a holder only afterwards, so without witnesses it may stop at any prefix of the log.
 
 import { Fifo } from '../../../../base/fifo.js'
@@ -20,7 +20,7 @@ import {
 } from '../replica-id.js'
 import { areInOrder, sameFingerprint, type Term } from '../term.js'
 import { countVoters, majorityOf } from '../voters.js'
-import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
+import type { IncomingTransfer, ReceivedSnapshot } from './incoming-transfer.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
 import { decodeTransferHistory, type Holders, type MissedEntries } from './transfer-history.js'
 import { backlogLimitOf } from './transfer-pace.js'
@@ -44,20 +44,22 @@ export interface ReceivingTerm {
 export class TransferReceiver {
   readonly #context: ReplicaContext
   readonly #term: ReceivingTerm
-  readonly #transfer: IncomingTransfer
+  readonly transfer: IncomingTransfer
   readonly #backlog = new Fifo<{ readonly replay: () => void; readonly bytes: number }>()
   #backlogBytes = 0
   /** Yields the bytes of the entry that it handles next, and returns true if the replica has the whole log. */
   #catchUp: Generator<number, boolean> | undefined
+  /** True once the last chunk has arrived, even if its content is refused. */
+  #isComplete = false
   /** Another replica on this node has held the log since the marker. */
   #hadSibling = false
   /** A witness has held the log since the marker. */
   #hadWitness = false
 
-  constructor(context: ReplicaContext, term: ReceivingTerm, donor: ReplicaId, counter: number, hasEntries: boolean) {
+  constructor(context: ReplicaContext, term: ReceivingTerm, transfer: IncomingTransfer) {
     this.#context = context
     this.#term = term
-    this.#transfer = new IncomingTransfer(donor, counter, hasEntries, context.options.output)
+    this.transfer = transfer
   }
 
   /** True from the last chunk on. */
@@ -67,14 +69,14 @@ export class TransferReceiver {
 
   /** Undefined from the last chunk on. */
   get donor(): ReplicaId | undefined {
-    return this.isCatchingUp ? undefined : this.#transfer.donor
+    return this.isCatchingUp ? undefined : this.transfer.donor
   }
 
   /** Buffers an event. If the buffer overflows, the state is requested again. */
   postpone(replay: () => void, bytes = 0): void {
     this.#backlog.push({ replay, bytes })
     this.#backlogBytes += bytes
-    const { backlogBytes = backlogLimitOf(this.#transfer.total) } = this.#context.options
+    const { backlogBytes = backlogLimitOf(this.transfer.total) } = this.#context.options
     // The backlog shrinks under any load, because each new event pays for two.
     if (this.isCatchingUp) this.step(2 * (ENTRY_COST_BYTES + bytes))
     else if (this.#backlogBytes > backlogBytes) this.#askAgain()
@@ -86,38 +88,34 @@ export class TransferReceiver {
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
-    const hasDonorLeft = left.some(member => compareAddresses(member, this.#transfer.donor) === 0)
+    const hasDonorLeft = left.some(member => compareAddresses(member, this.transfer.donor) === 0)
     if (hasDonorLeft && !this.isCatchingUp) this.#askAgain()
     else this.postpone(() => this.#context.group.removeHolders(left))
   }
 
   /** A malformed transfer is dropped. A replica that follows no log asks again after a timeout. */
-  receive(chunk: TransferChunk): void {
-    if (this.isCatchingUp || !this.#transfer.isPart(chunk)) return
+  receive(sender: ReplicaId, chunk: TransferChunk): void {
+    if (this.isCatchingUp || !this.transfer.isPart(sender, chunk.counter)) return
     // A chunk without data reports that the state is too large.
     if (chunk.data.length === 0) {
       this.#context.options.output.tooLarge(chunk.total)
       return
     }
-    const received = this.#transfer.add(chunk)
+    const received = this.transfer.add(chunk)
     if (received === 'more') return
-    if (received !== 'malformed' && 'entries' in received) this.#start(received, this.#appendMissed(received))
+    this.#isComplete = true
+    if (received === 'malformed') this.close()
+    else if (received.snapshot === undefined) this.#start(received.missed, this.#appendMissed(received.missed))
     else {
-      const given = received === 'malformed' ? undefined : this.#takeOver(received)
+      const { snapshot, missed } = received
+      const given = this.#takeOver(snapshot, missed)
       if (given === undefined) this.close()
-      else this.#start(given, this.#replayBacklog(given))
+      else this.#start(given, this.#replayBacklog(given, missed?.committed))
     }
   }
 
-  reportDecoded(): void {
-    const { options, isCertain, send } = this.#context
-    const progress = isCertain && options.service !== undefined ? this.#transfer.takeProgress() : undefined
-    if (progress === undefined) return
-    send({ type: GroupMessage.DECODED, incarnation: options.self.incarnation, term: this.#term.id, ...progress })
-  }
-
   #start({ holders }: Holders, catchUp: Generator<number, boolean>): void {
-    this.#transfer.close()
+    this.transfer.close()
     for (const holder of holders) this.holderAdded(holder)
     this.#catchUp = catchUp
     this.step()
@@ -134,8 +132,17 @@ export class TransferReceiver {
 
   /** The term or its ring is ending, and the log will count in the next election. */
   interrupt(): void {
+    const { interrupted, isRingEnding } = this.#context
+    if (!this.#isComplete) {
+      this.#term.ended(false)
+      interrupted.keep(this.transfer)
+      return
+    }
+    // With a mere prefix of the log, the replica may need another snapshot.
+    // rule: backlog-outlives-term
+    const staysInRing = !isRingEnding
     // rule: no-partial-log-beside-witness
-    if (this.isCatchingUp && this.#needsWholeLog) this.step(Number.POSITIVE_INFINITY)
+    if (this.isCatchingUp && (staysInRing || this.#needsWholeLog)) this.step(Number.POSITIVE_INFINITY)
     else this.close()
   }
 
@@ -161,7 +168,7 @@ export class TransferReceiver {
     // rule: partial-log-beside-sibling-abstains
     if (!follows && this.isCatchingUp && this.#hadSibling) memory.stayBehind(true)
     this.#catchUp = undefined
-    this.#transfer.close()
+    this.transfer.close()
     this.#term.ended(follows)
     journal.attach(memory.log)
     if (follows) send({ type: GroupMessage.READY, incarnation: options.self.incarnation, term: this.#term.id })
@@ -189,8 +196,10 @@ export class TransferReceiver {
     return yield* this.#replayBacklog(missed)
   }
 
-  *#replayBacklog({ holders, stored }: Holders): Generator<number, boolean> {
-    const { group } = this.#context
+  /** `committed` is the donor's commit index at the marker, if the received state is older than that. */
+  *#replayBacklog({ holders, stored }: Holders, committed?: number): Generator<number, boolean> {
+    const { group, memory } = this.#context
+    if (committed !== undefined) this.#term.apply(memory.log.commit(committed))
     group.setHolders(holders)
     group.setStored(stored)
     this.#term.begin()
@@ -201,9 +210,9 @@ export class TransferReceiver {
     return true
   }
 
-  #takeOver({ history, state }: ReceivedSnapshot): Holders | undefined {
+  #takeOver({ history, state }: ReceivedSnapshot, missed: MissedEntries | undefined): Holders | undefined {
     const { journal, lineage, memory, options, halt } = this.#context
-    const given = decodeTransferHistory(history)
+    const given = decodeTransferHistory(history, missed)
     if (given === undefined || !this.#term.fits(given.log.isDurable)) return undefined
     const { log } = given
     if (!areInOrder([log.point.term, this.#term.id])) return undefined

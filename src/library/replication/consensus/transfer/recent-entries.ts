@@ -29,9 +29,14 @@ interface Page {
 }
 
 export class RecentEntries {
+  limitBytes: number
   #pages: Page[] = []
   #spare: Page | undefined
   #costBytes = 0
+
+  constructor(limitBytes = RECENT_BYTES_MAX) {
+    this.limitBytes = limitBytes
+  }
 
   add(entry: LogEntry, index: number, before: Fingerprint): void {
     const costBytes = ENTRY_COST_BYTES + entry.data.length
@@ -44,7 +49,7 @@ export class RecentEntries {
     writeEntry(page.fields, entry)
     page.costBytes += costBytes
     this.#costBytes += costBytes
-    while (this.#costBytes > RECENT_BYTES_MAX) {
+    while (this.#costBytes > this.limitBytes) {
       const oldest = this.#pages.shift()!
       this.#costBytes -= oldest.costBytes
       // rule: shared-page-is-not-reused

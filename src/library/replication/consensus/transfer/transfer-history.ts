@@ -49,13 +49,23 @@ export function encodeTransferHistory(log: ReplicaLog, group: ReplicaGroup, isFo
   return fields.finish()
 }
 
-/** Decodes a log and its holders. Returns undefined if the bytes are malformed. */
-export function decodeTransferHistory(bytes: Uint8Array): (Holders & { readonly log: ReplicaLog }) | undefined {
+/**
+ * Decodes a log and its holders. With `missed`, they are those at the marker of these entries, but the commit index stays
+ * that of the snapshot. Returns undefined if the bytes are malformed, or the entries do not continue the log.
+ */
+export function decodeTransferHistory(
+  bytes: Uint8Array,
+  missed?: MissedEntries,
+): (Holders & { readonly log: ReplicaLog }) | undefined {
   const fields = new FieldReader(bytes)
   const log = ReplicaLog.read(fields)
   const holders = readHolders(fields)
   log.readExtension(fields)
-  return fields.isWhole && log.isConsistent ? { log, ...holders } : undefined
+  if (!fields.isWhole || !log.isConsistent) return undefined
+  if (missed === undefined) return { log, ...holders }
+  const { entries, length } = missed
+  const isAppended = entries.every(entry => compareTerms(entry.term, log.point.term) >= 0 && log.append(entry))
+  return isAppended && log.point.length === length ? { log, holders: missed.holders, stored: missed.stored } : undefined
 }
 
 /** `entries` is an encoded list. */
@@ -67,13 +77,13 @@ export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: Snap
   return viewOf(fields.finish(), entries)
 }
 
-/** Decodes missed entries as they arrive. Throws a RangeError if they are malformed, or their terms decrease. */
-export function* decodeMissed(input: SnapshotInput): Generator<void, MissedEntries> {
+/** Decodes missed entries as they arrive. Throws a RangeError if they are malformed, or their terms decrease from `after`. */
+export function* decodeMissed(input: SnapshotInput, after = NO_TERM): Generator<void, MissedEntries> {
   const head = yield* input.one(fields => ({ length: fields.u53(), committed: fields.u53(), ...readHolders(fields) }))
   if (head.committed > head.length) throw new RangeError('the commit index is beyond the log')
   const entries: LogEntry[] = []
   yield* input.list(readEntry, entry => {
-    if (compareTerms(entry.term, entries.at(-1)?.term ?? NO_TERM) < 0) throw new RangeError('the term decreases')
+    if (compareTerms(entry.term, entries.at(-1)?.term ?? after) < 0) throw new RangeError('the term decreases')
     entries.push(entry)
   })
   input.checkEnd()

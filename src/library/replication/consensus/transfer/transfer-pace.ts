@@ -1,7 +1,8 @@
 // Keeps writers from outrunning a state transfer, whose receiver must buffer their commands until it ends. In: the
 // delivered chunks and commands of all replicas. Out: whether this replica may send another command.
 
-import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES, type StateChunk } from './transfer.js'
+import { MarkerFlag, type TransferChunk } from '../messages.js'
+import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from './transfer.js'
 
 const FIRST_CREDIT_BYTES = MAX_BACKLOG_BYTES / 4
 
@@ -25,11 +26,14 @@ export class TransferPace {
   }
 
   /** `hasFixedLimit`: the receiver may be of version 0.1.0, whose limit does not grow with the state. */
-  chunkDelivered({ offset, total, data }: StateChunk, hasFixedLimit: boolean): void {
+  chunkDelivered({ counter, offset, total, data }: TransferChunk, hasFixedLimit: boolean): void {
     this.#hasProgressed = true
-    if (this.#creditBytes === Number.POSITIVE_INFINITY) this.#creditBytes = FIRST_CREDIT_BYTES
+    // Each resumed part must be shorter than the one before it, or frequent elections would interrupt all of them.
+    const isResumed = (counter & MarkerFlag.RESUMED) !== 0
+    const share = isResumed ? 1 / 4 : Math.max(hasFixedLimit ? 0 : 1 / 4, MAX_BACKLOG_BYTES / 2 / total)
+    if (this.#creditBytes === Number.POSITIVE_INFINITY) this.#creditBytes = isResumed ? 0 : FIRST_CREDIT_BYTES
     if (data.length === 0 || offset + data.length >= total) this.release()
-    else this.#creditBytes += data.length * Math.max(hasFixedLimit ? 0 : 1 / 4, MAX_BACKLOG_BYTES / 2 / total)
+    else this.#creditBytes += data.length * share
   }
 
   commandDelivered(bytes: number): void {

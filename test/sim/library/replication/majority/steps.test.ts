@@ -4,11 +4,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FieldReader } from '../../../../../src/library/codecs/fields.js'
-import type { RestoreSteps, SnapshotInput } from '../../../../../src/library/codecs/snapshot-input.js'
-import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../../src/library/codecs/snapshot-view.js'
+import { bytesOf } from '../../../../../src/library/codecs/snapshot-view.js'
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
-import { FIRST_WITNESS } from '../../../../../src/library/replication/consensus/replica-id.js'
 import { STALL_TICKS } from '../../../../../src/library/replication/consensus/stalled-voters.js'
 import {
   RECEIVER_TIMEOUT_TICKS,
@@ -19,168 +17,10 @@ import {
   RecentEntries,
 } from '../../../../../src/library/replication/consensus/transfer/recent-entries.js'
 import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer/transfer.js'
-import { MajorityReplica } from '../../../../../src/library/replication/majority/replica.js'
-import { ReplicaDirectory } from '../../../../../src/library/replication/storage/directory.js'
 import { isStateChunk } from '../../../../../src/library/replication/upgrade/messages.js'
 import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
+import { Counter, type Process, Ring } from '../../../../support/replication/stepped-ring.js'
 import { open, SELF, settle, TERM } from '../../../../support/replication/stored-writer.js'
-
-const NODES = [1, 2, 3]
-const STATE_BYTES = 4000
-const STEP_BYTES = 100
-const TURNS_MAX = 5000
-
-/** The state is the number of commands. */
-class Counter {
-  count = 0
-  stateBytes = STATE_BYTES
-  installs = 0
-  openViews = 0
-  readonly snapshot = (): Uint8Array => assert.fail('a whole snapshot')
-  readonly restore = (): void => assert.fail('a whole snapshot')
-
-  apply(): number {
-    return ++this.count
-  }
-
-  openSnapshot(): SnapshotView {
-    this.openViews++
-    const bytes = Buffer.alloc(this.stateBytes)
-    bytes.writeUInt32LE(this.count)
-    return viewOfChunks(bytes.length, chunksOf(bytes), () => this.openViews--)
-  }
-
-  *restoreInSteps(input: SnapshotInput): RestoreSteps {
-    const bytes = yield* input.copy(input.remainingBytes)
-    return () => {
-      this.count = new FieldReader(bytes).u32()
-      this.installs++
-    }
-  }
-}
-
-/** The state machine of an application has no steps. */
-class WholeCounter extends Counter {
-  override readonly snapshot = (): Uint8Array => {
-    const bytes = Buffer.alloc(this.stateBytes)
-    bytes.writeUInt32LE(this.count)
-    return bytes
-  }
-
-  override readonly restore = (bytes?: Uint8Array): void => {
-    this.count = new FieldReader(bytes!).u32()
-    this.installs++
-  }
-}
-
-interface Process {
-  readonly self: { readonly nodeId: number; readonly pid: number }
-  readonly machine: Counter
-  readonly replica: MajorityReplica<number>
-  readonly files: SimulatedFiles | undefined
-  step?: (() => boolean) | undefined
-}
-
-class Ring {
-  stepBytes = STEP_BYTES
-  level = FEATURE_LEVEL
-  /** If set, the replicas are those of an application, with a witness on this node. */
-  witnessNode: number | undefined
-  /** If set, collects the calls that wait for the start of a disk write. */
-  deferred: (() => void)[] | undefined
-  #members: readonly Process[] = []
-  #seq = 0
-  #ring = { nodeId: 0, seq: 0 }
-  readonly #failures: unknown[] = []
-
-  async create(nodeId: number, files?: SimulatedFiles): Promise<Process> {
-    const incarnation = ++this.#seq
-    const self = { nodeId, pid: incarnation }
-    const options = { name: 'state', self: { ...self, incarnation }, isSynced: true, inlineBytes: 0 }
-    const machine = this.witnessNode === undefined ? new Counter() : new WholeCounter()
-    const runSteps = (step: () => boolean): void => {
-      process.step = step
-    }
-    const replica = new MajorityReplica<number>({
-      self,
-      incarnation: nodeId === this.witnessNode ? FIRST_WITNESS + incarnation : incarnation,
-      machine,
-      configured: NODES,
-      chunkBytes: this.stepBytes,
-      stepBytes: this.stepBytes,
-      ...(this.witnessNode === undefined && { service: { level: this.level } }),
-      directory: files && (await ReplicaDirectory.open(files, options)),
-      output: {
-        wake() {},
-        changed() {},
-        discarded() {},
-        failed: error => this.#failures.push(error),
-        runSteps,
-        ...(this.deferred && { afterWriteStarted: call => this.deferred!.push(call) }),
-      },
-    })
-    const process: Process = { self, machine, replica, files }
-    return process
-  }
-
-  restart({ self, files }: Process): Promise<Process> {
-    return this.create(self.nodeId, new SimulatedFiles(files!.contents))
-  }
-
-  form(...members: readonly Process[]): void {
-    const nodes = [...new Set(members.map(({ self }) => self.nodeId))]
-    this.#ring = { nodeId: nodes[0]!, seq: ++this.#seq }
-    for (const { replica, self } of this.#members) replica.uncertain([self.nodeId], false)
-    this.#members = members
-    for (const { replica } of members) {
-      replica.membershipChanged(members.map(({ self }) => self))
-      replica.ringChanged(this.#ring, nodes)
-    }
-  }
-
-  /** Processes join or leave on a ring of all nodes. */
-  change(...members: readonly Process[]): void {
-    for (const member of members) {
-      member.replica.membershipChanged(members.map(({ self }) => self))
-      if (!this.#members.includes(member)) member.replica.ringChanged(this.#ring, NODES)
-    }
-    this.#members = members
-    this.flush()
-  }
-
-  send({ replica, self }: Process): boolean {
-    const bytes = replica.take()
-    for (const member of bytes === undefined ? [] : this.#members) member.replica.messageDelivered(self, bytes!.slice())
-    return bytes !== undefined
-  }
-
-  /** Delivers all messages, and runs no steps. */
-  flush(): void {
-    while (this.#members.filter(member => this.send(member)).length > 0);
-  }
-
-  async until(isDone: () => boolean): Promise<void> {
-    for (let turn = 0; !isDone(); turn++) {
-      assert.ok(turn < TURNS_MAX, `never: ${isDone}`)
-      for (const member of this.#members) {
-        if (!member.step?.()) member.step = undefined
-        this.send(member)
-      }
-      await settle()
-      if (!isDone()) for (const call of this.deferred?.splice(0) ?? []) call()
-      assert.deepEqual(this.#failures, [])
-    }
-  }
-
-  ready(): Promise<void> {
-    return this.until(() => this.#members.every(({ replica }) => replica.status.isReady))
-  }
-
-  write({ replica }: Process, count: number): Promise<void> {
-    for (let i = 0; i < count; i++) replica.submit(Uint8Array.of(1), () => {}, assert.ifError)
-    return this.until(() => replica.pending === 0)
-  }
-}
 
 /** Three replicas with 20 commands. */
 async function cluster(isDurable: boolean, ring = new Ring()): Promise<[Ring, Process, Process, Process]> {

@@ -60,6 +60,8 @@ const SAMPLES: readonly AnyGroupMessage[] = [
   { type: GroupMessage.COMMAND, ...header, number: 7, data },
   { type: GroupMessage.ENTRY, ...header, kind: EntryKind.ANNOUNCE, number: 7, voters: [1, 2], members: [] },
   { type: GroupMessage.MARKER, ...header, counter: 9, isForWitnesses: true },
+  { type: GroupMessage.RESUME, ...header, counter: 10, previous: 9 },
+  { type: GroupMessage.RESUME_REQUEST, ...header, counter: 9, donor: { nodeId: 1, pid: 2, incarnation: 3 } },
   { type: GroupMessage.CHUNK, ...header, counter: 9, offset: 0, total: 3, data },
   { type: GroupMessage.READY, ...header },
   { type: GroupMessage.RELEASE, ...header, supportedLevel: 5, heldBack: 1, version: '0.2.0' },

@@ -1,0 +1,344 @@
+// State transfers that take longer than the time between two disturbances of an unchanged ring.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  ELECTION_TIMEOUT_TICKS,
+  SNAPSHOT_TIMEOUT_TICKS,
+} from '../../../../../src/library/replication/consensus/election-timeout.js'
+import { RESUME_TIMEOUT_TICKS } from '../../../../../src/library/replication/consensus/transfer/sent-transfers.js'
+import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer/transfer.js'
+import { Prng } from '../../../../../src/sim/prng.js'
+import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
+import { CHUNKS_PER_SECOND, type Process, Ring } from '../../../../support/replication/stepped-ring.js'
+
+const TRANSFER_SECONDS = 40
+const PERIOD_SECONDS = 20
+const BLOCK_SECONDS = 7
+
+type Settings = Partial<Pick<Ring, 'isAgreed' | 'isApplication'>> & { readonly isDurable?: boolean }
+
+const SETTINGS: Readonly<Record<string, Settings>> = {
+  'a durable service': { isDurable: true },
+  'a service in memory': {},
+  'a durable service behind C daemons': { isDurable: true, isAgreed: true },
+  'an application': { isApplication: true },
+}
+
+/** Five voters. Node 5 restarts without its state. */
+class Site {
+  readonly ring: Ring
+  readonly #isDurable: boolean
+  #acknowledged = 0
+
+  constructor({ isDurable = false, ...settings }: Settings) {
+    this.ring = Object.assign(new Ring(), settings, { nodes: [1, 2, 3, 4, 5], stepBytes: 1000 })
+    this.#isDurable = isDurable
+  }
+
+  static async start(settings: Settings): Promise<Site> {
+    const site = new Site(settings)
+    const { ring } = site
+    const members: Process[] = []
+    for (const nodeId of ring.nodes) members.push(await site.create(nodeId))
+    ring.form(...members)
+    await ring.ready()
+    await ring.write(site.on(1), 3)
+    for (const { machine } of members) machine.stateBytes = site.stateBytes
+    return site
+  }
+
+  get stateBytes(): number {
+    return TRANSFER_SECONDS * CHUNKS_PER_SECOND * this.ring.stepBytes
+  }
+
+  get acknowledged(): number {
+    return this.#acknowledged
+  }
+
+  create(nodeId: number): Promise<Process> {
+    return this.ring.create(nodeId, this.#isDurable ? new SimulatedFiles() : undefined)
+  }
+
+  on(nodeId: number): Process {
+    return this.ring.members.find(({ self }) => self.nodeId === nodeId)!
+  }
+
+  leave(process: Process): void {
+    this.ring.setMembers(this.ring.members.filter(member => member !== process))
+  }
+
+  async join(nodeId: number): Promise<Process> {
+    const process = await this.create(nodeId)
+    process.machine.stateBytes = this.stateBytes
+    this.ring.setMembers([...this.ring.members, process])
+    return process
+  }
+
+  restart(nodeId: number): Promise<Process> {
+    this.leave(this.on(nodeId))
+    return this.join(nodeId)
+  }
+
+  /** Node 4 writes once a second. */
+  async pass(seconds: number): Promise<void> {
+    for (let second = 0; second < seconds; second++) {
+      const { replica, blockedSeconds } = this.on(4)
+      if (blockedSeconds === 0) replica.submit(Uint8Array.of(1), () => this.#acknowledged++, assert.ifError)
+      await this.ring.passSecond()
+    }
+  }
+
+  /** Calls `disturb` with each second until the receiver has a state. */
+  async expectState(receiver: Process, seconds: number, disturb?: (second: number) => unknown): Promise<void> {
+    for (let second = 0; receiver.machine.installs === 0; second++) {
+      assert.ok(second < seconds, `node ${receiver.self.nodeId} has no state after ${seconds} s`)
+      await disturb?.(second)
+      await this.pass(1)
+    }
+  }
+
+  /** All replicas end with each write applied once, and with no snapshot open. */
+  async finish(): Promise<void> {
+    const { ring } = this
+    const isDone = ({ replica, machine }: Process) =>
+      replica.status.isReady && replica.pending === 0 && machine.count === 3 + this.#acknowledged
+    for (let second = 0; !ring.members.every(isDone); second++) {
+      assert.ok(second < 4 * TRANSFER_SECONDS, `${ring.members.map(({ machine }) => machine.count)}`)
+      await ring.passSecond()
+    }
+    await ring.passSecond()
+    assert.deepEqual(
+      ring.members.filter(({ machine }) => machine.openViews > 0),
+      [],
+    )
+  }
+
+  /** Node 2 becomes the donor of node 5, because node 1 is blocked. Node 1 then leads again. */
+  async startTransferFromTwo(): Promise<Process> {
+    this.on(1).blockedSeconds = 2 * ELECTION_TIMEOUT_TICKS + 2
+    const receiver = await this.restart(5)
+    await this.pass(2 * ELECTION_TIMEOUT_TICKS + 4)
+    assert.equal(this.on(2).replica.activity, 'sending')
+    return receiver
+  }
+}
+
+const periodically = (act: () => unknown) => (second: number) => second % PERIOD_SECONDS === 3 && act()
+const block = (process: Process, seconds = BLOCK_SECONDS) => {
+  process.blockedSeconds = seconds
+}
+
+for (const [name, settings] of Object.entries(SETTINGS))
+  describe(`a long state transfer of ${name}`, () => {
+    it('completes while the lowest holder blocks periodically, and causes no election', async () => {
+      const site = await Site.start(settings)
+      const receiver = await site.startTransferFromTwo()
+      const { timeouts } = site.ring
+      const disturb = periodically(() => block(site.on(1), 2 * BLOCK_SECONDS))
+      await site.expectState(receiver, TRANSFER_SECONDS + 2 * BLOCK_SECONDS, disturb)
+      assert.equal(site.ring.timeouts, timeouts)
+      await site.finish()
+    })
+
+    it('outlasts the elections that a blocked leader causes when another process leaves', async () => {
+      const site = await Site.start(settings)
+      const receiver = await site.startTransferFromTwo()
+      await site.expectState(receiver, TRANSFER_SECONDS + 2 * BLOCK_SECONDS, async second => {
+        if (second % PERIOD_SECONDS !== 3) return
+        block(site.on(1), 2 * BLOCK_SECONDS)
+        const leaving = site.on(3)
+        if (leaving !== undefined) site.leave(leaving)
+      })
+      await site.finish()
+    })
+
+    for (const [role, nodeId] of [
+      ['another holder', 3],
+      ['its receiver', 5],
+    ] as const)
+      it(`completes while ${role} blocks periodically`, async () => {
+        const site = await Site.start(settings)
+        const receiver = await site.restart(5)
+        await site.expectState(
+          receiver,
+          2 * TRANSFER_SECONDS,
+          periodically(() => block(site.on(nodeId))),
+        )
+        await site.finish()
+      })
+
+    it('outlasts the views of a replica whose events overflow again and again', async () => {
+      const site = await Site.start(settings)
+      const receiver = await site.restart(5)
+      await site.expectState(
+        receiver,
+        TRANSFER_SECONDS + 10,
+        second => second % 5 === 3 && site.ring.overflow(site.on(3)),
+      )
+      await site.finish()
+    })
+
+    it('completes although all possible donors block periodically', async () => {
+      const site = await Site.start(settings)
+      const receiver = await site.restart(5)
+      await site.expectState(receiver, 6 * TRANSFER_SECONDS, second => {
+        const donor = site.ring.members.find(({ replica }) => replica.activity === 'sending')
+        if (donor !== undefined && second % PERIOD_SECONDS === 3) block(donor)
+      })
+      await site.finish()
+    })
+
+    it('is resumed for each of its receivers', async () => {
+      const site = await Site.start(settings)
+      const receivers = [await site.restart(5), await site.restart(3)]
+      const extra = await site.join(2)
+      const disturb = (second: number) => second % 9 === 3 && site.ring.overflow(extra)
+      for (const receiver of receivers) await site.expectState(receiver, TRANSFER_SECONDS + 10, disturb)
+      await site.finish()
+    })
+
+    it('gets another donor after one election timeout if its donor is frozen', async () => {
+      const site = await Site.start(settings)
+      const receiver = await site.restart(5)
+      await site.pass(5)
+      block(site.on(1), 2 * TRANSFER_SECONDS)
+      await site.pass(ELECTION_TIMEOUT_TICKS + 1)
+      assert.equal(site.on(2).replica.activity, 'sending')
+      await site.expectState(receiver, TRANSFER_SECONDS + 5)
+      await site.finish()
+    })
+
+    it('gets another donor if its donor freezes just as it is interrupted', async () => {
+      const site = await Site.start(settings)
+      const receiver = await site.restart(5)
+      await site.pass(5)
+      block(site.on(1), 2 * TRANSFER_SECONDS)
+      site.ring.overflow(site.on(3))
+      await site.expectState(receiver, TRANSFER_SECONDS + 4 * ELECTION_TIMEOUT_TICKS)
+      await site.finish()
+    })
+
+    it('leaves all replicas with the same state under random disturbances', async () => {
+      for (let seed = 1; seed <= 5; seed++) {
+        const prng = new Prng(seed, name)
+        const site = await Site.start(settings)
+        const receiver = await site.restart(5)
+        await site.expectState(receiver, 6 * TRANSFER_SECONDS, async second => {
+          const other = site.on(prng.pick([2, 3]))
+          if (second < 2 || !prng.chance(0.2)) return
+          const fault = prng.pick(['block', 'block', 'overflow', 'restart'])
+          if (fault === 'block') block(prng.pick([other, receiver]), 1 + prng.int(BLOCK_SECONDS))
+          else if (fault === 'overflow') site.ring.overflow(site.on(3))
+          else await site.restart(3)
+        })
+        await site.finish()
+      }
+    })
+  })
+
+describe('an interrupted state transfer', () => {
+  it('of missed entries is resumed too', async () => {
+    const site = await Site.start({ isDurable: true })
+    const { ring } = site
+    const stale = await ring.restart(site.on(5))
+    site.leave(site.on(5))
+    site.on(1).replica.submit(new Uint8Array(site.stateBytes), () => {}, assert.ifError)
+    await site.pass(1)
+    ring.setMembers([...ring.members, stale])
+    await site.pass(2)
+    for (let second = 0; !stale.replica.status.isReady; second++) {
+      assert.ok(second < TRANSFER_SECONDS + 20)
+      if (second % 7 === 3) ring.overflow(site.on(3))
+      await site.pass(1)
+    }
+    assert.equal(stale.machine.installs, 1, 'only the state from its own disk')
+    assert.ok(stale.machine.count > TRANSFER_SECONDS)
+  })
+
+  it('keeps its backlog if a view ends while the receiver catches up', async () => {
+    const site = await Site.start({})
+    const { ring } = site
+    const receiver = await site.restart(5)
+    await ring.until(() => receiver.replica.activity === 'receiving')
+    await ring.write(site.on(2), 50)
+    await ring.until(() => receiver.replica.activity === 'catching up')
+    ring.overflow(site.on(3))
+    ring.flush()
+    await ring.ready()
+    assert.deepEqual([receiver.machine.count, receiver.machine.installs], [53, 1])
+  })
+
+  it('is released by its donor if the receiver never returns', async () => {
+    const site = await Site.start({ isDurable: true, isAgreed: true })
+    const receiver = await site.restart(5)
+    await site.pass(5)
+    block(receiver, 2 * RESUME_TIMEOUT_TICKS)
+    await site.pass(RESUME_TIMEOUT_TICKS)
+    assert.equal(site.on(1).machine.openViews, 1)
+    await site.pass(5)
+    assert.equal(site.on(1).machine.openViews, 0)
+    await site.finish()
+  })
+
+  it('starts again if its donor has more entries to send than a backlog may hold', async () => {
+    const site = await Site.start({ isAgreed: true })
+    const receiver = await site.restart(5)
+    await site.pass(5)
+    block(receiver, 10)
+    await site.pass(5)
+    const command = new Uint8Array(MAX_BACKLOG_BYTES / 60)
+    for (let i = 0; i < 70; i++) site.on(2).replica.submit(command, () => {}, assert.ifError)
+    await site.expectState(receiver, TRANSFER_SECONDS + 10)
+    await site.pass(1)
+    assert.equal(receiver.machine.count, site.on(1).machine.count)
+  })
+})
+
+describe('writers that keep pace with a state transfer', () => {
+  it('get no new credit when another process leaves', async () => {
+    const site = await Site.start({})
+    const { ring } = site
+    await site.restart(5)
+    await site.pass(1)
+    const writer = site.on(2)
+    const command = new Uint8Array(500_000)
+    while (writer.replica.pending === 0) {
+      writer.replica.submit(command, () => {}, assert.ifError)
+      while (ring.send(writer));
+    }
+    site.leave(site.on(3))
+    while (ring.send(writer));
+    assert.equal(writer.replica.pending, 1)
+  })
+})
+
+describe("an application's synchronous snapshot()", () => {
+  async function slowSnapshots(seconds: number, isAgreed = false): Promise<[Site, Process]> {
+    const site = await Site.start({ isApplication: true, isAgreed })
+    for (const member of site.ring.members) member.machine.onSnapshot = () => block(member, seconds)
+    return [site, await site.restart(5)]
+  }
+
+  it('may take 30 s, while the other replicas commit', async () => {
+    const [site, receiver] = await slowSnapshots(SNAPSHOT_TIMEOUT_TICKS - 1)
+    await site.pass(SNAPSHOT_TIMEOUT_TICKS - 1)
+    assert.equal(site.acknowledged, SNAPSHOT_TIMEOUT_TICKS - 1)
+    await site.expectState(receiver, TRANSFER_SECONDS + 2)
+    assert.equal(site.ring.timeouts, 0)
+    await site.finish()
+  })
+
+  it('may take as long behind C daemons', async () => {
+    const [site, receiver] = await slowSnapshots(SNAPSHOT_TIMEOUT_TICKS - 1, true)
+    await site.expectState(receiver, SNAPSHOT_TIMEOUT_TICKS + TRANSFER_SECONDS + 2)
+    await site.finish()
+  })
+
+  it('is given up after that time, and the next donor gets longer', async () => {
+    const [site, receiver] = await slowSnapshots(SNAPSHOT_TIMEOUT_TICKS + 10)
+    await site.pass(SNAPSHOT_TIMEOUT_TICKS + 2)
+    assert.ok(site.on(2).blockedSeconds > 0)
+    await site.expectState(receiver, SNAPSHOT_TIMEOUT_TICKS + TRANSFER_SECONDS + 12)
+  })
+})
