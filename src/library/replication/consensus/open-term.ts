@@ -566,12 +566,14 @@ export class OpenTerm {
   /** Call this when members may need the state, or the lowest holder may have changed. */
   review(): void {
     const { group, memory, options } = this.#context
-    this.#giving.resume(this.follows)
-    if (this.follows && group.speaks(options.self)) {
+    const isLeader = this.follows && group.speaks(options.self)
+    if (isLeader) {
       if (memory.log.announced !== undefined) this.#replaceVoters()
       this.#recordMembers()
-      this.#giving.review()
+      this.#giving.offerMissed()
     }
+    this.#giving.resume(this.follows)
+    if (isLeader) this.#giving.offerSnapshot()
     this.#upgrade()
   }
 

@@ -159,7 +159,7 @@ export class Donor {
     if (transfer.progress !== undefined) transfer.progress.silentTicks++
   }
 
-  /** Continues a transfer of an earlier term, if a receiver has asked for that. They go before new ones. */
+  /** Continues a transfer of an earlier term, if a receiver has asked for that. It goes before a new snapshot. */
   resume(follows: boolean): void {
     const { group, options, sent, send } = this.#context
     if (this.#isClosed) return
@@ -189,23 +189,31 @@ export class Donor {
     return sent.nextNumber() | flags | (memory.log.isUnused ? 0 : MarkerFlag.IN_USE)
   }
 
-  /** Announces the next transfer, if one is needed. Only the lowest holder calls this. */
-  review(): void {
+  /** Announces missed entries, which are few, and which a majority may wait for. Only the lowest holder calls this. */
+  offerMissed(): void {
+    const { group, memory, send } = this.#context
+    if (this.#isGiving || group.nextTransfer(memory.log.features.level) === undefined) return
+    for (const status of group.awaitingState(memory.log.features.level)) {
+      const base = this.#baseOf(status)
+      if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
+      this.#offered.push(status.replica)
+      const counter = this.#announce(MarkerFlag.RESUMABLE)
+      send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: status.replica, base })
+      return
+    }
+  }
+
+  /** Announces the next snapshot, if one is needed. Only the lowest holder calls this. */
+  offerSnapshot(): void {
     const { group, memory, send } = this.#context
     const { level } = memory.log.features
     // rule: refuse-older-replicas
     for (const { replica } of group.takeOutdated(level)) this.refuse(replica)
     const nextTransfer = group.nextTransfer(level)
     if (this.#isGiving || nextTransfer === undefined) return
-    const counter = this.#announce(nextTransfer === 'witnesses' ? 0 : MarkerFlag.RESUMABLE)
-    for (const status of group.awaitingState(level)) {
-      const base = this.#baseOf(status)
-      if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
-      this.#offered.push(status.replica)
-      send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: status.replica, base })
-      return
-    }
-    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: nextTransfer === 'witnesses' })
+    const isForWitnesses = nextTransfer === 'witnesses'
+    const counter = this.#announce(isForWitnesses ? 0 : MarkerFlag.RESUMABLE)
+    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses })
   }
 
   /** Returns the position in this log at which the member's log ends, if all later entries are still in memory. */
