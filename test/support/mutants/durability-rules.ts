@@ -68,6 +68,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'releases its view of the state when too': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
     'keeps entries intact for a state': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
+  ...caughtIn('unit/library/replication/consensus/send-window', {
+    'uses a slow link fully': [['chunks queue for seconds', set('window-follows-link', '$2')]],
+    'grows to its full size': [['a busy donor counts as a slow link', skip('drained-window-grows')]],
+    'opens again without a delivery': [['each tick opens the window', force('only-lost-chunks-reopen-window', true)]],
+  }),
   ...caughtIn('sim/library/replication/majority/long-transfers', {
     'completes while the lowest holder blocks': [
       ['holders wait for an idle leader', force('idle-leader-is-not-awaited', true)],

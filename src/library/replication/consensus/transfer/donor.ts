@@ -18,16 +18,12 @@ import {
 } from '../messages.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
+import { SendWindow } from './send-window.js'
 import type { SentTransfer } from './sent-transfers.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
 
 const NO_BYTES = new Uint8Array()
-/** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
-const WINDOW_STEPS = 4
-/** The window while it suffices for `LEAST_STEPS_PER_TICK`, as it does on a LAN unless the application is busy. */
-const SMALL_WINDOW_STEPS = 1 / 2
-const LEAST_STEPS_PER_TICK = 64
 /** The bytes of a snapshot that may be sent and not yet decoded. The receiver holds them in memory. */
 export const UNDECODED_BYTES_MAX = 4 << 20
 /** A receiver that reports nothing for this long may have dropped the transfer, and must not keep the view open. */
@@ -42,11 +38,7 @@ export class Donor {
   #transfer: SentTransfer | undefined
   /** The counter of the transfer that this one continues, or 0. */
   #previous = 0
-  /** How much of the outgoing transfer is no longer in flight. */
-  #deliveredBytes = 0
-  /** The bytes that earlier terms have sent, and the ticks since then. */
-  #startBytes = 0
-  #ticks = 0
+  #window: SendWindow | undefined
   /** The next chunk needs more steps. */
   #isEncoding = false
   #isClosed = false
@@ -63,7 +55,7 @@ export class Donor {
   }
 
   get #chunkBytes(): number {
-    return this.#context.options.chunkBytes ?? DEFAULT_CHUNK_BYTES
+    return this.#context.options.chunkBytes ?? this.#window?.chunkBytes ?? DEFAULT_CHUNK_BYTES
   }
 
   get #outgoing(): OutgoingState | undefined {
@@ -108,16 +100,14 @@ export class Donor {
     this.#isAnnouncing = false
     this.#transfer = transfer
     this.#previous = previous
-    this.#deliveredBytes = transfer.outgoing?.sentBytes ?? 0
-    this.#startBytes = this.#deliveredBytes
-    this.#ticks = 0
+    this.#window = new SendWindow(this.#context.options.stepBytes ?? STEP_BYTES, transfer.outgoing?.sentBytes ?? 0)
     this.#isEncoding = false
     if (this.#isClosed) this.close()
   }
 
   chunkDelivered({ incarnation, counter, offset, data }: TransferChunk): void {
     if (counter !== this.#outgoing?.counter || incarnation !== this.#context.options.self.incarnation) return
-    this.#deliveredBytes = Math.max(this.#deliveredBytes, offset + data.length)
+    this.#window!.delivered(offset + data.length)
   }
 
   decoded({ counter, offset }: DecodedMessage): void {
@@ -139,23 +129,12 @@ export class Donor {
     return isDurable || (group.holders.length > 1 && group.isQuorate(voters))
   }
 
-  #isWindowFull({ sentBytes }: OutgoingState): boolean {
-    const { group, memory, options, pace } = this.#context
-    const { stepBytes = STEP_BYTES } = options
-    // The first tick may come at once.
-    const isLate = sentBytes - this.#startBytes < (this.#ticks - 1) * LEAST_STEPS_PER_TICK * stepBytes
-    const isUrgent = isLate || pace.needsChunks || !group.isQuorate(memory.log.voters)
-    return sentBytes - this.#deliveredBytes >= (isUrgent ? WINDOW_STEPS : SMALL_WINDOW_STEPS) * stepBytes
-  }
-
-  /** Opens the window again, because a C daemon may lose messages. */
   tick(): void {
     const transfer = this.#transfer
     if (!transfer?.isOpen) return
     transfer.idleTicks = 0
     if (transfer.outgoing === undefined) return
-    this.#deliveredBytes = transfer.outgoing.sentBytes
-    this.#ticks++
+    this.#window!.tick(this.#context.mayHaveGaps)
     if (transfer.progress !== undefined) transfer.progress.silentTicks++
   }
 
@@ -298,12 +277,14 @@ export class Donor {
   takeChunk(onDone: () => void): TransferChunk | undefined {
     const outgoing = this.#outgoing
     if (outgoing === undefined || this.#isEncoding) return undefined
-    if (this.#isWindowFull(outgoing)) return undefined
+    const { group, memory, pace } = this.#context
+    if (!this.#window!.admits(pace.needsChunks || !group.isQuorate(memory.log.voters))) return undefined
     // rule: donor-waits-for-decoder
     if (this.#awaitsReceiver(outgoing)) return undefined
     this.step()
     if (this.#isEncoding || this.#isClosed) return undefined
     const chunk = outgoing.take(this.#chunkBytes)
+    this.#window!.sent(outgoing.sentBytes)
     if (outgoing.isSent) {
       this.#transfer!.close()
       // Requests may have crossed the RESUME.

@@ -101,17 +101,16 @@ describe('a state transfer', () => {
     assert.deepEqual([stale.machine.count, stale.machine.installs], [40, 1])
   })
 
-  it('keeps one chunk in flight, and more once the transfer is slow', async () => {
+  it('sends no further chunk while none is delivered', async () => {
     const [, { replica }] = await staleReplica()
-    const chunksInFlight = (): number => {
+    const chunksSent = (): number => {
       let count = 0
       for (let bytes = replica.take(); bytes !== undefined; bytes = replica.take()) if (isStateChunk(bytes)) count++
       return count
     }
-    replica.confirmationsTimedOut()
-    assert.equal(chunksInFlight(), 1)
-    replica.confirmationsTimedOut()
-    assert.equal(chunksInFlight(), 4)
+    assert.equal(chunksSent(), 1)
+    for (let tick = 0; tick < 3; tick++) replica.confirmationsTimedOut()
+    assert.equal(chunksSent(), 0)
   })
 
   it("releases its snapshot, and leaves the receiver's old state intact, when it is aborted", async () => {
