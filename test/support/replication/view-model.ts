@@ -76,6 +76,8 @@ class Process {
 
   overhear(): void {}
 
+  heldBack(): void {}
+
   snapshotTicksOf(): number {
     return 0
   }

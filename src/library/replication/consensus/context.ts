@@ -9,6 +9,7 @@ import type { Journal, ReplicaStorage, StoredState } from './journal.js'
 import type { CommittedEntry } from './log.js'
 import type { ReplicaMemory } from './memory.js'
 import type { AnyGroupMessage, StatusReport } from './messages.js'
+import type { TransferPhase } from './open-term.js'
 import type { PendingCommands } from './pending-commands.js'
 import type { ReplicaAddress, ReplicaId } from './replica-id.js'
 import type { InterruptedTransfer } from './transfer/interrupted-transfer.js'
@@ -240,6 +241,7 @@ export interface ReplicaContext {
   readonly sent: SentTransfers
   readonly interrupted: InterruptedTransfer
   readonly pace: TransferPace
+  readonly transferPhase: TransferPhase | undefined
   /** The nodes in the current ring. */
   readonly nodes: readonly number[]
   /** The same with the nodes of excluded replicas, if the ring is a view. */

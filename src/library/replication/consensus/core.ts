@@ -202,9 +202,12 @@ export class ConsensusCore implements ReplicaContext {
     return this.interrupted.transfer === undefined ? this.#term?.transferPhase : 'receiving'
   }
 
-  /** The ticks for which a member may be silent because it takes a snapshot for a transfer; otherwise 0. */
-  snapshotTicksOf(member: ReplicaId): number {
-    const isSlow = this.options.service === undefined && this.#term?.donors.isTakingSnapshot(member)
+  /**
+   * The ticks for which a member may be silent because it takes a snapshot for a transfer; otherwise 0. `isMarked`: its
+   * marker has not reached the core yet.
+   */
+  snapshotTicksOf(member: ReplicaId, isMarked: boolean): number {
+    const isSlow = this.options.service === undefined && (isMarked || this.#term?.donors.isTakingSnapshot(member))
     return isSlow ? this.#electionTimeout.ticksFor(true) : 0
   }
 
@@ -616,6 +619,7 @@ export class ConsensusCore implements ReplicaContext {
     this.comparison.membersLeft(left)
     this.lineage.membersLeft(left)
     this.interrupted.membersLeft(left)
+    this.sent.withdraw(left)
     // The next ring starts with the full member list.
     if (!this.isCertain) {
       this.survivors = undefined
@@ -675,6 +679,12 @@ export class ConsensusCore implements ReplicaContext {
     this.#isTorn = true
   }
 
+  /** A message has arrived, but waits for confirmations. Its sender is not the one that is frozen. */
+  heldBack(sender: ReplicaAddress): void {
+    this.#electionTimeout.noticed(sender)
+    this.interrupted.heard(sender)
+  }
+
   /** Like `deliver`, for a message of a view that has excluded this replica. */
   overhear({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
     const message = this.interrupted.transfer && decodeGroupMessage(bytes)
@@ -722,7 +732,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.MARKER || message.type === GroupMessage.CATCH_UP)
       this.#marked(sender, message)
     else if (message.type === GroupMessage.RESUME) this.#resumed(sender, message)
-    else if (message.type === GroupMessage.RESUME_REQUEST) this.#hearResumeRequest(message)
+    else if (message.type === GroupMessage.RESUME_REQUEST) this.#hearResumeRequest(sender, message)
     else if (this.#term === undefined) return
     else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ this.#hearOther(message.term)
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
@@ -740,9 +750,9 @@ export class ConsensusCore implements ReplicaContext {
     else this.#marked(sender, message)
   }
 
-  #hearResumeRequest({ donor, counter }: ResumeRequest): void {
+  #hearResumeRequest(sender: ReplicaId, { donor, counter }: ResumeRequest): void {
     if (!sameReplica(donor, this.options.self)) return
-    this.sent.request(counter)
+    this.sent.request(sender, counter)
     this.#term?.review()
   }
 
@@ -776,7 +786,6 @@ export class ConsensusCore implements ReplicaContext {
     this.#term = undefined
     this.group.termEnded()
     this.comparison.reset()
-    this.sent.requested.clear()
     this.#electionTimeout.roundBegan()
     this.#election = new Election(this, ring)
     this.memory.expect(nextTerm(ring, [this.memory]))
@@ -788,6 +797,10 @@ export class ConsensusCore implements ReplicaContext {
     // A forced recovery during an open term starts a new round, in which all replicas report again.
     const next = report.forcesRecovery && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
+    if (!report.hasTransfer) this.sent.withdraw([sender])
+    // This report has crossed the marker of its transfer, and would cause a second one.
+    const isOutdated = !report.hasTransfer && sameReplica(sender, this.options.self) && this.#term?.isReceiving
+    if (isOutdated && next <= this.#ring!.round && this.isCertain) this.reportStatus()
     this.#reportRelease()
     if (report.remembers && !report.isUnused && supportsLevel(report.supportedLevel, BASE_LEVEL))
       this.memory.usedState = report.stateId
@@ -915,10 +928,10 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   reportStatus(extra: Parameters<ReplicaContext['reportStatus']>[0] = {}): void {
+    this.interrupted.request(this.#ring!)
     if (this.memory.log.tail.length > 0) this.comparison.report(this.#ring!, false)
     for (const report of statusReports(this, this.#ring!, { ...extra, inTerm: this.#term !== undefined })) {
       this.send(report)
     }
-    this.interrupted.request(this.#ring!)
   }
 }

@@ -3,7 +3,7 @@
 // and the senders of messages. Out: when to send a heartbeat, and when to ask for an election.
 
 import type { ReplicaContext } from './context.js'
-import { type ReplicaId, sameReplica } from './replica-id.js'
+import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import type { Term } from './term.js'
 import { countVoters, majorityOf } from './voters.js'
 
@@ -54,6 +54,11 @@ export class ElectionTimeout {
     // rule: message-resets-election-timeout
     if (sameReplica(sender, this.#leader)) this.#silentTicks = 0
     else this.#heard.add(sender.nodeId)
+  }
+
+  /** The same for a message that cannot be delivered yet, and so does not show that an election would succeed. */
+  noticed(sender: ReplicaAddress): void {
+    if (this.#leader !== undefined && compareAddresses(sender, this.#leader) === 0) this.#silentTicks = 0
   }
 
   silentTicksOf(replica: ReplicaId): number {

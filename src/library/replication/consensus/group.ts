@@ -314,7 +314,7 @@ export class ReplicaGroup {
   awaitingState(level: number): readonly ReplicaStatus[] {
     return [...this.#awaitingState.values()].filter(
       ({ replica, report }) =>
-        !this.isOutdated(replica, level) && /* rule: resuming-replica-needs-no-transfer */ !report.resumesTransfer,
+        !this.isOutdated(replica, level) && /* rule: resuming-replica-needs-no-transfer */ !report.hasTransfer,
     )
   }
 

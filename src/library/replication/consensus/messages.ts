@@ -10,7 +10,7 @@
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
 //                Flags from the host's marker: 32768 unread state, 65536 was durable
-//                131072: the whole log is committed; 262144: an interrupted transfer waits to be resumed
+//                131072: the whole log is committed; 262144: the sender receives or resumes a transfer
 //                Bits 20 to 23 of the flags: the number of levels that a hold keeps back
 //                Without the optional fields, the root is the last of the directories, as a directory of node 0
 //   OPEN     34  new state u32, state id 8, point 36, voters, directories, holders, members
@@ -118,7 +118,7 @@ const StatusFlag = {
   UNREAD_STATE: 32768,
   WAS_DURABLE: 65536,
   COMMITTED: 131072,
-  RESUMES: 262144,
+  HAS_TRANSFER: 262144,
 } as const
 const HELD_SHIFT = 20
 const HELD_MASK = 15
@@ -186,8 +186,8 @@ export interface StatusReport extends Header {
   readonly wasDurable?: boolean
   /** True if all of the log is committed. Otherwise a CHECKSUM precedes the report, from version 0.4.0 on. */
   readonly isCommitted?: boolean
-  /** True if the sender needs no new transfer, because it resumes an interrupted one. */
-  readonly resumesTransfer?: boolean
+  /** True if the sender needs no new transfer, because it receives one, or resumes an interrupted one. */
+  readonly hasTransfer?: boolean
   /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
   readonly details?: StatusDetails | undefined
   /** The state's original id, in a report without `details`. Older releases do not send it. */
@@ -518,7 +518,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (status.hasUnreadState ? StatusFlag.UNREAD_STATE : 0) |
       (status.wasDurable ? StatusFlag.WAS_DURABLE : 0) |
       (status.isCommitted ? StatusFlag.COMMITTED : 0) |
-      (status.resumesTransfer ? StatusFlag.RESUMES : 0) |
+      (status.hasTransfer ? StatusFlag.HAS_TRANSFER : 0) |
       (status.isInSync ? StatusFlag.IN_SYNC : 0) |
       ((status.heldBack ?? 0) << HELD_SHIFT) |
       (status.supportedLevel << LEVEL_SHIFT),
@@ -667,7 +667,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     supportedLevel: flags >>> LEVEL_SHIFT,
     ...(heldBack > 0 && { heldBack }),
     ...((flags & StatusFlag.COMMITTED) !== 0 && { isCommitted: true }),
-    ...((flags & StatusFlag.RESUMES) !== 0 && { resumesTransfer: true }),
+    ...((flags & StatusFlag.HAS_TRANSFER) !== 0 && { hasTransfer: true }),
     isUnused: (flags & StatusFlag.UNUSED) !== 0,
     hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
     isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,

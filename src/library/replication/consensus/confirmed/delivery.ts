@@ -245,6 +245,8 @@ export class ConfirmedDelivery {
       return
     }
     this.#waiting.push({ place, from, bytes })
+    // rule: held-message-is-a-heartbeat
+    this.#core.heldBack(from)
     this.#passOn()
   }
 
@@ -503,14 +505,22 @@ export class ConfirmedDelivery {
     this.#control.push(encodeViewMessage({ type: ViewMessage.VIEW, ...this.#header, number, ...views, members }))
   }
 
+  /** Without a donor that takes its snapshot, the next one would take its own, and be excluded too. */
+  #allowedTimeoutsOf(member: ReplicaId): number {
+    // The donor may block before it has confirmed its own marker.
+    const isMarked = this.#waiting.some(
+      item => 'bytes' in item && item.bytes[3] === GroupMessage.MARKER && compareAddresses(item.from, member) === 0,
+    )
+    // rule: view-waits-for-snapshot
+    const snapshotTicks = this.#core.snapshotTicksOf(member, isMarked)
+    return Math.max(this.#roster.timeoutsOf(member), snapshotTicks)
+  }
+
   /** Opens a new view without the members that do not confirm. */
   #leaveOut(): void {
     const view = this.#view
     if (!view?.isOwn) return
-    // Without this donor, the next one would take its snapshot, and be excluded too.
-    const late = view.takeLate(member =>
-      Math.max(this.#roster.timeoutsOf(member), /* rule: view-waits-for-snapshot */ this.#core.snapshotTicksOf(member)),
-    )
+    const late = view.takeLate(member => this.#allowedTimeoutsOf(member))
     const isWorking = !this.#isConfirming
     // If this replica's own confirmation has not come back, the ring is stalled and no member can confirm.
     this.#isConfirming = false

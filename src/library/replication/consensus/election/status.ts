@@ -74,7 +74,7 @@ export function hasDurableWrites({ log, remembers, unreadable }: ReplicaContext[
  * so that replicas that predate feature levels can read it and send the state.
  */
 export function statusReports(
-  { memory, options, journal, lineage, interrupted, isQuorate }: ReplicaContext,
+  { memory, options, journal, lineage, transferPhase, isQuorate }: ReplicaContext,
   ring: Term,
   extra: Parameters<ReplicaContext['reportStatus']>[0] & Pick<StatusReport, 'inTerm'>,
 ): readonly StatusReport[] {
@@ -102,7 +102,7 @@ export function statusReports(
     ...reportedLog(log, unreadable),
     // Release 0.3.0 knows no defeated histories, but prefers a log that is in use.
     ...(lineage.isDefeated && { isUnused: true }),
-    resumesTransfer: interrupted.transfer !== undefined,
+    hasTransfer: transferPhase === 'receiving' || transferPhase === 'catching up',
     answered: 0,
     asks: false,
     forcesRecovery: false,

@@ -36,6 +36,8 @@ export class Donor {
   #isAnnouncing = false
   /** The latest transfer that this replica has started or resumed in this term. */
   #transfer: SentTransfer | undefined
+  /** True if that transfer has started in an earlier term. */
+  #isResuming = false
   /** The counter of the transfer that this one continues, or 0. */
   #previous = 0
   #window: SendWindow | undefined
@@ -93,12 +95,18 @@ export class Donor {
     this.#isClosed = true
     const counter = this.#transfer?.counter ?? MarkerFlag.RESUMABLE
     if ((counter & MarkerFlag.RESUMABLE) === 0) this.#context.sent.drop(counter)
+    this.#pause()
+  }
+
+  #pause(): void {
     this.#transfer = undefined
+    this.#isResuming = false
   }
 
   #send(transfer: SentTransfer, previous = 0): void {
     this.#isAnnouncing = false
     this.#transfer = transfer
+    this.#isResuming = false
     this.#previous = previous
     this.#window = new SendWindow(this.#context.options.stepBytes ?? STEP_BYTES, transfer.outgoing?.sentBytes ?? 0)
     this.#isEncoding = false
@@ -144,15 +152,21 @@ export class Donor {
     if (this.#isClosed) return
     if (follows && group.holders.length === group.members.length && !options.excluded?.().length)
       sent.dropExcept(this.#transfer?.isOpen ? this.#transfer : undefined)
-    for (const previous of sent.requested) {
+    sent.withdraw(group.holders)
+    const { requested } = sent
+    // Its receivers have left, or have chosen another donor.
+    if (this.#isResuming && !requested.includes(this.#transfer!.counter)) this.#pause()
+    for (const previous of requested) {
       const transfer = follows ? sent.resumable(previous) : undefined
       if (transfer === undefined) {
-        sent.requested.delete(previous)
+        sent.answered(previous)
         sent.drop(previous)
         send({ type: GroupMessage.RESUME, ...this.#header, counter: 0, previous })
       } else if (this.#isGiving) continue
-      else if (transfer.isOpen) this.#send(transfer)
-      else {
+      else if (transfer.isOpen) {
+        this.#send(transfer)
+        this.#isResuming = true
+      } else {
         const counter = this.#announce(MarkerFlag.RESUMABLE | MarkerFlag.RESUMED)
         send({ type: GroupMessage.RESUME, ...this.#header, counter, previous })
       }
@@ -288,7 +302,7 @@ export class Donor {
     if (outgoing.isSent) {
       this.#transfer!.close()
       // Requests may have crossed the RESUME.
-      this.#context.sent.requested.delete(this.#previous)
+      this.#context.sent.answered(this.#previous)
       onDone()
     }
     return { type: GroupMessage.CHUNK, ...this.#header, counter: outgoing.counter, ...chunk }

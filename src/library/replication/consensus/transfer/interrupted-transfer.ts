@@ -5,7 +5,7 @@
 import type { ReplicaContext } from '../context.js'
 import type { ElectionTimeout } from '../election-timeout.js'
 import { GroupMessage, MarkerFlag, type TransferChunk } from '../messages.js'
-import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
+import { compareAddresses, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
 import type { LogPoint, Term } from '../term.js'
 import type { IncomingTransfer } from './incoming-transfer.js'
 import { RESUME_TIMEOUT_TICKS } from './sent-transfers.js'
@@ -31,22 +31,23 @@ export class InterruptedTransfer {
 
   /** Takes ownership of the transfer, and closes it if it cannot be resumed. */
   keep(transfer: IncomingTransfer): void {
-    const { isRingEnding, memory } = this.#context
+    const { group, isRingEnding, memory } = this.#context
     this.#transfer = transfer
     this.#point = memory.log.point
     this.#silentTicks = this.#timeout.silentTicksOf(transfer.donor)
     this.#ticksWithoutTerm = 0
     // The replica that has ended the term may be one tick ahead.
     const isFrozen = this.#silentTicks + 1 >= this.#timeoutTicksOf(transfer)
+    const isGone = !group.members.some(member => compareAddresses(member, transfer.donor) === 0)
     // rule: transfer-outlives-term
-    if (isRingEnding || isFrozen || (transfer.counter & MarkerFlag.RESUMABLE) === 0) this.close()
+    if (isRingEnding || isFrozen || isGone || (transfer.counter & MarkerFlag.RESUMABLE) === 0) this.close()
   }
 
   #timeoutTicksOf({ hasChunks }: IncomingTransfer): number {
     return this.#timeout.ticksFor(!hasChunks)
   }
 
-  /** Asks the donor to continue. It follows each status report. */
+  /** Asks the donor to continue. It precedes each status report, so that no new snapshot overtakes the transfer. */
   request(ring: Term): void {
     const transfer = this.#transfer
     if (transfer === undefined) return
@@ -56,8 +57,8 @@ export class InterruptedTransfer {
     send({ type: GroupMessage.RESUME_REQUEST, incarnation: options.self.incarnation, term: ring, donor, counter })
   }
 
-  heard(sender: ReplicaId): void {
-    if (this.#transfer !== undefined && sameReplica(sender, this.#transfer.donor)) this.#silentTicks = 0
+  heard(sender: ReplicaAddress): void {
+    if (this.#transfer !== undefined && compareAddresses(sender, this.#transfer.donor) === 0) this.#silentTicks = 0
   }
 
   receive(sender: ReplicaId, chunk: TransferChunk): void {

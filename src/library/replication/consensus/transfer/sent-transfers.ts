@@ -5,6 +5,7 @@ import type { SnapshotView } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
 import type { ReplicaLog } from '../log.js'
 import { MarkerFlag } from '../messages.js'
+import { addressKey, type ReplicaAddress } from '../replica-id.js'
 import { type Fingerprint, sameFingerprint } from '../term.js'
 import { RecentEntries } from './recent-entries.js'
 import type { OutgoingState } from './transfer.js'
@@ -68,8 +69,8 @@ export class SentTransfer {
 }
 
 export class SentTransfers {
-  /** The counters of the transfers that receivers have asked to resume in this round. */
-  readonly requested = new Set<number>()
+  /** By address: the counter of the transfer that a receiver has asked to resume. */
+  readonly #requests = new Map<string, number>()
   readonly #context: ReplicaContext
   #transfers: readonly SentTransfer[] = []
   #count = 0
@@ -121,8 +122,23 @@ export class SentTransfers {
     return retained.after(this.resumable(counter)?.length ?? log.point.length)
   }
 
-  request(counter: number): void {
-    this.requested.add(counter)
+  /** The counters of the transfers that receivers wait for. */
+  get requested(): readonly number[] {
+    return [...new Set(this.#requests.values())]
+  }
+
+  /** These replicas wait for no transfer any more. */
+  withdraw(replicas: readonly ReplicaAddress[]): void {
+    if (this.#requests.size > 0) for (const replica of replicas) this.#requests.delete(addressKey(replica))
+  }
+
+  /** The requests for that transfer have got their reply. */
+  answered(counter: number): void {
+    for (const [key, each] of this.#requests) if (each === counter) this.#requests.delete(key)
+  }
+
+  request(receiver: ReplicaAddress, counter: number): void {
+    this.#requests.set(addressKey(receiver), counter)
     for (const transfer of this.#transfers) if (transfer.counter === counter) transfer.idleTicks = 0
   }
 
@@ -141,7 +157,7 @@ export class SentTransfers {
   }
 
   close(): void {
-    this.requested.clear()
+    this.#requests.clear()
     this.#keep(() => false)
   }
 

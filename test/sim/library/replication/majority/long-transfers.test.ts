@@ -131,12 +131,15 @@ const block = (process: Process, seconds = BLOCK_SECONDS) => {
 
 for (const [name, settings] of Object.entries(SETTINGS))
   describe(`a long state transfer of ${name}`, () => {
+    // Behind C daemons, nothing is delivered until a blocked member is excluded.
+    const limitSeconds = settings.isAgreed ? 3 * TRANSFER_SECONDS : TRANSFER_SECONDS + 2 * BLOCK_SECONDS
+
     it('completes while the lowest holder blocks periodically, and causes no election', async () => {
       const site = await Site.start(settings)
       const receiver = await site.startTransferFromTwo()
       const { timeouts } = site.ring
       const disturb = periodically(() => block(site.on(1), 2 * BLOCK_SECONDS))
-      await site.expectState(receiver, TRANSFER_SECONDS + 2 * BLOCK_SECONDS, disturb)
+      await site.expectState(receiver, limitSeconds, disturb)
       assert.equal(site.ring.timeouts, timeouts)
       await site.finish()
     })
@@ -144,7 +147,7 @@ for (const [name, settings] of Object.entries(SETTINGS))
     it('outlasts the elections that a blocked leader causes when another process leaves', async () => {
       const site = await Site.start(settings)
       const receiver = await site.startTransferFromTwo()
-      await site.expectState(receiver, TRANSFER_SECONDS + 2 * BLOCK_SECONDS, async second => {
+      await site.expectState(receiver, limitSeconds, async second => {
         if (second % PERIOD_SECONDS !== 3) return
         block(site.on(1), 2 * BLOCK_SECONDS)
         const leaving = site.on(3)
@@ -203,7 +206,7 @@ for (const [name, settings] of Object.entries(SETTINGS))
       const receiver = await site.restart(5)
       await site.pass(5)
       block(site.on(1), 2 * TRANSFER_SECONDS)
-      await site.pass(ELECTION_TIMEOUT_TICKS + 1)
+      await site.pass(ELECTION_TIMEOUT_TICKS + 2)
       assert.equal(site.on(2).replica.activity, 'sending')
       await site.expectState(receiver, TRANSFER_SECONDS + 5)
       await site.finish()
@@ -215,7 +218,8 @@ for (const [name, settings] of Object.entries(SETTINGS))
       await site.pass(5)
       block(site.on(1), 2 * TRANSFER_SECONDS)
       site.ring.overflow(site.on(3))
-      await site.expectState(receiver, TRANSFER_SECONDS + 4 * ELECTION_TIMEOUT_TICKS)
+      // Node 3 may need a snapshot first.
+      await site.expectState(receiver, (settings.isDurable ? 1 : 2) * TRANSFER_SECONDS + 4 * ELECTION_TIMEOUT_TICKS)
       await site.finish()
     })
 
@@ -332,6 +336,7 @@ describe("an application's synchronous snapshot()", () => {
   it('may take as long behind C daemons', async () => {
     const [site, receiver] = await slowSnapshots(SNAPSHOT_TIMEOUT_TICKS - 1, true)
     await site.expectState(receiver, SNAPSHOT_TIMEOUT_TICKS + TRANSFER_SECONDS + 2)
+    assert.equal(site.on(1).blockedSeconds, 0, 'it takes no second snapshot')
     await site.finish()
   })
 
