@@ -34,6 +34,7 @@ export interface AlgorithmOptions<Result> {
     | 'keepsAbsentOwners'
     | 'stallSeconds'
     | 'running'
+    | 'revokeLeases'
     | 'hosts'
     | 'mayBeOfOtherCluster'
   >

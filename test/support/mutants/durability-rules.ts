@@ -68,6 +68,19 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'releases its view of the state when too': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
     'keeps entries intact for a state': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
+  ...caughtIn('integration/library/coordination/replica/lease-revocation', {
+    'its lock passes on after two leases': [
+      ['a hung replica stops all locks', force('silent-holders-are-revoked', true)],
+      ['locks are recovered beside a hung holder', set('recovery-waits-for-revocation', 'true')],
+      ['a revoked holder keeps its locks', skip('revocation-ends-ownership')],
+      ['a revoked replica stays in the view', set('revoked-member-is-excluded', 'false')],
+    ],
+    'keeps its lock if it resumes within': [['a lease is revoked at once', skip('revocation-waits-for-lease')]],
+    'renews no lease of its clients': [['a revoked replica renews leases', skip('revoked-heartbeat-reads-log')]],
+    'is awaited without limit if its release': [
+      ['an older release counts as revoked', skip('only-obeying-replicas-are-revoked')],
+    ],
+  }),
   ...caughtIn('unit/library/replication/consensus/send-window', {
     'uses a slow link fully': [['chunks queue for seconds', set('window-follows-link', '$2')]],
     'grows to its full size': [['a busy donor counts as a slow link', skip('drained-window-grows')]],
@@ -83,6 +96,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'completes while its receiver blocks': [
       ['an excluded receiver drops its chunks', skip('excluded-receiver-keeps-chunks')],
+    ],
+    'completes while another holder blocks': [
+      ['a stalled view makes a donor look frozen', skip('held-message-is-a-heartbeat')],
     ],
     'completes although all possible donors': [
       ['the timeout is reset during a transfer', set('transfer-keeps-timeout', 'true')],

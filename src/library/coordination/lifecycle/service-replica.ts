@@ -4,7 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { traitsOf } from '../../../base/service-traits.js'
-import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { leaseGroupOf, revocationGroupOf, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
@@ -49,6 +49,7 @@ const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
 
 const PARTITIONED = 'this node is partitioned from the majority'
+const REVOKED = 'its process has not answered for a lease, and the other nodes have recovered the locks without it'
 /** Calls of a halted service fail after this time, so that immediate retries cannot block the event loop. */
 const HALTED_CALL_MS = 100
 
@@ -69,7 +70,7 @@ export function haltListenerOf(cluster: ClusterHandle): { onOtherCluster?: (erro
 export function unusedGroups(cluster: ClusterHandle): readonly string[] {
   return [...loadedReplicas(cluster)].flatMap(([service, replica]) => {
     const group = `${SHARED_GROUP_PREFIX}${service}`
-    return replica.isInUse ? [] : [group, `replicas of ${group}`, leaseGroupOf(service)]
+    return replica.isInUse ? [] : [group, `replicas of ${group}`, leaseGroupOf(service), revocationGroupOf(service)]
   })
 }
 
@@ -502,7 +503,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const isActive = state === 'active' && !this.lifecycle.isStopped
     // Once ownership is lost, it is not regained until the replica is active again.
     const keeps = !isActive && keepsOwnership && !this.lifecycle.isStopped && (this.#isActive || this.#keepsOwnership)
-    this.#setActive(isActive, this.cluster.context.reconnector?.cause?.message ?? PARTITIONED, keeps)
+    const reason = this.clients.replica?.isRevoked ? REVOKED : PARTITIONED
+    this.#setActive(isActive, this.cluster.context.reconnector?.cause?.message ?? reason, keeps)
     if (state !== 'active') return
     this.lifecycle.failure = undefined
     this.#haltNotice.withdraw()

@@ -41,6 +41,7 @@ import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
 import { Heartbeats } from './heartbeats.js'
 import { LeaseMarker } from './lease-marker.js'
+import { LeaseRevocation } from './lease-revocation.js'
 import { LevelHold } from './level-hold.js'
 import { logBlockedLevel } from './level-log.js'
 import { MemoryLeases } from './memory-leases.js'
@@ -92,6 +93,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #evictor: Evictor | undefined
   readonly #heartbeats: Heartbeats | undefined
   readonly #marker: LeaseMarker | undefined
+  /** Defined for locks. */
+  readonly #revocation: LeaseRevocation | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
 
@@ -133,6 +136,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
+    const revokeLeases = (member: Member, done: () => void): (() => void) => replica!.#revocation!.revoke(member, done)
+    const notify = (): void => onChange(replica!.state, replica!.driver.algorithm.members)
     const { followsQuorum } = voters
     const setup = {
       // Mark bookkeeping commands only if both sides of a partition can continue. Otherwise every acknowledged command
@@ -152,6 +157,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         keepsAbsentOwners,
         stallSeconds,
         running,
+        revokeLeases: commitsInMemory ? revokeLeases : undefined,
         hosts,
         mayBeOfOtherCluster,
       },
@@ -172,7 +178,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         onChange: (state, members) => {
           hosts.refresh(driver)
           storage.noteDurability(driver)
-          onChange(state, members)
+          onChange(replica?.state ?? state, members)
           if (replica !== undefined) replica.#review()
         },
         // A replica that was already blocked may now be partitioned, too.
@@ -186,12 +192,12 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         path: directory?.path,
         onEnd: error => {
           unfollow()
-          if (replica !== undefined) replica.#space.close()
+          if (replica !== undefined) replica.#close()
           if (replica !== undefined) replica.#marker?.review()
           onEnd(error)
         },
       })
-      replica = new LocalReplica(cluster, service, machine, driver, voters, directory)
+      replica = new LocalReplica(cluster, service, machine, driver, voters, directory, notify)
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
       replica.#space.review()
@@ -200,7 +206,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       return replica
     } catch (error) {
       unfollow()
-      if (replica !== undefined) replica.#space.close()
+      if (replica !== undefined) replica.#close()
       await directory?.close()
       throw error
     }
@@ -213,12 +219,14 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     driver: ReplicaDriver<unknown>,
     voters: ServiceVoters,
     directory: ReplicaDirectory | undefined,
+    notify: () => void,
   ) {
     this.driver = driver
     this.configured = voters.configured
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
-    const { leaseRenewal } = traitsOf(service)
+    const { leaseRenewal, isTransient } = traitsOf(service)
+    if (isTransient) this.#revocation = new LeaseRevocation(cluster, service, driver, notify)
     this.#hasLeases = leaseRenewal === 'replica'
     this.#limit = commandLimitOf(cluster)
     const settle = (): Promise<unknown> | undefined =>
@@ -255,6 +263,11 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.#marker = marker
   }
 
+  #close(): void {
+    this.#space.close()
+    this.#revocation?.close()
+  }
+
   #review(): void {
     this.#space.review()
     this.#marker?.review()
@@ -264,10 +277,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (this.#hasLeases) this.#heartbeats?.review()
   }
 
+  /** True if the other replicas may have recovered the locks without this one, which has not caught up yet. */
+  get isRevoked(): boolean {
+    return this.#revocation?.isRevoked === true
+  }
+
   /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
   get keepsOwnership(): boolean {
     const { control, state } = this.driver.algorithm
     if (this.#evictor === undefined || !hasRule(this.#machine.level, 'absentOwners') || state === 'closed') return false
+    if (this.isRevoked) return false
     // rule: removal-keeps-ownership
     if (this.#lease.coversRemovals) return true
     // rule: partition-ends-ownership
@@ -279,7 +298,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   get state(): ReplicaState {
-    return this.driver.algorithm.state
+    const { state } = this.driver.algorithm
+    return state === 'active' && this.isRevoked ? 'waiting' : state
   }
 
   get identity(): StateIdentity | undefined {
@@ -417,7 +437,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   heartbeat(): Promise<void> {
     if (this.memoryLeases !== undefined) return this.memoryLeases.renew()
     if (this.#heartbeats === undefined || !hasRule(this.#machine.level, 'absentOwners')) return syncReplica(this.driver)
-    return this.#heartbeats.send()
+    const revocation = this.#revocation
+    return revocation === undefined ? this.#heartbeats.send() : this.#heartbeats.send().then(() => revocation.confirm())
   }
 
   /** A linearizable read that renews no lease, and so needs no log entry. */

@@ -4,6 +4,7 @@ import type { HostReport } from '../../../base/wire/host-report.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { LogComparison } from './comparison.js'
 import type { PrimaryLineage } from './election/primary-lineage.js'
+import type { SilentHolders } from './election/silent-holders.js'
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage, StoredState } from './journal.js'
 import type { CommittedEntry } from './log.js'
@@ -193,6 +194,11 @@ export interface ServiceOptions {
   readonly stallSeconds?: (() => number) | undefined
   /** Returns the processes on this ring that run a replica, including those excluded from the view. */
   readonly running?: (() => readonly ReplicaAddress[] | undefined) | undefined
+  /**
+   * Only for locks. Calls `done`, never synchronously, once that replica holds nothing and can renew no lease without
+   * reading the log, and then `hostsChanged`. It returns a function that cancels this.
+   */
+  readonly revokeLeases?: ((replica: ReplicaAddress, done: () => void) => () => void) | undefined
   /** Returns true while another service of this process may still turn out to have the data of another cluster. */
   readonly mayBeOfOtherCluster?: (() => boolean) | undefined
   readonly hosts?: RingHosts | undefined
@@ -237,6 +243,7 @@ export interface ReplicaContext {
   readonly pending: PendingCommands
   readonly comparison: LogComparison
   readonly lineage: PrimaryLineage
+  readonly silentHolders: SilentHolders
   /** These three outlast a term, so that a transfer does. */
   readonly sent: SentTransfers
   readonly interrupted: InterruptedTransfer

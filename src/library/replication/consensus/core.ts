@@ -24,6 +24,7 @@ import {
 } from './election/new-directories.js'
 import { isBackup, isOfLaterEra, isOnePrimary, outlasts, restoredAtOf, winsMerge } from './election/precedence.js'
 import { PrimaryLineage } from './election/primary-lineage.js'
+import { SilentHolders } from './election/silent-holders.js'
 import { reportedLevels, reportedLog, statusReports } from './election/status.js'
 import { ElectionTimeout, type LeaderWait } from './election-timeout.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
@@ -105,6 +106,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly pending = new PendingCommands()
   readonly comparison: LogComparison = new LogComparison(this)
   readonly lineage: PrimaryLineage
+  readonly silentHolders: SilentHolders = new SilentHolders(this)
   readonly stalled = new StalledVoters()
   readonly sent: SentTransfers = new SentTransfers(this)
   readonly interrupted: InterruptedTransfer
@@ -288,7 +290,7 @@ export class ConsensusCore implements ReplicaContext {
     return isHealthy ? this.#term?.id : undefined
   }
 
-  /** True if this replica has missed a part of its view, and has won an election. */
+  /** True if this replica has won an election, but has missed a part of its view, or must exclude a member first. */
   get needsView(): boolean {
     return !this.#isUnfit && !this.#isDeparting && this.#election?.needsView === true
   }
@@ -642,6 +644,7 @@ export class ConsensusCore implements ReplicaContext {
     const won = entry === 'successor' && this.#election?.needsView ? this.#election : undefined
     // rule: open-needs-whole-view
     this.hasSeenWholeView = entry !== 'joined'
+    if (entry !== 'successor') this.silentHolders.reset()
     this.memory.leaveRing()
     this.nodes = nodes
     this.survivors = nodes
@@ -671,6 +674,7 @@ export class ConsensusCore implements ReplicaContext {
     this.sent.close()
     this.interrupted.close()
     this.pace.release()
+    this.silentHolders.reset()
   }
 
   /** Messages may be missing from here on, up to the next ring. */
@@ -709,6 +713,7 @@ export class ConsensusCore implements ReplicaContext {
     if (!this.group.heard(sender)) return
     this.#electionTimeout.heard(sender)
     this.interrupted.heard(sender)
+    this.silentHolders.heard(sender)
     if (message.type === GroupMessage.LEAVE) {
       this.#hearDeparture(sender, message)
       return
@@ -898,6 +903,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#term?.end()
     this.#ring = { ...this.#ring!, round: id.round }
     this.#election = undefined
+    this.silentHolders.reset()
     this.memory.see(id)
     this.group.termEnded()
     this.#haveDisksTimedOut = false

@@ -210,7 +210,10 @@ export class ConfirmedDelivery {
   /** Returns the next message to send, if any. The caller must send every returned message, in order. */
   take(): Uint8Array | undefined {
     const view = this.#view
-    if (view?.isOwn && this.#core.needsView) this.#open([...view.participants, ...this.#roster.greeted])
+    if (view?.isOwn && this.#core.needsView) {
+      const members = [...view.participants, ...this.#roster.greeted]
+      this.#open(members.filter(member => !this.#core.silentHolders.isRevoked(member)))
+    }
     const control = this.#control.shift()
     if (control !== undefined) return control
     if (this.#isEnding || !view?.isOwn) return undefined

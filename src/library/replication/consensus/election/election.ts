@@ -32,6 +32,10 @@ const SICK_TAKEOVER_TIMEOUTS = 4
 
 type Proposal = Exclude<Choice, { readonly kind: 'none' }>
 
+function winnerOf(choice: Proposal): ReplicaId {
+  return choice.kind === 'log' ? choice.best.replica : choice.founder
+}
+
 export class Election {
   readonly #context: ReplicaContext
   readonly #ring: Term
@@ -45,6 +49,8 @@ export class Election {
   #isForced = false
   #isTakeoverRequested = false
   #hasProposed = false
+  /** True if this replica has won without members whose leases it has revoked. */
+  #excludesMembers = false
   #blockingReason: BlockingReason | undefined
   #winner: ReplicaId | undefined
 
@@ -72,7 +78,7 @@ export class Election {
   /** True if this replica has won, but must not send OPEN in this view. */
   get needsView(): boolean {
     // rule: winner-needs-whole-view
-    return this.#hasProposed && !this.#context.hasSeenWholeView
+    return this.#hasProposed && (!this.#context.hasSeenWholeView || this.#excludesMembers)
   }
 
   /** Continues an election that has needed a new view, with its forced recovery or its timeouts. */
@@ -174,7 +180,7 @@ export class Election {
     const conflicts = this.#isForced ? [] : comparison.conflicts
     const statuses = withoutOutvoted(this.#statuses, conflicts)
     const isOverdue = this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1)
-    const best = this.#chooseLog({
+    const input: ChoiceInput = {
       members,
       statuses,
       nodes,
@@ -192,24 +198,58 @@ export class Election {
       hasPrimary: service?.primary !== undefined,
       isRecoveryForced: this.#isRecoveryForced,
       term: this.#nextTerm,
-    })
-    const choice = this.#withinPrimary(unlessDiverged(best, statuses, conflicts, isOverdue))
+    }
+    const decide = (among: ChoiceInput, excluded: readonly number[]): Choice =>
+      this.#withinPrimary(unlessDiverged(this.#chooseLog(among, excluded), statuses, conflicts, isOverdue), excluded)
+    const withAll = decide(input, options.excluded?.() ?? [])
+    const choice = withAll.kind === 'none' ? (this.#withoutSilent(input, decide) ?? withAll) : withAll
     this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
     if (choice.kind === 'none') return
-    this.#winner = choice.kind === 'log' ? choice.best.replica : choice.founder
+    this.#winner = winnerOf(choice)
     if (addressKey(this.#winner) !== addressKey(self)) return
+    // As in a partition, they must count as absent for the feature level, and for the pause of the grants.
+    // rule: revoked-member-is-excluded
+    this.#excludesMembers = members.some(member => this.#context.silentHolders.isRevoked(member))
     const isRemembered = choice.kind === 'log' && !choice.isLeft
     // Before creating a state, wait for every member's reply: after replying, a member cannot receive another state
     // without this replica noticing.
-    if (isRemembered || members.every(member => this.#answered.has(addressKey(member)))) this.#propose(choice)
+    const hasAnswers = members.every(member => this.#answered.has(addressKey(member)))
+    if (isRemembered || hasAnswers || this.#excludesMembers) this.#propose(choice)
     else if (!this.#hasAsked) {
       this.#hasAsked = true
       this.#context.reportStatus({ asks: true })
     }
   }
 
+  /**
+   * The recovery of locks that this replica would open if the silent replicas were partitioned. Undefined until their
+   * leases are revoked.
+   */
+  #withoutSilent(
+    input: ChoiceInput,
+    decide: (among: ChoiceInput, excluded: readonly number[]) => Choice,
+  ): Proposal | undefined {
+    const { options, silentHolders } = this.#context
+    const { running = [], members, nodes, isOverdue } = input
+    // rule: silent-holders-are-revoked
+    if (options.service?.revokeLeases === undefined || !isOverdue) return undefined
+    const silent = running.filter(each => !this.#statuses.has(addressKey(each)))
+    if (silent.length === 0) return undefined
+    const isHeard = (replica: ReplicaAddress): boolean => !silent.some(each => addressKey(each) === addressKey(replica))
+    const isPresent = (node: number): boolean => !silent.some(({ nodeId }) => nodeId === node)
+    const others = {
+      members: members.filter(isHeard),
+      running: running.filter(isHeard),
+      nodes: nodes.filter(isPresent),
+    }
+    const choice = decide({ ...input, ...others }, (options.excluded?.() ?? []).filter(isPresent))
+    if (choice.kind === 'none' || addressKey(winnerOf(choice)) !== addressKey(options.self)) return undefined
+    const mayLoseLocks = choice.kind === 'new' || choice.isLeft || choice.mayHaveLost
+    return mayLoseLocks && silentHolders.revoke(silent) ? choice : undefined
+  }
+
   /** With a primary component, the outcome of its merges and the moves of its disks apply before all other rules. */
-  #chooseLog(input: ChoiceInput): Choice {
+  #chooseLog(input: ChoiceInput, excluded: readonly number[]): Choice {
     const { primary, followsQuorum } = this.#context.options.service ?? {}
     if (primary === undefined || followsQuorum) return chooseLog(input)
     const among = (statuses: ChoiceInput['statuses']): Choice =>
@@ -217,7 +257,8 @@ export class Election {
     // rule: primary-chooses-for-all-logs
     const statuses = withoutDefeated(input.statuses, primary)
     const choice = among(statuses)
-    if (choice.kind !== 'new' || statuses === input.statuses || this.#withinPrimary(choice) !== choice) return choice
+    if (choice.kind !== 'new' || statuses === input.statuses || this.#withinPrimary(choice, excluded) !== choice)
+      return choice
     // A defeated log is better than an empty one, but only the winner's founders can tell that it has none.
     const founders = primary.founders.length > 0 ? primary.founders : primary.members
     const hasRead = ({ report }: ReplicaStatus): boolean => primary.founders.length === 0 || hasDirectory(report)
@@ -228,7 +269,8 @@ export class Election {
     return { kind: 'none', blockingReason: { kind: input.isOverdue ? 'nodes' : 'answers', nodes } }
   }
 
-  #withinPrimary(choice: Choice): Choice {
+  /** `excluded` are the nodes of replicas that run outside the view. */
+  #withinPrimary(choice: Choice, excluded: readonly number[]): Choice {
     const { options, isInPrimary } = this.#context
     const { primary, followsQuorum } = options.service ?? {}
     if (primary === undefined || followsQuorum) return choice
@@ -237,7 +279,7 @@ export class Election {
     const absent = choice.kind === 'new' && !this.#isForced ? primary.absentFounders : []
     const lacksState = choice.kind === 'new' || (choice.kind === 'log' && choice.isLeft)
     // rule: new-state-needs-frozen-replicas
-    const frozen = lacksState && !this.#isForced ? (options.excluded?.() ?? []) : []
+    const frozen = lacksState && !this.#isForced ? excluded : []
     const nodes = [...new Set([...absent, ...frozen])]
     if (isInPrimary) return nodes.length === 0 ? choice : { kind: 'none', blockingReason: { kind: 'nodes', nodes } }
     if (isInPrimary === undefined && choice.kind === 'none') return choice

@@ -1,0 +1,183 @@
+// A majority of the lock replicas restarts while the process of another replica hangs, in virtual time.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { loadedReplicas } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
+import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
+import { IdleGroup } from '../../../../../src/library/coordination/replica/idle-group.js'
+import { ClusterError, OwnershipLostError } from '../../../../../src/library/core/errors.js'
+import type { Host } from '../../../../support/coordination/history/deployment.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
+import type { Focus } from '../../../../support/coordination/history/setup.js'
+
+interface Case extends Focus {
+  /** The hung node is one of three voters, and not a fourth node without a vote. */
+  readonly isVoter?: boolean
+  /** The other hosts restart too, and not only their replicas. */
+  readonly cutsPower?: boolean
+}
+
+const CASES: Readonly<Record<string, Case>> = {
+  'an embedded non-voter': { kind: 'embedded', isDurable: true, cutsPower: true },
+  'an embedded non-voter of locks in memory': { kind: 'embedded', cutsPower: true },
+  'an embedded voter': { kind: 'embedded', isDurable: true, cutsPower: true, isVoter: true },
+  'a daemon client without a vote': { kind: 'daemon' },
+  'a daemon client with a vote': { kind: 'daemon', isDurable: true, isVoter: true },
+  'a client of a C daemon': { kind: 'daemon', isAgreedOnly: true },
+  'a coordination server without a vote': { kind: 'server', isDurable: true },
+  'a coordination server with a vote': { kind: 'server', isDurable: true, isVoter: true },
+}
+
+/** For the elections, and for timers that check once a second. */
+const SLACK_MS = 6000
+
+class Site {
+  readonly fixture: Fixture
+  readonly hung: Host
+  readonly others: readonly Host[]
+  readonly #cutsPower: boolean
+
+  constructor({ isVoter = false, cutsPower = false, ...focus }: Case) {
+    this.fixture = new Fixture('locks', { ...focus, nodes: isVoter ? [1, 2, 3] : [1, 2, 3, 4] })
+    const { hosts } = this.fixture.stage.deployment
+    this.hung = hosts.at(-1)!
+    this.others = hosts.slice(0, -1)
+    this.#cutsPower = cutsPower
+    if (!isVoter) for (const { listed } of hosts) listed.reload({ 1: 'yes', 2: 'yes', 3: 'yes', 4: 'no' })
+  }
+
+  get leaseMs(): number {
+    return this.fixture.stage.setup.leaseMs
+  }
+
+  hang(): void {
+    this.fixture.stage.scheduler.block(this.hung.keeper!.process)
+  }
+
+  wake(): void {
+    this.fixture.stage.scheduler.unblock(this.hung.keeper!.process, true)
+  }
+
+  async restartOthers(): Promise<void> {
+    const { deployment } = this.fixture.stage
+    for (const host of this.others) {
+      if (this.#cutsPower) deployment.cutPower(host)
+      else deployment.killKeeper(host)
+    }
+    await this.fixture.sleep(100)
+    for (const host of this.others) await deployment.start(host)
+  }
+
+  /** Asks for the lock 'a' on node 1 until it is granted, or the time is over. */
+  tryLock(ms: number): Promise<Lock | undefined> {
+    const { fixture } = this
+    const end = fixture.stage.now + ms
+    return fixture.on(this.others[0]!, async cluster => {
+      while (fixture.stage.now < end) {
+        try {
+          return await cluster.lock('a', { waitMs: Math.ceil(end - fixture.stage.now) })
+        } catch (error) {
+          if (!(error instanceof ClusterError)) throw error
+          await fixture.sleep(100)
+        }
+      }
+      return undefined
+    })
+  }
+
+  /** The hung process holds the lock 'a', which has reached no disk. */
+  play(script: (held: Awaited<ReturnType<Fixture['lock']>>) => Promise<void>): Promise<void> {
+    return this.fixture.play(async () => {
+      const held = await this.fixture.lock(this.hung)
+      this.hang()
+      await this.restartOthers()
+      await script(held)
+    })
+  }
+}
+
+for (const [name, settings] of Object.entries(CASES))
+  describe(`when the other lock replicas restart while ${name} hangs`, () => {
+    it('its lock passes on after two leases, and is lost as soon as it resumes', () => {
+      const site = new Site(settings)
+      const { fixture } = site
+      return site.play(async ({ lock, lostAt }) => {
+        const restartedAt = fixture.stage.now
+        const next = await site.tryLock(2 * site.leaseMs + 2 * SLACK_MS)
+        assert.ok(next !== undefined && next.fence > lock.fence)
+        assert.ok(fixture.stage.now > restartedAt + site.leaseMs)
+        if (settings.kind === 'server') assert.ok(lostAt() < fixture.stage.now, 'its client has lost the lock first')
+        // The new state cannot arrive, so only the events that it has missed can tell the holder.
+        for (const { keeper } of site.others) fixture.stage.scheduler.block(keeper!.process)
+        site.wake()
+        await fixture.sleep(20)
+        assert.ok(lock.signal.reason instanceof OwnershipLostError)
+        assert.equal(await fixture.on(site.hung, async () => lock.isHeld), false)
+        for (const { keeper } of site.others) fixture.stage.scheduler.unblock(keeper!.process, true)
+        await fixture.sleep(SLACK_MS)
+        assert.equal(await fixture.on(site.others[0]!, async () => next.isHeld), true)
+        await fixture.on(site.others[0]!, () => next.release())
+        assert.ok((await fixture.lock(site.hung, { waitMs: SLACK_MS })).lock.fence > next.fence)
+      })
+    })
+  })
+
+describe('a hung holder whose replica alone remembers the locks', () => {
+  for (const name of ['a daemon client without a vote', 'a daemon client with a vote'])
+    it(`keeps its lock if it resumes within a lease, as ${name}`, () => {
+      const site = new Site(CASES[name]!)
+      return site.play(async ({ lock }) => {
+        await site.fixture.sleep(site.leaseMs - 1000)
+        site.wake()
+        assert.equal(await site.tryLock(4 * site.leaseMs), undefined)
+        assert.equal(lock.signal.aborted, false)
+      })
+    })
+
+  it('renews no lease of its clients if it reads its heartbeats, but not its log', () => {
+    const site = new Site(CASES['a coordination server with a vote']!)
+    const { fixture } = site
+    return fixture.play(async () => {
+      const { lostAt } = await fixture.lock(site.hung)
+      const { keeper } = site.hung
+      const driver = loadedReplicas(keeper!.cluster).get('locks')!.driver!
+      driver.algorithm.take = () => undefined
+      await site.restartOthers()
+      const restartedAt = fixture.stage.now
+      // The server hangs before the final notice.
+      await fixture.sleep(site.leaseMs)
+      fixture.stage.scheduler.block(keeper!.process)
+      await fixture.sleep(SLACK_MS)
+      assert.ok(lostAt() < restartedAt + site.leaseMs + SLACK_MS)
+    })
+  })
+
+  it('is awaited without limit if its release cannot give up its leases', t => {
+    const site = new Site(CASES['a daemon client with a vote']!)
+    const { review } = IdleGroup.prototype
+    t.mock.method(IdleGroup.prototype, 'review', function (this: IdleGroup) {
+      if (site.fixture.stage.scheduler.current?.host !== site.hung) review.call(this)
+    })
+    return site.play(async ({ lock }) => {
+      assert.equal(await site.tryLock(10 * site.leaseMs), undefined)
+      site.wake()
+      await site.fixture.sleep(SLACK_MS)
+      assert.equal(lock.signal.aborted, false)
+    })
+  })
+
+  it('keeps its lock for any time while the other replicas restart one by one', () => {
+    const site = new Site(CASES['a coordination server without a vote']!)
+    const { fixture } = site
+    return fixture.play(async () => {
+      await fixture.lock(site.hung)
+      site.hang()
+      for (const host of site.others) {
+        fixture.stage.deployment.killKeeper(host)
+        await fixture.start([host])
+        await fixture.sleep(SLACK_MS)
+      }
+      assert.equal(await site.tryLock(4 * site.leaseMs), undefined)
+    })
+  })
+})
