@@ -81,7 +81,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['an older release counts as revoked', skip('only-obeying-replicas-are-revoked')],
     ],
   }),
-  ...caughtIn('unit/library/replication/consensus/send-window', {
+  ...caughtIn('unit/library/replication/consensus/chunk-window', {
     'uses a slow link fully': [['chunks queue for seconds', set('window-follows-link', '$2')]],
     'grows to its full size': [['a busy donor counts as a slow link', skip('drained-window-grows')]],
     'opens again without a delivery': [['each tick opens the window', force('only-lost-chunks-reopen-window', true)]],

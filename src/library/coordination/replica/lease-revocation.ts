@@ -1,6 +1,7 @@
-// Revokes the leases of a lock replica that is silent while the others must recover the locks without it, and obeys such
-// a revocation (docs/internals/replication/locks.md, "Silent replicas"). In: requests of the election, and notices in
-// the presence group, which also carries the heartbeats. Out: notices, and whether this replica has lost what it owns.
+// Revokes the leases of a lock replica that is silent while the others must recover the locks without it, and obeys
+// such a revocation (docs/internals/replication/locks.md, "Silent replicas"). In: requests of the election, and notices
+// in the presence group, which also carries the heartbeats. Out: notices, and whether this replica has lost what it
+// owns.
 
 import { revocationGroupOf } from '../../../engine/services/cpg/shared-groups.js'
 import { type Decoded, encodeWith, FLAG, recordOf, tryDecodeWith, U32 } from '../../codecs/codecs.js'

@@ -94,8 +94,8 @@ export const GroupMessage = {
 const RECORD = 44
 
 /**
- * Flags in the counter of a transfer. A refusal has the log's feature level in the other bits. RESUMABLE: the donor keeps
- * the transfer when the term ends. RESUMED: the transfer follows a RESUME.
+ * Flags in the counter of a transfer. A refusal has the log's feature level in the other bits. RESUMABLE: the donor
+ * keeps the transfer when the term ends. RESUMED: the transfer follows a RESUME.
  */
 export const MarkerFlag = { RESUMED: 2 ** 28, RESUMABLE: 2 ** 29, IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
 
@@ -272,8 +272,8 @@ export interface CatchUpMarker extends Header {
 }
 
 /**
- * The entries since the marker of the sender's transfer `previous` follow in chunks, for its receivers. Counter 0 refuses
- * that.
+ * The entries since the marker of the sender's transfer `previous` follow in chunks, for its receivers. Counter 0
+ * refuses that.
  */
 export interface ResumeMarker extends Header {
   readonly type: typeof GroupMessage.RESUME

@@ -18,7 +18,7 @@ import {
 } from '../messages.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
-import { SendWindow } from './send-window.js'
+import { ChunkWindow } from './chunk-window.js'
 import type { SentTransfer } from './sent-transfers.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
@@ -40,7 +40,7 @@ export class Donor {
   #isResuming = false
   /** The counter of the transfer that this one continues, or 0. */
   #previous = 0
-  #window: SendWindow | undefined
+  #window: ChunkWindow | undefined
   /** The next chunk needs more steps. */
   #isEncoding = false
   #isClosed = false
@@ -108,7 +108,7 @@ export class Donor {
     this.#transfer = transfer
     this.#isResuming = false
     this.#previous = previous
-    this.#window = new SendWindow(this.#context.options.stepBytes ?? STEP_BYTES, transfer.outgoing?.sentBytes ?? 0)
+    this.#window = new ChunkWindow(this.#context.options.stepBytes ?? STEP_BYTES, transfer.outgoing?.sentBytes ?? 0)
     this.#isEncoding = false
     if (this.#isClosed) this.close()
   }

@@ -1,6 +1,6 @@
 // The receiving side of a state transfer (transfer.ts). In: chunks. Out: the decoded history, and the bytes of the
-// state as they arrive. It changes nothing of the replica, so it can be dropped at any point. A transfer that is resumed
-// has further parts, each with the entries since the marker of the one before.
+// state as they arrive. It changes nothing of the replica, so it can be dropped at any point. A transfer that is
+// resumed has further parts, each with the entries since the marker of the one before.
 
 import { SnapshotInput } from '../../../codecs/snapshot-input.js'
 import type { ConsensusOutput, StateReceiver } from '../context.js'
@@ -19,7 +19,7 @@ export interface ReceivedSnapshot {
 }
 
 /** A snapshot, the entries that follow this replica's own log, or a snapshot and the entries that follow it. */
-export type Received =
+export type ReceivedContent =
   | { readonly snapshot: ReceivedSnapshot; readonly missed: MissedEntries | undefined }
   | { readonly snapshot: undefined; readonly missed: MissedEntries }
 
@@ -71,7 +71,7 @@ export class IncomingTransfer {
   }
 
   /** Takes ownership of a chunk if it is the next one. Returns the content after the last chunk of a part. */
-  add({ offset, total, data }: StateChunk): Received | 'more' | 'malformed' {
+  add({ offset, total, data }: StateChunk): ReceivedContent | 'more' | 'malformed' {
     if (offset < this.#receivedBytes) return 'more'
     if (offset > this.#receivedBytes) return 'malformed'
     if (offset === 0) this.#total = total

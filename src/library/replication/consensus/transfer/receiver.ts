@@ -1,6 +1,7 @@
 // Brings a replica that lacks the log into an open term. In: the chunks of one transfer, and the term's events since
-// its marker, which may be that of a RESUME. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up
-// in steps, and counts as a holder only afterwards, so without witnesses it may stop at any prefix of the log.
+// its marker, which may be that of a RESUME. Out: the new log and state, and READY. Nothing changes before the last
+// chunk. The replica then catches up in steps, and counts as a holder only afterwards, so without witnesses it may stop
+// at any prefix of the log.
 
 import { Fifo } from '../../../../base/fifo.js'
 import type { HaltReason, ReplicaContext } from '../context.js'

@@ -50,8 +50,8 @@ export function encodeTransferHistory(log: ReplicaLog, group: ReplicaGroup, isFo
 }
 
 /**
- * Decodes a log and its holders. With `missed`, they are those at the marker of these entries, but the commit index stays
- * that of the snapshot. Returns undefined if the bytes are malformed, or the entries do not continue the log.
+ * Decodes a log and its holders. With `missed`, they are those at the marker of these entries, but the commit index
+ * stays that of the snapshot. Returns undefined if the bytes are malformed, or the entries do not continue the log.
  */
 export function decodeTransferHistory(
   bytes: Uint8Array,
@@ -77,7 +77,10 @@ export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: Snap
   return viewOf(fields.finish(), entries)
 }
 
-/** Decodes missed entries as they arrive. Throws a RangeError if they are malformed, or their terms decrease from `after`. */
+/**
+ * Decodes missed entries as they arrive. Throws a RangeError if they are malformed, or their terms decrease from
+ * `after`.
+ */
 export function* decodeMissed(input: SnapshotInput, after = NO_TERM): Generator<void, MissedEntries> {
   const head = yield* input.one(fields => ({ length: fields.u53(), committed: fields.u53(), ...readHolders(fields) }))
   if (head.committed > head.length) throw new RangeError('the commit index is beyond the log')

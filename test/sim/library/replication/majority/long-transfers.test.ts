@@ -156,20 +156,17 @@ for (const [name, settings] of Object.entries(SETTINGS))
       await site.finish()
     })
 
-    for (const [role, nodeId] of [
-      ['another holder', 3],
-      ['its receiver', 5],
-    ] as const)
-      it(`completes while ${role} blocks periodically`, async () => {
-        const site = await Site.start(settings)
-        const receiver = await site.restart(5)
-        await site.expectState(
-          receiver,
-          2 * TRANSFER_SECONDS,
-          periodically(() => block(site.on(nodeId))),
-        )
-        await site.finish()
-      })
+    async function completesWhileBlocking(nodeId: number): Promise<void> {
+      const site = await Site.start(settings)
+      const receiver = await site.restart(5)
+      const disturb = periodically(() => block(site.on(nodeId)))
+      await site.expectState(receiver, 2 * TRANSFER_SECONDS, disturb)
+      await site.finish()
+    }
+
+    it('completes while another holder blocks periodically', () => completesWhileBlocking(3))
+
+    it('completes while its receiver blocks periodically', () => completesWhileBlocking(5))
 
     it('outlasts the views of a replica whose events overflow again and again', async () => {
       const site = await Site.start(settings)

@@ -111,7 +111,7 @@ describe('the messages between consensus replicas', () => {
   })
 
   it('have the same header layout as those of optimistic replication, but a different version number', () => {
-    const bytes = encodeGroupMessage(SAMPLES[6]!)
+    const bytes = encodeGroupMessage(SAMPLES.find(({ type }) => type === GroupMessage.READY)!)
     assert.deepEqual([...bytes.subarray(0, 8)], [0x52, 0x4d, 2, 39, 0x98, 0xba, 0xdc, 0xfe])
   })
 })

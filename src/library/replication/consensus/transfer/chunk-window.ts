@@ -14,7 +14,7 @@ const LEAST_WINDOW_STEPS = 1 / 16
 /** The window holds what the link delivers in this part of a tick, 200 ms. */
 const QUEUE_TICKS = 1 / 5
 
-export class SendWindow {
+export class ChunkWindow {
   readonly #stepBytes: number
   readonly #startBytes: number
   #sentBytes: number

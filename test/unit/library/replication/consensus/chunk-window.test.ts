@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { STEP_BYTES } from '../../../../../src/library/codecs/snapshot-view.js'
-import { SendWindow } from '../../../../../src/library/replication/consensus/transfer/send-window.js'
+import { ChunkWindow } from '../../../../../src/library/replication/consensus/transfer/chunk-window.js'
 
 interface Link {
   readonly bytesPerMs: number
@@ -14,7 +14,7 @@ const SECONDS = 20
 
 /** Returns the throughput in bytes per ms, and the longest time for which a message would queue behind the chunks. */
 function transfer({ bytesPerMs, delayMs, turnMs }: Link, mayLoseChunks = false): { rate: number; queueMs: number } {
-  const window = new SendWindow(STEP_BYTES, 0)
+  const window = new ChunkWindow(STEP_BYTES, 0)
   const inFlight: { readonly offset: number; readonly dueAt: number }[] = []
   let [offset, freeAt, queueMs, ticks] = [0, 0, 0, 0]
   for (let now = 0; now < 1000 * SECONDS; now += turnMs) {
@@ -55,7 +55,7 @@ describe('the window of a state transfer', () => {
 
   it('opens again without a delivery only if chunks can be lost', () => {
     for (const mayLoseChunks of [false, true]) {
-      const window = new SendWindow(STEP_BYTES, 0)
+      const window = new ChunkWindow(STEP_BYTES, 0)
       window.sent(STEP_BYTES)
       for (let tick = 0; tick < 2; tick++) {
         assert.equal(window.admits(true), false)
