@@ -73,6 +73,8 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a hung replica stops all locks', force('silent-holders-are-revoked', true)],
       ['locks are recovered beside a hung holder', set('recovery-waits-for-revocation', 'true')],
       ['a revoked holder keeps its locks', skip('revocation-ends-ownership')],
+    ],
+    'is excluded first if it hangs': [
       ['a revoked replica stays in the view', set('revoked-member-is-excluded', 'false')],
     ],
     'keeps its lock if it resumes within': [['a lease is revoked at once', skip('revocation-waits-for-lease')]],
@@ -94,7 +96,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a transfer ends with its term', force('transfer-outlives-term', true)],
       ['chunks of an earlier view are dropped', skip('chunks-outlive-term')],
     ],
-    'completes while its receiver blocks': [
+    'continues for a receiver that is excluded': [
       ['an excluded receiver drops its chunks', skip('excluded-receiver-keeps-chunks')],
     ],
     'completes while another holder blocks': [

@@ -17,7 +17,7 @@ import { IdleGroup } from './idle-group.js'
 /** The delay before a notice or a read is repeated. A C daemon may drop a message when its queue is full. */
 const RETRY_MS = 1000
 
-/** The named replica must read the log before it renews a lease. With `isFinal`, its leases have ended. */
+/** The named replica must read the log before it renews a lease. With `isFinal`, its leases are void. */
 const NOTICE = recordOf({ number: U32, nodeId: U32, pid: U32, isFinal: FLAG })
 
 export class LeaseRevocation {

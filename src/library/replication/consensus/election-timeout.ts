@@ -16,7 +16,7 @@ export const SNAPSHOT_TIMEOUT_TICKS = 30
 /** A timeout that has doubled is reset after this long with a live leader, and without a transfer. */
 export const TIMEOUT_RESET_TICKS = 10
 
-/** What a replica waits for. */
+/** The member that a replica waits for, and the state of its term. */
 export interface LeaderWait {
   /** Undefined if this replica waits for no member. */
   readonly leader: ReplicaId | undefined

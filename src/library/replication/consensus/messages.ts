@@ -281,7 +281,7 @@ export interface ResumeMarker extends Header {
   readonly previous: number
 }
 
-/** Asks a donor for the rest of a transfer whose term has ended, and then for RESUME. */
+/** Asks a donor for the rest of a transfer of an earlier term, and then for RESUME. */
 export interface ResumeRequest extends Header {
   readonly type: typeof GroupMessage.RESUME_REQUEST
   readonly counter: number

@@ -36,7 +36,7 @@ export class InterruptedTransfer {
     this.#point = memory.log.point
     this.#silentTicks = this.#timeout.silentTicksOf(transfer.donor)
     this.#ticksWithoutTerm = 0
-    // The replica that has ended the term may be one tick ahead.
+    // The replica that has asked for the election may be one tick ahead.
     const isFrozen = this.#silentTicks + 1 >= this.#timeoutTicksOf(transfer)
     const isGone = !group.members.some(member => compareAddresses(member, transfer.donor) === 0)
     // rule: transfer-outlives-term

@@ -6,6 +6,8 @@ import { loadedReplicas } from '../../../../../src/library/coordination/lifecycl
 import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
 import { IdleGroup } from '../../../../../src/library/coordination/replica/idle-group.js'
 import { ClusterError, OwnershipLostError } from '../../../../../src/library/core/errors.js'
+import { FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import { decodeGroupMessage } from '../../../../../src/library/replication/consensus/messages.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import type { Focus } from '../../../../support/coordination/history/setup.js'
@@ -30,6 +32,8 @@ const CASES: Readonly<Record<string, Case>> = {
 
 /** For the elections, and for timers that check once a second. */
 const SLACK_MS = 6000
+
+const driverOf = ({ keeper }: Host) => loadedReplicas(keeper!.cluster).get('locks')!.driver!
 
 class Site {
   readonly fixture: Fixture
@@ -140,8 +144,7 @@ describe('a hung holder whose replica alone remembers the locks', () => {
     return fixture.play(async () => {
       const { lostAt } = await fixture.lock(site.hung)
       const { keeper } = site.hung
-      const driver = loadedReplicas(keeper!.cluster).get('locks')!.driver!
-      driver.algorithm.take = () => undefined
+      driverOf(site.hung).algorithm.take = () => undefined
       await site.restartOthers()
       const restartedAt = fixture.stage.now
       // The server hangs before the final notice.
@@ -149,6 +152,28 @@ describe('a hung holder whose replica alone remembers the locks', () => {
       fixture.stage.scheduler.block(keeper!.process)
       await fixture.sleep(SLACK_MS)
       assert.ok(lostAt() < restartedAt + site.leaseMs + SLACK_MS)
+    })
+  })
+
+  it('is excluded first if it hangs in the view of the others, so that the new state has the full level', () => {
+    const site = new Site(CASES['a daemon client without a vote']!)
+    const { fixture } = site
+    return fixture.play(async () => {
+      await fixture.lock(site.hung)
+      const { algorithm } = driverOf(site.hung)
+      const take = algorithm.take.bind(algorithm)
+      // It admits the others to its view, and sends nothing else.
+      algorithm.take = () => {
+        let bytes = take()
+        while (bytes !== undefined && decodeGroupMessage(bytes) !== undefined) bytes = take()
+        return bytes
+      }
+      await site.restartOthers()
+      await fixture.sleep(1000)
+      site.hang()
+      assert.equal(driverOf(site.others[0]!).algorithm.members.length, 4)
+      assert.notEqual(await site.tryLock(2 * site.leaseMs + 2 * SLACK_MS), undefined)
+      assert.equal(driverOf(site.others[0]!).status.featureLevel, FEATURE_LEVEL)
     })
   })
 

@@ -270,6 +270,15 @@ describe('an interrupted state transfer', () => {
     assert.deepEqual([receiver.machine.count, receiver.machine.installs], [53, 1])
   })
 
+  it('continues for a receiver that is excluded while another one gets the chunks', async () => {
+    const site = await Site.start({ isDurable: true, isAgreed: true })
+    const [receiver] = [await site.restart(5), await site.restart(3)]
+    await site.pass(5)
+    block(receiver, 10)
+    await site.expectState(receiver, TRANSFER_SECONDS + 5)
+    await site.finish()
+  })
+
   it('is released by its donor if the receiver never returns', async () => {
     const site = await Site.start({ isDurable: true, isAgreed: true })
     const receiver = await site.restart(5)
