@@ -5,7 +5,7 @@ import type { LEADER_HISTORIES } from '../../support/replication/search/leader-h
 
 type History = keyof typeof LEADER_HISTORIES
 
-const IDLE: History = 'an idle leader keeps its term while a new member is frozen'
+const IDLE: History = 'a leader that waits for the disks keeps its term'
 
 export const BROKEN_LEADER_RULES: readonly (readonly [words: string, history: History, change: Change])[] = [
   [

@@ -263,6 +263,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#core.transferPhase ?? (isLoading ? 'loading' : isRestoring ? 'restoring' : undefined)
   }
 
+  /** The transfers that this replica sends, or keeps for a receiver to resume. */
+  get openTransfers(): number {
+    return this.#core.sent.openCount
+  }
+
   /** All replicas in the group; at first, none but this one is known. */
   get members(): readonly Member[] {
     const { members } = this.#core.group

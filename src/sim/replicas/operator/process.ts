@@ -105,7 +105,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     this.#checker = checker
     this.#commitsInMemory = commitsInMemory
     const stepBytes = isOld ? undefined : plan.stepBytes
-    if (stepBytes !== undefined) this.steps = new SimSteps(checker, directory, () => this.replica?.activity)
+    if (stepBytes !== undefined) this.steps = new SimSteps(checker, directory, () => this.replica)
     const { front, majority } = startUpgradingReplica({
       self: { nodeId, pid },
       incarnation,

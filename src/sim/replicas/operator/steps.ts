@@ -6,6 +6,7 @@ import type { MajorityReplica, StateDirectory } from '../../../library/replicati
 import type { OperatorChecker } from './checker.js'
 
 type Activity = MajorityReplica<unknown>['activity']
+type Replica = Pick<MajorityReplica<unknown>, 'activity' | 'openTransfers'>
 type ImageWrite = 'compacting' | 'writing a new log' | 'rewriting'
 type Fault = 'crash' | 'ring change' | 'disk error'
 
@@ -18,7 +19,7 @@ const STEPS_PER_TURN = 2
 
 export class SimSteps {
   readonly #checker: OperatorChecker
-  readonly #activity: () => Activity
+  readonly #replica: () => Replica | undefined
   readonly #images = new Map<SnapshotView, ImageWrite>()
   /** A disk error closes the views before it is reported. */
   #imagesBefore: readonly ImageWrite[] = []
@@ -26,9 +27,9 @@ export class SimSteps {
   #openViews = 0
   #step: (() => boolean) | undefined
 
-  constructor(checker: OperatorChecker, directory: StateDirectory | undefined, activity: () => Activity) {
+  constructor(checker: OperatorChecker, directory: StateDirectory | undefined, replica: () => Replica | undefined) {
     this.#checker = checker
-    this.#activity = activity
+    this.#replica = replica
     if (directory !== undefined) this.#watchImages(directory)
   }
 
@@ -64,12 +65,12 @@ export class SimSteps {
   turn(): void {
     for (let i = 0; i < STEPS_PER_TURN; i++) if (!this.#step?.()) this.#step = undefined
     this.#imagesBefore = [...this.#images.values()]
-    const inUse = this.#images.size + (this.#activity() === 'sending' ? 1 : 0)
+    const inUse = this.#images.size + (this.#replica()?.openTransfers ?? 0)
     if (this.#openViews > inUse) this.#checker.violated('a snapshot stays open')
   }
 
   has(operation: Activity | ImageWrite): boolean {
-    return [this.#activity(), ...this.#images.values()].includes(operation)
+    return [this.#replica()?.activity, ...this.#images.values()].includes(operation)
   }
 
   diskTroubled(error: Error | undefined): void {
@@ -78,7 +79,7 @@ export class SimSteps {
   }
 
   hit(fault: Fault, images: Iterable<ImageWrite> = this.#images.values()): void {
-    for (const operation of [this.#activity(), ...images]) {
+    for (const operation of [this.#replica()?.activity, ...images]) {
       if (operation !== undefined) this.#checker.sights.add(`${fault} while ${operation}`)
     }
   }

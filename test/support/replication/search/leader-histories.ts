@@ -115,6 +115,12 @@ export const LEADER_HISTORIES = {
       .wait(4 * ELECTION_TIMEOUT_TICKS)
       .assertUnsent(/STATUS/),
 
+  'a leader that waits for the disks keeps its term': (code: ReplicaCode) =>
+    new Script([code], voters, 'running')
+      .run('pause disk 1', 'pause disk 2', 'pause disk 3', '2 toggles voter 1')
+      .wait(4 * ELECTION_TIMEOUT_TICKS)
+      .assertUnsent(/STATUS/),
+
   'the election timeout doubles if taking a snapshot keeps freezing its sender, and is reset later': (
     code: ReplicaCode,
   ) => {

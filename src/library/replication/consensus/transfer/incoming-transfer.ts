@@ -58,8 +58,9 @@ export class IncomingTransfer {
     return this.#total
   }
 
-  get hasChunks(): boolean {
-    return this.#earlierBytes + this.#receivedBytes > 0
+  /** True until the first chunk of a snapshot. */
+  get awaitsSnapshot(): boolean {
+    return !this.#hasEntries && this.#receivedBytes === 0
   }
 
   get hasSnapshot(): boolean {

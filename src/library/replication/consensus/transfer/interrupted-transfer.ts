@@ -43,8 +43,8 @@ export class InterruptedTransfer {
     if (isRingEnding || isFrozen || isGone || (transfer.counter & MarkerFlag.RESUMABLE) === 0) this.close()
   }
 
-  #timeoutTicksOf({ hasChunks }: IncomingTransfer): number {
-    return this.#timeout.ticksFor(!hasChunks)
+  #timeoutTicksOf({ awaitsSnapshot }: IncomingTransfer): number {
+    return this.#timeout.ticksFor(awaitsSnapshot)
   }
 
   /** Asks the donor to continue. It precedes each status report, so that no new snapshot overtakes the transfer. */

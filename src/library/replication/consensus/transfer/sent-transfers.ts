@@ -79,6 +79,11 @@ export class SentTransfers {
     this.#context = context
   }
 
+  /** The number of transfers that hold a snapshot. */
+  get openCount(): number {
+    return this.#transfers.filter(({ outgoing }) => outgoing !== undefined).length
+  }
+
   /** A number that identifies a transfer across terms. It is below all flags, and is never 0. */
   nextNumber(): number {
     this.#count = (this.#count % (MarkerFlag.RESUMED - 1)) + 1
