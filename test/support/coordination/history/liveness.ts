@@ -162,9 +162,13 @@ export class Liveness {
   }
 }
 
-function allReady(stage: Stage): Promise<void> {
-  return stage.until(
-    () => stage.deployment.hosts.every(({ keeper }) => keeper?.isReady),
-    'a node does not become ready',
-  )
+async function allReady(stage: Stage): Promise<void> {
+  const { deployment } = stage
+  await stage.until(() => deployment.isSettled && !deployment.disturbed.holds, 'the services do not recover')
+  const waiting = new Set(deployment.hosts)
+  for (const host of waiting) {
+    const { process, cluster } = host.keeper!
+    deployment.runIn(process, () => cluster.ready()).then(() => waiting.delete(host))
+  }
+  await stage.until(() => waiting.size === 0, 'a node does not become ready')
 }
