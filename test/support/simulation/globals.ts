@@ -72,6 +72,8 @@ export function replaceGlobals(scheduler: Scheduler, prng: Prng, sockets: Simula
   replace(performance, { now: () => (scheduler.now - (scheduler.current?.startedAt ?? 0)) * host().monotonicRate })
   const hrtime = { bigint: () => BigInt(Math.floor((HOST_UPTIME_MS + scheduler.now * host().monotonicRate) * 1e6)) }
   replace(process.hrtime, hrtime)
+  // A registry would keep the killed processes of all histories, and run their code at the whim of the collector.
+  replace(FinalizationRegistry.prototype, { register: () => {} })
   replace(Math, { random: prng.float })
   replace(crypto, { randomInt: (a: number, b?: number) => (b === undefined ? prng.int(a) : a + prng.int(b - a)) })
   replace(net, { connect: sockets.connect, createServer: sockets.createServer })
