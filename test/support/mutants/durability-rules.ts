@@ -110,6 +110,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'gets another donor if its donor freezes': [['a frozen donor is awaited', skip('silent-donor-is-not-resumed')]],
     'keeps its backlog if a view ends': [['a view drops the backlog', set('backlog-outlives-term', 'false')]],
+    'leaves the leader its log': [['a receiver is ready in a term that has ended', skip('ended-term-gets-no-holder')]],
+    'is repeated if the leader has given up': [
+      ['a leader without a log stays', force('leader-without-log-resigns', false)],
+    ],
     'is released by its donor': [['a donor keeps its view for good', skip('unused-transfer-expires')]],
     'get no new credit when another': [['each departure releases the writers', force('departure-keeps-pace', true)]],
     'may take 30 s, while the other': [['a slow snapshot counts as frozen', set('snapshot-extends-timeout', 'false')]],

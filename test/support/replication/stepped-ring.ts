@@ -87,6 +87,8 @@ export class Ring {
   timeouts = 0
   stepBytes = STEP_BYTES
   level = FEATURE_LEVEL
+  /** The release that a node runs. */
+  replicaClassOf = (_nodeId: number): typeof MajorityReplica => MajorityReplica
   /** If set, the replicas are those of an application, with a witness on this node. */
   witnessNode: number | undefined
   /** If set, collects the calls that wait for the start of a disk write. */
@@ -105,7 +107,7 @@ export class Ring {
     const runSteps = (step: () => boolean): void => {
       process.step = step
     }
-    const replica = new MajorityReplica<number>({
+    const replica = new (this.replicaClassOf(nodeId))<number>({
       self,
       incarnation: nodeId === this.witnessNode ? FIRST_WITNESS + incarnation : incarnation,
       machine,

@@ -276,7 +276,10 @@ export class OpenTerm {
     // rule: void-term-keeps-certainty
     const isVoid = !isNew && isHolder && this.#isNeededIn(message)
     if (!this.follows && !isVoid) memory.stayBehind(group.hasSibling(self))
-    this.review()
+    // This replica has given up its log since its report. The others would wait for it to lead, and it is not silent.
+    // rule: leader-without-log-resigns
+    if (!hasLog && isCertain && group.speaks(self)) this.#context.electAgain()
+    else this.review()
   }
 
   /**

@@ -52,6 +52,7 @@ export class TransferReceiver {
   #catchUp: Generator<number, boolean> | undefined
   /** True once the last chunk has arrived, even if its content is refused. */
   #isComplete = false
+  #isInterrupted = false
   /** Another replica on this node has held the log since the marker. */
   #hadSibling = false
   /** A witness has held the log since the marker. */
@@ -134,6 +135,7 @@ export class TransferReceiver {
   /** The term or its ring is ending, and the log will count in the next election. */
   interrupt(): void {
     const { interrupted, isRingEnding } = this.#context
+    this.#isInterrupted = true
     if (!this.#isComplete) {
       this.#term.ended(false)
       interrupted.keep(this.transfer)
@@ -172,6 +174,9 @@ export class TransferReceiver {
     this.transfer.close()
     this.#term.ended(follows)
     journal.attach(memory.log)
+    // READY would only make another replica on this node give up its log.
+    // rule: ended-term-gets-no-holder
+    if (this.#isInterrupted) return
     if (follows) send({ type: GroupMessage.READY, incarnation: options.self.incarnation, term: this.#term.id })
   }
 

@@ -9,125 +9,16 @@ import {
 import { RESUME_TIMEOUT_TICKS } from '../../../../../src/library/replication/consensus/transfer/sent-transfers.js'
 import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer/transfer.js'
 import { Prng } from '../../../../../src/sim/prng.js'
-import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
-import { CHUNKS_PER_SECOND, type Process, Ring } from '../../../../support/replication/stepped-ring.js'
-
-const TRANSFER_SECONDS = 40
-const PERIOD_SECONDS = 20
-const BLOCK_SECONDS = 7
-
-type Settings = Partial<Pick<Ring, 'isAgreed' | 'isApplication'>> & { readonly isDurable?: boolean }
-
-const SETTINGS: Readonly<Record<string, Settings>> = {
-  'a durable service': { isDurable: true },
-  'a service in memory': {},
-  'a durable service behind C daemons': { isDurable: true, isAgreed: true },
-  'an application': { isApplication: true },
-}
-
-/** Five voters. Node 5 restarts without its state. */
-class Site {
-  readonly ring: Ring
-  readonly #isDurable: boolean
-  #acknowledged = 0
-
-  constructor({ isDurable = false, ...settings }: Settings) {
-    this.ring = Object.assign(new Ring(), settings, { nodes: [1, 2, 3, 4, 5], stepBytes: 1000 })
-    this.#isDurable = isDurable
-  }
-
-  static async start(settings: Settings): Promise<Site> {
-    const site = new Site(settings)
-    const { ring } = site
-    const members: Process[] = []
-    for (const nodeId of ring.nodes) members.push(await site.create(nodeId))
-    ring.form(...members)
-    await ring.ready()
-    await ring.write(site.on(1), 3)
-    for (const { machine } of members) machine.stateBytes = site.stateBytes
-    return site
-  }
-
-  get stateBytes(): number {
-    return TRANSFER_SECONDS * CHUNKS_PER_SECOND * this.ring.stepBytes
-  }
-
-  get acknowledged(): number {
-    return this.#acknowledged
-  }
-
-  create(nodeId: number): Promise<Process> {
-    return this.ring.create(nodeId, this.#isDurable ? new SimulatedFiles() : undefined)
-  }
-
-  on(nodeId: number): Process {
-    return this.ring.members.find(({ self }) => self.nodeId === nodeId)!
-  }
-
-  leave(process: Process): void {
-    this.ring.setMembers(this.ring.members.filter(member => member !== process))
-  }
-
-  async join(nodeId: number): Promise<Process> {
-    const process = await this.create(nodeId)
-    process.machine.stateBytes = this.stateBytes
-    this.ring.setMembers([...this.ring.members, process])
-    return process
-  }
-
-  restart(nodeId: number): Promise<Process> {
-    this.leave(this.on(nodeId))
-    return this.join(nodeId)
-  }
-
-  /** Node 4 writes once a second. */
-  async pass(seconds: number): Promise<void> {
-    for (let second = 0; second < seconds; second++) {
-      const { replica, blockedSeconds } = this.on(4)
-      if (blockedSeconds === 0) replica.submit(Uint8Array.of(1), () => this.#acknowledged++, assert.ifError)
-      await this.ring.passSecond()
-    }
-  }
-
-  /** Calls `disturb` with each second until the receiver has a state. */
-  async expectState(receiver: Process, seconds: number, disturb?: (second: number) => unknown): Promise<void> {
-    for (let second = 0; receiver.machine.installs === 0; second++) {
-      assert.ok(second < seconds, `node ${receiver.self.nodeId} has no state after ${seconds} s`)
-      await disturb?.(second)
-      await this.pass(1)
-    }
-  }
-
-  /** All replicas end with each write applied once, and with no snapshot open. */
-  async finish(): Promise<void> {
-    const { ring } = this
-    const isDone = ({ replica, machine }: Process) =>
-      replica.status.isReady && replica.pending === 0 && machine.count === 3 + this.#acknowledged
-    for (let second = 0; !ring.members.every(isDone); second++) {
-      assert.ok(second < 4 * TRANSFER_SECONDS, `${ring.members.map(({ machine }) => machine.count)}`)
-      await ring.passSecond()
-    }
-    await ring.passSecond()
-    assert.deepEqual(
-      ring.members.filter(({ machine }) => machine.openViews > 0),
-      [],
-    )
-  }
-
-  /** Node 2 becomes the donor of node 5, because node 1 is blocked. Node 1 then leads again. */
-  async startTransferFromTwo(): Promise<Process> {
-    this.on(1).blockedSeconds = 2 * ELECTION_TIMEOUT_TICKS + 2
-    const receiver = await this.restart(5)
-    await this.pass(2 * ELECTION_TIMEOUT_TICKS + 4)
-    assert.equal(this.on(2).replica.activity, 'sending')
-    return receiver
-  }
-}
-
-const periodically = (act: () => unknown) => (second: number) => second % PERIOD_SECONDS === 3 && act()
-const block = (process: Process, seconds = BLOCK_SECONDS) => {
-  process.blockedSeconds = seconds
-}
+import {
+  BLOCK_SECONDS,
+  block,
+  PERIOD_SECONDS,
+  periodically,
+  SETTINGS,
+  Site,
+  TRANSFER_SECONDS,
+} from '../../../../support/replication/long-transfers.js'
+import { type Process, Ring } from '../../../../support/replication/stepped-ring.js'
 
 for (const [name, settings] of Object.entries(SETTINGS))
   describe(`a long state transfer of ${name}`, () => {
@@ -302,6 +193,49 @@ describe('an interrupted state transfer', () => {
     await site.expectState(receiver, TRANSFER_SECONDS + 10)
     await site.pass(1)
     assert.equal(receiver.machine.count, site.on(1).machine.count)
+  })
+})
+
+describe('an election while a second replica on the node of the leader catches up', () => {
+  /** The leader is blocked while node 2 starts a process, and resumes just as the others have timed it out. */
+  async function play(isCaughtUp: boolean): Promise<Process> {
+    const ring = new Ring()
+    const [leader, two, three] = [await ring.create(1), await ring.create(2), await ring.create(3)]
+    ring.form(leader, two, three)
+    await ring.ready()
+    const [sibling, joiner] = [await ring.create(1), await ring.create(2)]
+    ring.setMembers([...ring.members, sibling])
+    await ring.until(() => sibling.replica.activity === 'receiving')
+    for (let i = 0; i < 50; i++) three.replica.submit(Uint8Array.of(1), () => {}, assert.ifError)
+    while (ring.send(three));
+    await ring.until(() => sibling.replica.activity === 'catching up')
+    block(leader)
+    ring.setMembers([...ring.members, joiner])
+    const awake = [two, three, sibling, joiner]
+    for (let second = 0; ring.timeouts === 0; second++) {
+      assert.ok(second < 3 * ELECTION_TIMEOUT_TICKS)
+      while (awake.filter(member => ring.send(member)).length > 0);
+      for (const { replica } of awake) {
+        if (replica.awaitsReplies) replica.repliesTimedOut()
+        replica.confirmationsTimedOut()
+      }
+    }
+    if (isCaughtUp) while (sibling.step?.());
+    leader.blockedSeconds = 0
+    for (const event of leader.unread.splice(0)) event()
+    ring.flush()
+    await ring.ready()
+    await ring.write(leader, 1)
+    await ring.until(() => ring.members.every(({ machine }) => machine.count === 51))
+    return leader
+  }
+
+  it('leaves the leader its log', async () => {
+    assert.equal((await play(false)).machine.installs, 0)
+  })
+
+  it('is repeated if the leader has given up its log since its report', async () => {
+    assert.equal((await play(true)).machine.installs, 1)
   })
 })
 
