@@ -1,16 +1,20 @@
 // A majority of the lock replicas restarts while the process of another replica hangs, in virtual time.
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
+import { SHARED_STATE_KEY } from '../../../../../src/engine/config/shared-state.js'
 import { loadedReplicas } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
 import { IdleGroup } from '../../../../../src/library/coordination/replica/idle-group.js'
+import { QuorumDecisions } from '../../../../../src/library/coordination/replica/quorum-decisions.js'
 import { ClusterError, OwnershipLostError } from '../../../../../src/library/core/errors.js'
+import { preloadServices } from '../../../../../src/library/operations/services.js'
 import { FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { decodeGroupMessage } from '../../../../../src/library/replication/consensus/messages.js'
+import * as sa from '../../../../../src/sa.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
-import type { Focus } from '../../../../support/coordination/history/setup.js'
+import type { Focus, Setup } from '../../../../support/coordination/history/setup.js'
 
 interface Case extends Focus {
   /** The hung node is one of three voters, and not a fourth node without a vote. */
@@ -41,8 +45,11 @@ class Site {
   readonly others: readonly Host[]
   readonly #cutsPower: boolean
 
-  constructor({ isVoter = false, cutsPower = false, ...focus }: Case) {
-    this.fixture = new Fixture('locks', { ...focus, nodes: isVoter ? [1, 2, 3] : [1, 2, 3, 4] })
+  constructor({ isVoter = false, cutsPower = false, ...focus }: Case, service = 'locks') {
+    this.fixture = new Fixture(service as Setup['services'][number], {
+      ...focus,
+      nodes: isVoter ? [1, 2, 3] : [1, 2, 3, 4],
+    })
     const { hosts } = this.fixture.stage.deployment
     this.hung = hosts.at(-1)!
     this.others = hosts.slice(0, -1)
@@ -205,4 +212,124 @@ describe('a hung holder whose replica alone remembers the locks', () => {
       assert.equal(await site.tryLock(4 * site.leaseMs), undefined)
     })
   })
+})
+
+describe('a hung holder of a lock service that follows the quorum', () => {
+  /** No node fails in these histories, so every ring is quorate. `nodes` is undefined without a nodelist. */
+  function follow(t: TestContext, site: Site, nodes: Readonly<Record<number, string>> | undefined): void {
+    t.mock.method(QuorumDecisions.prototype, 'listen', async (listener: (seq: number, isQuorate: boolean) => void) => {
+      listener(0, true)
+      return () => {}
+    })
+    const text = (key: string, value: string) => [key, { type: 'str', value }] as const
+    const entries = Object.entries(nodes ?? {}).flatMap(([nodeId, shared], i) => [
+      [`nodelist.node.${i}.nodeid`, { type: 'u32', value: Number(nodeId) }] as const,
+      text(`nodelist.node.${i}.ring0_addr`, `10.0.0.${nodeId}`),
+      text(`nodelist.node.${i}.shared_state`, shared),
+    ])
+    for (const { listed } of site.fixture.stage.deployment.hosts)
+      listed.set([...entries, text('quorum.provider', 'corosync_votequorum'), text(SHARED_STATE_KEY, 'follow')])
+  }
+
+  const VOTERS = { 1: 'yes', 2: 'yes', 3: 'yes' }
+  const REVOKED = {
+    'a daemon client without a vote': [CASES['a daemon client without a vote']!, { ...VOTERS, 4: 'no' }],
+    'a coordination server without a vote': [CASES['a coordination server without a vote']!, { ...VOTERS, 4: 'no' }],
+    'a daemon client without a nodelist': [CASES['a daemon client without a vote']!, undefined],
+  } as const
+
+  for (const [name, [settings, nodes]] of Object.entries(REVOKED))
+    it(`loses its lock, and does not take it back from the next holder, as ${name}`, t => {
+      const site = new Site(settings)
+      const { fixture } = site
+      follow(t, site, nodes)
+      return site.play(async ({ lock }) => {
+        const restartedAt = fixture.stage.now
+        const next = await site.tryLock(2 * site.leaseMs + 2 * SLACK_MS)
+        assert.ok(next !== undefined && next.fence > lock.fence)
+        assert.ok(fixture.stage.now > restartedAt + site.leaseMs)
+        site.wake()
+        await fixture.sleep(20)
+        assert.ok(lock.signal.reason instanceof OwnershipLostError)
+        await fixture.sleep(SLACK_MS)
+        assert.equal(await fixture.on(site.others[0]!, async () => next.isHeld), true)
+        await fixture.on(site.others[0]!, () => next.release())
+        assert.ok((await fixture.lock(site.hung, { waitMs: SLACK_MS })).lock.fence > next.fence)
+      })
+    })
+
+  it('is awaited if it has a vote, because it may have taken over', t => {
+    const site = new Site(CASES['a daemon client with a vote']!)
+    follow(t, site, VOTERS)
+    return site.play(async ({ lock }) => {
+      assert.equal(await site.tryLock(5 * site.leaseMs), undefined)
+      site.wake()
+      await site.fixture.sleep(SLACK_MS)
+      assert.equal(lock.signal.aborted, false)
+      await site.fixture.on(site.hung, () => lock.release())
+      assert.notEqual(await site.tryLock(SLACK_MS), undefined)
+    })
+  })
+})
+
+describe('a hung holder of an SA Forum lock', () => {
+  /** Repeats its calls until the lock is granted, or the time is over. */
+  function lockOn({ fixture }: Site, host: Host, ms: number): Promise<bigint | undefined> {
+    const end = fixture.stage.now + ms
+    return fixture.on(host, async cluster => {
+      sa.saUseCluster(cluster)
+      const { lckHandle } = await sa.saLckInitialize({}, { releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+      const second = 1000n * sa.SA_TIME_ONE_MILLISECOND
+      let resource: bigint | undefined
+      while (fixture.stage.now < end) {
+        resource ??= (await sa.saLckResourceOpen(lckHandle!, 'r', sa.SA_LCK_RESOURCE_CREATE, second)).lockResourceHandle
+        const answer = resource
+          ? await sa.saLckResourceLock(resource, sa.SA_LCK_EX_LOCK_MODE, 0, 0n, second)
+          : undefined
+        if (answer?.lockStatus === sa.SA_LCK_LOCK_GRANTED) return answer.lockId
+        await fixture.sleep(100)
+      }
+      return undefined
+    })
+  }
+
+  async function play(t: TestContext, name: string, script: (site: Site, id: bigint) => Promise<void>): Promise<void> {
+    t.after(() => sa.saUseCluster(undefined))
+    await preloadServices()
+    const site = new Site(CASES[name]!, 'sa locks')
+    await site.fixture.play(async () => {
+      const id = await lockOn(site, site.hung, SLACK_MS)
+      assert.ok(id !== undefined)
+      site.hang()
+      await site.restartOthers()
+      await script(site, id)
+    })
+  }
+
+  const unlock = async ({ fixture }: Site, host: Host, id: bigint) =>
+    (await fixture.on(host, () => sa.saLckResourceUnlock(id))).rc
+
+  for (const name of ['an embedded non-voter', 'a daemon client with a vote', 'a client of a C daemon'])
+    it(`loses it after two leases, and learns that from the events that it has missed, as ${name}`, t =>
+      play(t, name, async (site, id) => {
+        const { scheduler, now: restartedAt } = site.fixture.stage
+        const next = await lockOn(site, site.others[0]!, 2 * site.leaseMs + 2 * SLACK_MS)
+        assert.ok(next !== undefined && scheduler.now > restartedAt + site.leaseMs)
+        for (const { keeper } of site.others) scheduler.block(keeper!.process)
+        site.wake()
+        await site.fixture.sleep(20)
+        assert.equal(await unlock(site, site.hung, id), sa.SA_AIS_ERR_NOT_EXIST)
+        for (const { keeper } of site.others) scheduler.unblock(keeper!.process, true)
+        assert.equal(await lockOn(site, site.hung, SLACK_MS), undefined)
+        assert.equal(await unlock(site, site.others[0]!, next), sa.SA_AIS_OK)
+        assert.notEqual(await lockOn(site, site.hung, SLACK_MS), undefined)
+      }))
+
+  it('keeps it if it resumes within a lease', t =>
+    play(t, 'a daemon client with a vote', async (site, id) => {
+      await site.fixture.sleep(site.leaseMs - 1000)
+      site.wake()
+      assert.equal(await lockOn(site, site.others[0]!, 3 * site.leaseMs), undefined)
+      assert.equal(await unlock(site, site.hung, id), sa.SA_AIS_OK)
+    }))
 })
