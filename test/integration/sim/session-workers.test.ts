@@ -132,6 +132,21 @@ describe("a queue worker's session that has lost its connection", () => {
       assert.equal(await scene.stateOf(id), 'dead after 1')
     }))
 
+  it('keeps the attempt of a delivered job if its next connection closes before the session has moved there', () =>
+    play(async scene => {
+      const { deployment, scheduler, site } = scene
+      const id = await scene.put()
+      await scene.work()
+      deployment.ring.setFrozen(scene.other.daemon!, true)
+      site.network.reset(() => true)
+      await scheduler.sleep(500)
+      site.network.exit(scene.worker.process)
+      await scheduler.sleep(100)
+      deployment.ring.setFrozen(scene.other.daemon!, false)
+      await scheduler.sleep(1000)
+      assert.equal(await scene.stateOf(id), 'taken after 1')
+    }))
+
   it('gets jobs after it resumes, which it keeps even if its old server reports the disconnect late', () =>
     play(async scene => {
       await scene.work()

@@ -21,6 +21,9 @@ export const JOB_MUTATIONS: readonly TestedMutation[] = [
     'its server has died with it': [
       ['the sessions of a dead server get jobs', skip('absent-server-disconnects-sessions')],
     ],
+    'if its next connection closes': [
+      ['a closed connection returns a delivered job', skip('resumed-job-keeps-attempt')],
+    ],
     'gets jobs after it resumes, which': [
       ['an earlier connection returns a job', force('disconnect-needs-current-epoch', true)],
     ],

@@ -300,6 +300,10 @@ export class SimulatedFiles implements StorageFiles {
     }
   }
 
+  get isWriting(): boolean {
+    return this.#pending.length > 0
+  }
+
   /** Each pending call finishes with the probability `speed`, once it has waited for `leastTurns`. */
   work(prng: Prng, speed: number, leastTurns = 0): void {
     for (const call of this.#pending.splice(0)) {

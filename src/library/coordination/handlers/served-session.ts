@@ -211,6 +211,8 @@ export class ServedSession implements SessionMember {
       else this.blocked('the session is closed or has moved')
     })
     replica.clients.sessions.set(owner.pid, this.#tickets.changed)
+    // rule: resumed-job-keeps-attempt
+    this.#tickets.inheritJobs()
     this.#tickets.reportAll()
     if (!this.#isClosed) return service
     this.close()

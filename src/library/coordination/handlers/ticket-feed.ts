@@ -13,6 +13,8 @@ export class TicketFeed {
   /** The tickets that the client knows, each with the job that it was sent. */
   readonly #known = new Map<number, object | undefined>()
   readonly #unreported = new Set<number>()
+  /** The tickets that had a job before this feed began. An earlier connection may have sent it. */
+  #inherited: ReadonlySet<number> = new Set()
 
   constructor(
     replica: AnyServiceReplica,
@@ -29,6 +31,12 @@ export class TicketFeed {
   readonly changed = (number: number): void => {
     if (this.#unreported.size === 0) queueMicrotask(() => this.report())
     this.#unreported.add(number)
+  }
+
+  /** To be called when a session has moved here, even if its connection has closed meanwhile. */
+  inheritJobs(): void {
+    const tickets: readonly ClientTicket[] = this.returnsUnsent ? this.#replica.machine.ticketsOf(this.owner) : []
+    this.#inherited = new Set(tickets.flatMap(({ number, job }) => (job === undefined ? [] : number)))
   }
 
   /** Reports all tickets, as after a replacement of the state. */
@@ -50,7 +58,7 @@ export class TicketFeed {
     return tickets.flatMap(({ number }) => {
       // rule: sent-job-keeps-attempt
       const isUnsent = this.#known.get(number) === undefined
-      return isUnsent ? number : []
+      return isUnsent && !this.#inherited.has(number) ? number : []
     })
   }
 

@@ -114,7 +114,7 @@ export class Host implements SimulatedHost {
   suspendedUntil = Number.NEGATIVE_INFINITY
   daemon: Daemon | undefined
   ringResizedAt = 0
-  /** True if its disk has the state of a voter. */
+  /** True if its disk has the state of a voter, and cannot have a torn batch, with which it would not count. */
   hasStoredState = false
   keeper: Keeper | undefined
   client: Client | undefined
@@ -339,6 +339,7 @@ export class Deployment {
 
   cutPower(host: Host): void {
     const processes = [host.client?.process, host.keeper?.process]
+    host.hasStoredState &&= ![...host.disks.values()].some(disk => disk.isWriting)
     this.killDaemon(host, false)
     for (const process of processes) process?.kill()
     for (const disk of host.disks.values()) disk.crash(this.#options.prng, true)

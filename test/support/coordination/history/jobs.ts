@@ -22,6 +22,9 @@ const MAX_BACKOFF_MS = 6000
 /** Longer than any history. */
 const DEDUPLICATION_MS = 100 * 3_600_000
 
+/** The stack is sent too, so its length must not depend on how the history is run. */
+const FAILURE = Object.assign(new Error('failed'), { stack: 'Error: failed' })
+
 interface Tracked {
   readonly value: number
   readonly options: { delayMs?: number; maxAttempts?: number; deduplicationId?: string }
@@ -135,7 +138,7 @@ export class JobWorkload implements Workload {
     } else if (outcome === 'putBack') await stage.call(client, outcome, job.putBack())
     else if (outcome === 'done') await stage.call(client, outcome, acknowledge(job, tracked))
     else {
-      await stage.call(client, outcome, job.fail(new Error('failed')))
+      await stage.call(client, outcome, job.fail(FAILURE))
       // Otherwise the job may have been lost before it failed.
       if (job.signal.aborted || ttlMs !== undefined || deployment.disturbed.last >= askedAt) return
       const factor = 2 ** (job.attempts - 1)

@@ -13,8 +13,9 @@ const LOOK_MS = 500
 /** Calls are rare, because each is also a heartbeat of its node. */
 const CALL_CHANCE = 0.03
 const RETRY_MS = 500
-/** For an election and the call itself. */
+/** For an election, the service time and the call itself. */
 const CALL_MS = 4000
+const CALL_ROTATIONS = 60
 /** A frozen leader or donor is replaced after 5 s, and after twice as long the next time. */
 const REPLACEMENT_MS = 11_000
 const LEASE_MARGIN_MS = 1000
@@ -150,7 +151,7 @@ export class Liveness {
   }
 
   #limitMs({ service, startedAt }: Probe, ring: readonly Host[]): number {
-    const { engine, nodes } = this.#stage.setup
+    const { engine, nodes, tokenMs } = this.#stage.setup
     const { bytes = 0, bytesPerMs = 1 } = engine!.largeState ?? {}
     // Every node of the ring gets the chunks of a transfer.
     const transferMs = (TRANSFER_OVERHEAD * bytes * (nodes.length - 1)) / bytesPerMs
@@ -158,7 +159,10 @@ export class Liveness {
     // Recovering the locks may cost a lease for a process that hangs, and the pause of the grants another.
     const pauseMs = service === 'locks' ? (blocked.length > 0 ? 2 : 1) * (this.#leaseMs + LEASE_MARGIN_MS) : 0
     // Each blocked process may have been the donor once.
-    return CALL_MS + pauseMs + transferMs + blocked.length * (REPLACEMENT_MS + transferMs)
+    const { delayMs, loss } = engine!
+    // A lost token is sent again after about a quarter of the token timeout.
+    const rotationMs = nodes.length * (2 * delayMs + (loss * tokenMs) / 4)
+    return CALL_MS + CALL_ROTATIONS * rotationMs + pauseMs + transferMs + blocked.length * (REPLACEMENT_MS + transferMs)
   }
 }
 
