@@ -74,6 +74,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['locks are recovered beside a hung holder', set('recovery-waits-for-revocation', 'true')],
       ['a revoked holder keeps its locks', skip('revocation-ends-ownership')],
     ],
+    'they wait for it, and grant its lock': [
+      ['a blocked voter loses its lock', force('silent-voter-is-awaited', false)],
+    ],
     'is excluded first if it hangs': [
       ['a revoked replica stays in the view', set('revoked-member-is-excluded', 'false')],
     ],

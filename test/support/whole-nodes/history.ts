@@ -66,6 +66,7 @@ function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
   const engine = { ...drawEngine(prng, nodes.length, services, hasSessions), ...focus.engineFocus }
   // A downtime is measured by the wall clocks, and fencing tokens in memory depend on them.
   const hasWrongClocks = focus.faults === undefined && prng.chance(0.2)
+  const defaultTokenMs = 1000 + (nodes.length - 2) * TOKEN_PER_NODE_MS
   const kinds = [...FAULTS]
   if (engine.heldLevel !== undefined) kinds.push('finalize', 'finalize')
   if (!hasWrongClocks && isDurable) kinds.push('stopAll', 'stopMajority', 'restartMajority', 'restartMajority')
@@ -78,7 +79,8 @@ function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
     ...{ isAgreedOnly: false, changesVoters: false, wrongClockNode: prng.pick(nodes) },
     engine: transfers === 'sets' ? { ...engine, heldLevel: undefined } : engine,
     removesSlowNodes: prng.chance(0.6),
-    tokenMs: prng.pick([1000, 1000 + (nodes.length - 2) * TOKEN_PER_NODE_MS, 3000]),
+    // On a slow link, the messages of one rotation take longer than the shortest token timeout.
+    tokenMs: Math.max(prng.pick([1000, defaultTokenMs, 3000]), engine.largeState ? defaultTokenMs : 0),
     ...(transfers && { transfers }),
     ...(!isTolerable && { faults: drawFaults(prng, kinds) }),
   }

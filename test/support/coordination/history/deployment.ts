@@ -178,6 +178,10 @@ export class Deployment {
     return this.hosts.every(({ keeper, client }) => keeper?.isSettled && client !== undefined)
   }
 
+  isVoter({ nodeId }: Host): boolean {
+    return this.#setup.voters.includes(nodeId)
+  }
+
   /** True if these nodes are sure to include a majority of the voters, of which there are at least three. */
   isMajority(members: readonly (number | Host)[]): boolean {
     const { nodes, voters, changesVoters } = this.#setup
@@ -243,7 +247,7 @@ export class Deployment {
     host.keeper = { process, cluster, server, isSettled: false, isReady: false }
     this.#options.tell(`process ${process.pid} starts the replicas of node ${host.nodeId}`)
     storageOf(cluster).useMemory()
-    if (this.#setup.isDurable && this.#setup.voters.includes(host.nodeId)) this.#mountDisks(host, cluster)
+    if (this.#setup.isDurable && this.isVoter(host)) this.#mountDisks(host, cluster)
     this.settle(host.keeper)
     if (!isServer) this.#addClient(host, cluster)
   }

@@ -280,8 +280,7 @@ export class Faults {
       if (deployment.disturbed.last > scheduler.now - VOTERS_MS) return false
     }
     const blank = deployment.hosts.filter(
-      each =>
-        setup.voters.includes(each.nodeId) && (each === host || !this.#isReady(each) || this.#restarting.has(each)),
+      each => deployment.isVoter(each) && (each === host || !this.#isReady(each) || this.#restarting.has(each)),
     )
     const voters = setup.changesVoters ? FEWEST_VOTERS : setup.voters.length
     return !this.#restarting.has(host) && host.client !== undefined && 2 * blank.length < voters

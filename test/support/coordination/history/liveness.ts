@@ -141,7 +141,10 @@ export class Liveness {
     const { service, startedAt, voters, outcome } = probe
     const isHealthy = ({ host, blocked, isEnding }: Client): boolean =>
       ring.includes(host) && blocked.last < startedAt && !isEnding && host.ringResizedAt <= startedAt
-    if (!isHealthy(client) || !deployment.isMajority(voters.filter(isHealthy).map(({ host }) => host))) {
+    // A blocked voter may be the only one that remembers the locks, so a voter that has restarted waits for it.
+    const awaitsVoter = service === 'locks' && ring.some(host => deployment.isVoter(host) && host.client?.blocked.holds)
+    const healthy = voters.filter(voter => isHealthy(voter) && !(awaitsVoter && !voter.host.keeper!.isSettled))
+    if (!isHealthy(client) || !deployment.isMajority(healthy.map(({ host }) => host))) {
       this.#probes.delete(client)
       return
     }
@@ -162,7 +165,10 @@ export class Liveness {
     const { delayMs, loss } = engine!
     // A lost token is sent again after about a quarter of the token timeout.
     const rotationMs = nodes.length * (2 * delayMs + (loss * tokenMs) / 4)
-    return CALL_MS + CALL_ROTATIONS * rotationMs + pauseMs + transferMs + blocked.length * (REPLACEMENT_MS + transferMs)
+    // Two holders may send a transfer at once.
+    return (
+      CALL_MS + CALL_ROTATIONS * rotationMs + pauseMs + 2 * transferMs + blocked.length * (REPLACEMENT_MS + transferMs)
+    )
   }
 }
 

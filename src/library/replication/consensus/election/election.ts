@@ -235,6 +235,11 @@ export class Election {
     if (options.service?.revokeLeases === undefined || !isOverdue) return undefined
     const silent = running.filter(each => !this.#statuses.has(addressKey(each)))
     if (silent.length === 0) return undefined
+    const voters = [...input.voters, ...[...this.#statuses.values()].flatMap(({ report }) => report.voters)]
+    // A voter may be the only one that remembers the locks. For example, 3 restarts while the application on 2 is
+    // blocked, and 1 is partitioned for a moment. No majority has crashed, so all holders must keep their locks.
+    // rule: silent-voter-is-awaited
+    if (silent.some(({ nodeId }) => voters.includes(nodeId))) return undefined
     const isHeard = (replica: ReplicaAddress): boolean => !silent.some(each => addressKey(each) === addressKey(replica))
     const isPresent = (node: number): boolean => !silent.some(({ nodeId }) => nodeId === node)
     const others = {

@@ -107,7 +107,15 @@ class Site {
   }
 }
 
-for (const [name, settings] of Object.entries(CASES))
+for (const [name, settings] of Object.entries(CASES).filter(([, { isVoter }]) => isVoter))
+  describe(`when the other lock replicas restart while ${name} is blocked`, () => {
+    it('they wait for it, and grant its lock to no other client', () => {
+      const site = new Site(settings)
+      return site.play(async () => assert.equal(await site.tryLock(6 * site.leaseMs), undefined))
+    })
+  })
+
+for (const [name, settings] of Object.entries(CASES).filter(([, { isVoter }]) => !isVoter))
   describe(`when the other lock replicas restart while ${name} hangs`, () => {
     it('its lock passes on after two leases, and is lost as soon as it resumes', () => {
       const site = new Site(settings)
@@ -146,7 +154,7 @@ describe('a hung holder whose replica alone remembers the locks', () => {
     })
 
   it('renews no lease of its clients if it reads its heartbeats, but not its log', () => {
-    const site = new Site(CASES['a coordination server with a vote']!)
+    const site = new Site(CASES['a coordination server without a vote']!)
     const { fixture } = site
     return fixture.play(async () => {
       const { lostAt } = await fixture.lock(site.hung)
@@ -185,7 +193,7 @@ describe('a hung holder whose replica alone remembers the locks', () => {
   })
 
   it('is awaited without limit if its release cannot give up its leases', t => {
-    const site = new Site(CASES['a daemon client with a vote']!)
+    const site = new Site(CASES['a daemon client without a vote']!)
     const { review } = IdleGroup.prototype
     t.mock.method(IdleGroup.prototype, 'review', function (this: IdleGroup) {
       if (site.fixture.stage.scheduler.current?.host !== site.hung) review.call(this)
@@ -309,7 +317,7 @@ describe('a hung holder of an SA Forum lock', () => {
   const unlock = async ({ fixture }: Site, host: Host, id: bigint) =>
     (await fixture.on(host, () => sa.saLckResourceUnlock(id))).rc
 
-  for (const name of ['an embedded non-voter', 'a daemon client with a vote', 'a client of a C daemon'])
+  for (const name of ['an embedded non-voter', 'a daemon client without a vote', 'a client of a C daemon'])
     it(`loses it after two leases, and learns that from the events that it has missed, as ${name}`, t =>
       play(t, name, async (site, id) => {
         const { scheduler, now: restartedAt } = site.fixture.stage
@@ -326,7 +334,7 @@ describe('a hung holder of an SA Forum lock', () => {
       }))
 
   it('keeps it if it resumes within a lease', t =>
-    play(t, 'a daemon client with a vote', async (site, id) => {
+    play(t, 'a daemon client without a vote', async (site, id) => {
       await site.fixture.sleep(site.leaseMs - 1000)
       site.wake()
       assert.equal(await lockOn(site, site.others[0]!, 3 * site.leaseMs), undefined)
