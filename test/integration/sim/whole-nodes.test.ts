@@ -1,7 +1,8 @@
-// The campaign of whole nodes replays a seed exactly. `npm run campaign nodes` runs many seeds, and so does CI.
+// The campaign of whole nodes replays a seed exactly, and its nodes survive slow links. `npm run campaign nodes` runs many seeds, and so does CI.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { Fixture, PLAIN_ENGINE } from '../../support/coordination/history/fixture.js'
 import type { Focus } from '../../support/coordination/history/setup.js'
 import { WholeNodeHistory } from '../../support/whole-nodes/history.js'
 
@@ -23,4 +24,28 @@ describe('a history of whole nodes', () => {
       assert.deepEqual(stories[0], stories[1])
     })
   }
+})
+
+describe('seven nodes on links of 2 Mbit/s, with a token timeout of a second', () => {
+  it('form a ring again, although the messages to recover take longer than that', () => {
+    const nodes = [1, 2, 3, 4, 5, 6, 7]
+    const fixture = new Fixture('maps', {
+      kind: 'embedded',
+      nodes,
+      tokenMs: 1000,
+      engine: { ...PLAIN_ENGINE, loss: 0.02 },
+    })
+    const { stage } = fixture
+    const { hosts, engines } = stage.deployment
+    return fixture.play(async () => {
+      engines!.slowDown(250)
+      for (const host of hosts.slice(0, 3)) {
+        fixture.on(host, async cluster =>
+          (await cluster.cpg.join('bulk', { onEvent() {} })).send(new Uint8Array(150_000)),
+        )
+      }
+      await fixture.sleep(20_000)
+      await stage.until(() => !stage.deployment.disturbed.holds, 'the ring does not form')
+    })
+  })
 })

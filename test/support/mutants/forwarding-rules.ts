@@ -5,6 +5,9 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('integration/sim/whole-nodes', {
+    'form a ring again': [['recovery visits stay large', set('recovery-visits-keep-shrinking', '64 << 10')]],
+  }),
   ...caughtIn('sim/engine/totem/ordering/forwarding', {
     'sends a frame once to each other member': [
       ['a frame returns to its sender', set('forward-until-origin', '$1')],

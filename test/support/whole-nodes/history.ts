@@ -79,8 +79,7 @@ function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
     ...{ isAgreedOnly: false, changesVoters: false, wrongClockNode: prng.pick(nodes) },
     engine: transfers === 'sets' ? { ...engine, heldLevel: undefined } : engine,
     removesSlowNodes: prng.chance(0.6),
-    // On a slow link, the messages of one rotation take longer than the shortest token timeout.
-    tokenMs: Math.max(prng.pick([1000, defaultTokenMs, 3000]), engine.largeState ? defaultTokenMs : 0),
+    tokenMs: prng.pick([1000, defaultTokenMs, 3000]),
     ...(transfers && { transfers }),
     ...(!isTolerable && { faults: drawFaults(prng, kinds) }),
   }

@@ -21,7 +21,7 @@ import { TokenHold } from './token-hold.js'
  * Bytes per visit in RECOVERY, by the number of earlier attempts that failed. Every attempt starts with the same
  * messages. If one rotation with them takes longer than the token timeout, only smaller visits can ever succeed.
  */
-const RECOVERY_VISIT_BYTES = [Number.POSITIVE_INFINITY, 256 << 10, 64 << 10] as const
+const RECOVERY_VISIT_BYTES = [Number.POSITIVE_INFINITY, 256 << 10, 64 << 10, 16 << 10, 4 << 10] as const
 
 /** The fast path's part in a token visit (fast-path/fast-path.ts). */
 export interface VisitShortcuts {
@@ -146,6 +146,7 @@ export class Ordering {
   }
 
   #recoveryAllowance(): number {
+    // rule: recovery-visits-keep-shrinking
     const bytes = RECOVERY_VISIT_BYTES[Math.min(this.#recoveryAttempts, RECOVERY_VISIT_BYTES.length) - 1]!
     return Math.max(1, Math.floor(bytes / this.#environment.pool.frameSize))
   }

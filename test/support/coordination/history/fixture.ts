@@ -3,10 +3,16 @@
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import type { Lock, LockOptions } from '../../../../src/library/coordination/locks/api.js'
 import type { Host } from './deployment.js'
-import type { Focus, Setup } from './setup.js'
+import type { EngineSetup, Focus, Setup } from './setup.js'
 import { Stage } from './stage.js'
 
 const FOCUS: Focus = { nodes: [1, 2, 3], tokenMs: 3000, isAgreedOnly: false, isDurable: false, reusesPids: false }
+
+/** The real engine with its fast path, on a fast network without loss. */
+export const PLAIN_ENGINE: EngineSetup = {
+  ...{ usesFastPath: true, heldLevel: undefined, delayMs: 0.1, loss: 0, syncMs: 1, largeState: undefined },
+  ...{ triggers: [], skipsSeries: false, activity: 1, faultsMax: 0, overlap: 0 },
+}
 
 /** By default, three clients of daemons. */
 export class Fixture {

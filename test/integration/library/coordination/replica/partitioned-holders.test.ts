@@ -5,17 +5,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
-import { Fixture } from '../../../../support/coordination/history/fixture.js'
-import type { EngineSetup } from '../../../../support/coordination/history/setup.js'
-
-const ENGINE: EngineSetup = {
-  ...{ usesFastPath: true, heldLevel: undefined, delayMs: 0.1, loss: 0, syncMs: 1, largeState: undefined },
-  ...{ triggers: [], skipsSeries: false, activity: 1, faultsMax: 0, overlap: 0 },
-}
+import { Fixture, PLAIN_ENGINE } from '../../../../support/coordination/history/fixture.js'
 
 class Nodes extends Fixture {
   constructor(removesSlowNodes: boolean, tokenMs = 3000) {
-    super('locks', { kind: 'embedded', nodes: [1, 2, 3, 4, 5], engine: ENGINE, removesSlowNodes, tokenMs })
+    super('locks', { kind: 'embedded', nodes: [1, 2, 3, 4, 5], engine: PLAIN_ENGINE, removesSlowNodes, tokenMs })
   }
 
   /** At the first failure after the start, the other nodes count every lease from the membership change. */
