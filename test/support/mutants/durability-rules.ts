@@ -527,6 +527,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'AbortSignal fired before the lock': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],
+    'counts its time to live from the call': [
+      ['a holder without the time counts from the reply', set('unknown-time-counts-from-renewal', 'ttlMs')],
+    ],
     'extends the lease from the time': [
       ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
     ],

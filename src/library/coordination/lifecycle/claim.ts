@@ -64,6 +64,10 @@ export class Claim<Request extends ClaimRequest, Held> {
     return this.#loss.signal
   }
 
+  get wasRenewed(): boolean {
+    return this.renewedAtMs > Number.NEGATIVE_INFINITY
+  }
+
   hold(ticket: Held): void {
     this.state = 'held'
     this.ticket = ticket

@@ -286,8 +286,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const { ttlMs } = claim.request
     const leftMs = this.ttlLeftMs(claim, ticket)
     const isTtlFresh = ttlMs === 0 || (leftMs !== undefined && leftMs >= ttlMs - LATE_GRANT_MS)
+    const isTtlKnown = ttlMs === 0 || leftMs !== undefined || claim.wasRenewed
     // rule: grant-needs-fresh-lease
-    if (isConfirmed ? !lease.hasTimeLeft : !lease.isFresh || !isTtlFresh) {
+    if (isConfirmed ? !lease.hasTimeLeft || !isTtlKnown : !lease.isFresh || !isTtlFresh) {
       this.#confirm(claim, isTtlFresh)
       return
     }
@@ -349,7 +350,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected startTtl(claim: Claim<Request, Held>): void {
     const { ttlMs } = claim.request
     if (ttlMs === 0) return
-    const leftMs = this.ttlLeftMs(claim, this.ticketOf(claim.number)) ?? ttlMs
+    // Without the service time, as after a membership change, only the sending of the renewal is certain.
+    // rule: unknown-time-counts-from-renewal
+    const leftMs = this.ttlLeftMs(claim, this.ticketOf(claim.number)) ?? Number.NEGATIVE_INFINITY
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
     // After a slow request, a client overestimates the service time.

@@ -76,6 +76,19 @@ describe("a lock that is granted while the heartbeat that confirms the client's 
     })
   })
 
+  it('keeps its time to live if the client loses the service time meanwhile', async t => {
+    const fixture = new Fixture('locks')
+    await fixture.play(async () => {
+      const locking = lockLate(t, fixture, 1900, 1, { ttlMs: TTL_MS })
+      await fixture.sleep(3000)
+      t.mock.method(ServiceReplica.prototype, 'now', () => undefined)
+      const { grantedAt, lostAt } = await locking
+      const next = await fixture.lock(fixture.hosts[0])
+      assert.ok(lostAt() <= next.grantedAt, `the abort comes ${lostAt() - next.grantedAt} ms after the grant`)
+      assert.ok(lostAt() - grantedAt > TTL_MS - 100, `it is held for ${lostAt() - grantedAt} ms`)
+    })
+  })
+
   it('reaches the client even if every heartbeat is slow', async t => {
     const fixture = new Fixture('locks')
     await fixture.play(async () => {
@@ -86,7 +99,7 @@ describe("a lock that is granted while the heartbeat that confirms the client's 
 })
 
 describe('a lock holder whose renewal is committed late', () => {
-  it("has the lock's AbortSignal fired before the lock is granted to the next holder", () => {
+  function renewLate(beforeReply = () => {}) {
     const fixture = new Fixture('locks')
     const [a, b] = fixture.hosts
     const { ring } = fixture.stage.deployment
@@ -97,6 +110,7 @@ describe('a lock holder whose renewal is committed late', () => {
       ring.setFrozen(a.daemon!, true)
       const renewing = fixture.on(a, () => lock.renew())
       await fixture.sleep(2500)
+      beforeReply()
       ring.setFrozen(a.daemon!, false)
       await renewing
       const { grantedAt } = await waiting
@@ -104,7 +118,12 @@ describe('a lock holder whose renewal is committed late', () => {
       // The holder's own timer aborts the lock, even while its daemon is frozen.
       assert.match(lock.signal.reason.message, /held for longer/)
     })
-  })
+  }
+
+  it("has the lock's AbortSignal fired before the lock is granted to the next holder", () => renewLate())
+
+  it('counts its time to live from the call if it does not know the service time', t =>
+    renewLate(() => t.mock.method(ServiceReplica.prototype, 'now', () => undefined, { times: 1 })))
 })
 
 describe('a lease heartbeat that is committed late', () => {
