@@ -11,11 +11,15 @@ import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
 
 /** The share of histories whose clients are network clients, and not the embedded nodes themselves. */
 const SESSIONS = 0.25
+/** The share of the others that repeat one kind of fault at one kind of protocol event. */
+const TARGETED = 0.3
 /** The default of `totem.token_coefficient`. */
 const TOKEN_PER_NODE_MS = 650
 /** The time in which a slow link carries a large state to all other nodes. */
 const TRANSFERS_MS = [8000, 30_000] as const
 const SLOW_BYTES_PER_MS = 250
+/** The packets of one rotation: `totem.window_size` times `totem.netmtu`. */
+const WINDOW_BYTES = 50 * 1500
 
 const SERVICES: readonly Setup['services'][] = [
   ...[['locks'], ['locks'], ['locks'], ['locks', 'maps'], ['locks', 'maps']],
@@ -43,7 +47,10 @@ export class WholeNodeHistory {
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const prng = new Prng(seed, 'whole nodes')
     const { hasSessions = prng.chance(SESSIONS) } = focus
-    const setup = { ...drawSetup(prng, hasSessions, focus), ...focus }
+    const aim = new Prng(seed, 'targets')
+    const isTargeted = !hasSessions && focus.faults === undefined && aim.chance(TARGETED)
+    const drawn = isTargeted ? drawTargetedSetup(aim, focus) : drawSetup(prng, hasSessions, focus)
+    const setup = { ...drawn, ...focus }
     this.#history = hasSessions ? new SessionHistory(seed, tell, setup) : new SharingHistory(seed, tell, setup)
   }
 
@@ -53,6 +60,18 @@ export class WholeNodeHistory {
 
   run(): Promise<void> {
     return this.#history.run()
+  }
+}
+
+/** Few faults of a mixed history hit a given pair of a fault and an event, and fewer still at the right node. */
+function drawTargetedSetup(prng: Prng, focus: Focus): Focus {
+  const setup = drawSetup(prng, false, { ...(prng.chance(0.5) && { services: ['locks'] }), ...focus })
+  const engine = setup.engine!
+  return {
+    ...setup,
+    // Every second entry is the main kind.
+    faults: setup.faults!.slice(1, 2),
+    engine: { ...engine, isTargeted: true, triggers: engine.triggers.slice(0, 1), overlap: 0 },
   }
 }
 
@@ -67,6 +86,8 @@ function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
   // A downtime is measured by the wall clocks, and fencing tokens in memory depend on them.
   const hasWrongClocks = focus.faults === undefined && prng.chance(0.2)
   const defaultTokenMs = 1000 + (nodes.length - 2) * TOKEN_PER_NODE_MS
+  // The token timeout must be longer than a rotation with a full window.
+  const rotationMs = (WINDOW_BYTES * (nodes.length - 1)) / (engine.largeState?.bytesPerMs ?? Number.POSITIVE_INFINITY)
   const kinds = [...FAULTS]
   if (engine.heldLevel !== undefined) kinds.push('finalize', 'finalize')
   if (!hasWrongClocks && isDurable) kinds.push('stopAll', 'stopMajority', 'restartMajority', 'restartMajority')
@@ -79,7 +100,7 @@ function drawSetup(prng: Prng, hasSessions: boolean, focus: Focus): Focus {
     ...{ isAgreedOnly: false, changesVoters: false, wrongClockNode: prng.pick(nodes) },
     engine: transfers === 'sets' ? { ...engine, heldLevel: undefined } : engine,
     removesSlowNodes: prng.chance(0.6),
-    tokenMs: prng.pick([1000, defaultTokenMs, 3000]),
+    tokenMs: prng.pick([rotationMs < 1000 ? 1000 : defaultTokenMs, defaultTokenMs, 3000]),
     ...(transfers && { transfers }),
     ...(!isTolerable && { faults: drawFaults(prng, kinds) }),
   }

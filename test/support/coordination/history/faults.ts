@@ -39,8 +39,10 @@ export class Faults {
   /** Some faults do nothing if their host is not in the right condition. */
   async inject(name?: FaultName): Promise<void> {
     const { prng, setup, deployment } = this.#stage
-    const atEvent = setup.engine !== undefined && prng.chance(TRIGGERED) ? await this.#stage.nextEvent() : undefined
-    const host = atEvent !== undefined && prng.chance(0.7) ? atEvent : prng.pick(deployment.hosts)
+    const isLikely = (share: number): boolean =>
+      setup.engine !== undefined && (setup.engine.isTargeted || prng.chance(share))
+    const atEvent = isLikely(TRIGGERED) ? await this.#stage.nextEvent() : undefined
+    const host = atEvent !== undefined && isLikely(0.7) ? atEvent : prng.pick(deployment.hosts)
     this.#maybeStepClock()
     if (setup.changesVoters && prng.chance(0.3)) this.#changeVoters()
     const faults: Readonly<Record<FaultName, () => Promise<void>>> = {
@@ -51,7 +53,7 @@ export class Faults {
       overflow: () => (setup.kind === 'server' && prng.chance(0.4) ? this.#overflowClient(host) : this.#overflow(host)),
       freeze: () => this.#freeze(host),
       suspend: () => (`${setup.services}` === 'maps' ? this.#suspend(host) : this.#freeze(host)),
-      partition: () => (setup.engine && prng.chance(0.6) ? this.#cutRing(host) : this.#partition()),
+      partition: () => (isLikely(0.6) ? this.#cutRing(host) : this.#partition()),
       kill: () => this.#restart(host, () => this.#kill(host)),
       rollingRestart: () => this.#rollingRestart(),
       stopAll: () => this.#stopAll(),

@@ -125,7 +125,9 @@ export class Holds {
     const { now, setup } = this.#stage
     if (ttlMs !== undefined && now >= ttlStart.earliest + ttlMs - 1) return 'time to live'
     if (client.mayHaveLost(askedAt, setup)) return 'partition'
-    return client.unreachable.last >= now - SLACK_MS && this.#mayHaveExpired(client, now) ? 'lease' : undefined
+    // A new ring may lose its first tokens, and sends each again after about a quarter of the token timeout.
+    const replyMs = SLACK_MS + (setup.engine?.loss ? setup.tokenMs / 2 : 0)
+    return client.unreachable.last >= now - replyMs && this.#mayHaveExpired(client, now) ? 'lease' : undefined
   }
 
   /** The client could not renew its lease for most of its length before that time. */

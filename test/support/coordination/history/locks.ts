@@ -49,7 +49,7 @@ export class LockWorkload implements Workload {
     const name = prng.pick(LOCKS)
     const isShared = name === SHARED_LOCK && prng.chance(0.5)
     const waitMs = prng.chance(0.3) ? prng.pick([0, 20, 3000]) : undefined
-    const ttlMs = prng.chance(0.3) ? prng.pick([20, 2000, 9000]) : undefined
+    const ttlMs = !stage.setup.engine?.isTargeted && prng.chance(0.3) ? prng.pick([20, 2000, 9000]) : undefined
     const askedAt = stage.now
     const options = { shared: isShared, ...(waitMs !== undefined && { waitMs }), ...(ttlMs && { ttlMs }) }
     const highest = this.#highest
@@ -104,7 +104,7 @@ export class LockWorkload implements Workload {
     const resource = this.#resources.get(hold.name)!
     stage.occurred('grants', hold.client.host.nodeId)
     if (!hold.isShared) this.#exclusive.add(fence)
-    for (let i = stage.prng.pick([0, 1, 2, 8]); i > 0; i--) {
+    for (let i = stage.prng.pick(stage.setup.engine?.isTargeted ? [2, 8] : [0, 1, 2, 8]); i > 0; i--) {
       if (!(hold.isShared ? resource.read(fence, hold) : resource.write(fence, hold))) stage.count('fenced writes')
       await stage.pause()
       this.#holds.checkStillValid(hold)

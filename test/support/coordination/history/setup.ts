@@ -23,6 +23,8 @@ export interface EngineSetup {
   /** The protocol events at which faults start, and whether they start only at the first of a series. */
   readonly triggers: readonly ProtocolEvent[]
   readonly skipsSeries: boolean
+  /** Every fault starts at a protocol event and on its node, and the clients keep their locks for long. */
+  readonly isTargeted?: boolean
   readonly faultsMax: number
   /** The share of faults that the next one may overlap. Many protocol events occur only during a fault. */
   readonly overlap: number
