@@ -30,7 +30,11 @@ export function testBrokenRules(histories: HistoryMutantTask['histories'], rules
     for (const { words, change, fault: expected, focus, firstSeed } of rules) {
       it(words, async t => {
         const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS, focus, firstSeed }
-        const { fault, seed } = await askMutant<HistoryMutantAnswer>(WORKER, task, CPU_LIMIT_MS)
+        const { fault, seed } = await askMutant<HistoryMutantAnswer>(
+          WORKER,
+          { ...task, expected: expected.source },
+          CPU_LIMIT_MS,
+        )
         assert.match(fault ?? 'nothing', expected)
         t.diagnostic(`seed ${seed}`)
       })

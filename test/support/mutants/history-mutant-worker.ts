@@ -29,6 +29,8 @@ export interface HistoryMutantTask {
   readonly seeds: number
   readonly firstSeed?: number | undefined
   readonly focus?: Focus | undefined
+  /** The source of a pattern. A mutation may break several guarantees, and the search continues until this one. */
+  readonly expected?: string
 }
 
 /** `fault` is absent if no fault was found. */
@@ -43,19 +45,23 @@ async function run({
   seeds,
   firstSeed = 1,
   focus,
+  expected = '',
 }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
   if (mutation !== undefined) installMutation(mutation)
   const History = await HISTORIES[histories]()
+  let first: HistoryMutantAnswer | undefined
   for (const seed of new Set([firstSeed, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
     try {
       await new History(seed, undefined, focus).run()
     } catch (error) {
       // Any other error only shows that the mutant is invalid code.
-      if (error instanceof AssertionError) return { fault: `seed ${seed}: ${error.message}`, seed }
-      throw error
+      if (!(error instanceof AssertionError)) throw error
+      const answer = { fault: `seed ${seed}: ${error.message}`, seed }
+      if (new RegExp(expected).test(answer.fault)) return answer
+      first ??= answer
     }
   }
-  return {}
+  return first ?? {}
 }
 
 process.once('message', async (task: HistoryMutantTask) => {
