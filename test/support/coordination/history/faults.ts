@@ -347,14 +347,16 @@ export class Faults {
     await this.#powerCycle(deployment.hosts, this.#stoppedAll)
   }
 
-  /** The others continue from their disks, and may not know of the locks on this host. */
+  /** The others continue from their disks, and may not know of the locks on this host, which freezes or hangs. */
   async #stopAllBut(host: Host): Promise<void> {
-    const { deployment, setup } = this.#stage
+    const { deployment, setup, prng } = this.#stage
     if (!this.#areAllReady || !setup.isDurable) return
     this.#stage.fault('stops of a majority', `all nodes but ${host.nodeId} lose power`)
-    const freezing = setup.kind === 'server' ? this.#block(host.keeper!.process) : this.#freeze(host)
+    const hangs = setup.engine !== undefined && prng.chance(0.5)
+    const isBlocked = hangs || setup.kind === 'server'
+    const pausing = isBlocked ? this.#block(host.keeper!.process, hangs ? HANG_MS : undefined) : this.#freeze(host)
     const others = deployment.hosts.filter(other => other !== host)
-    await Promise.all([freezing, this.#powerCycle(others, this.#stoppedAll)])
+    await Promise.all([pausing, this.#powerCycle(others, this.#stoppedAll)])
   }
 
   /** A majority of the voters, or all of them, continue from their disks beside the other nodes. */
