@@ -115,7 +115,7 @@ export class ReplicaPresence {
   /**
    * Sends a message, and resolves with the nodes of a ring that have all received it. `members` and `nodes` are then at
    * least as recent as that message. It waits for the ring only: for no other process, and no disk. The ring may be a
-   * minority, and may have ended since. Undefined if the message could not be sent.
+   * minority, and may have changed since. Undefined if the message could not be sent.
    *
    * The delivery of its own message tells a node nothing about the others. For example, nodes 1 and 2 of five have just
    * been partitioned, and 1 holds the token. It lends it to 2, whose message is delivered on both.

@@ -136,7 +136,7 @@ export class Evictor implements MachineObserver {
   async #evict(): Promise<number> {
     const absences = this.#machine.absences.list
     if (absences.length === 0 || this.#driver.algorithm.state !== 'active') return Number.POSITIVE_INFINITY
-    // Events of the presence group may lag behind the log, and the ring may have ended unnoticed. A message to all
+    // Events of the presence group may lag behind the log, and the ring may have changed unnoticed. A message to all
     // nodes shows the members and heartbeats up to this time, but no later ones.
     const now = this.#driver.timers.now()
     // rule: evict-by-recent-members
