@@ -46,7 +46,12 @@ async function listNodes({ settings }: AdminRequest): Promise<AdminOutput> {
   const rows = nodes.map(({ nodeId, address, name, isRunning, isLeaving, sharedState, haltedServices }) => [
     `${nodeId}`,
     name === undefined ? address : `${address} (${name})`,
-    `${isRunning ? 'running' : 'absent'}${isLeaving ? ', leaving' : ''}${sharedState === false ? ', no vote' : ''}${haltedServices ? `, halted: ${haltedServices.join(', ')}` : ''}`,
+    [
+      isRunning ? 'running' : 'absent',
+      ...(isLeaving ? ['leaving'] : []),
+      ...(sharedState === false ? ['no vote'] : []),
+      ...(haltedServices ? [`halted: ${haltedServices.join(', ')}`] : []),
+    ].join(', '),
   ])
   return adminOutput('nodes', { nodes }, tableLines([['ID', 'ADDRESS', 'STATE'], ...rows]))
 }

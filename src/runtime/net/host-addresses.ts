@@ -22,7 +22,6 @@ export function hostAddresses(): InterfaceAddress[] {
   }
 }
 
-/** The addresses that node:os reports, which covers only interfaces that are up and have a carrier. */
 let lastListed: readonly InterfaceAddress[] = []
 
 /**
@@ -38,6 +37,7 @@ export function knownAddresses(): readonly InterfaceAddress[] {
   return lastListed
 }
 
+/** The addresses that node:os reports, which covers only interfaces that are up and have a carrier. */
 function addressesOfNode(): InterfaceAddress[] {
   return Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
     entries.flatMap(entry => {

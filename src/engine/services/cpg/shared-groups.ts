@@ -11,7 +11,7 @@ export function leaseGroupOf(service: string): string {
 
 /** The group that a replica of locks joins to show that the other replicas can revoke its leases. */
 export function revocationGroupOf(service: string): string {
-  return `replicas of ${SHARED_GROUP_PREFIX}${service} with revocable leases`
+  return `${ROSTER_GROUP_PREFIX}${service} with revocable leases`
 }
 
 /** The group in which the nodes choose the primary component. */

@@ -161,13 +161,13 @@ export class ThinConnection {
       case 'stateLost':
         options.lost?.(message.message)
         break
-      case 'detached':
+      case 'detached': {
+        const cause = message.reason === undefined ? '' : `: ${message.reason}`
         // Later replies are dropped, so that the interrupted calls fail only once the outage is known.
         this.server.client.close(
-          new ConnectionLostError(
-            `the coordination server (corosync-services) closed the connection${message.reason === undefined ? '' : `: ${message.reason}`}`,
-          ),
+          new ConnectionLostError(`the coordination server (corosync-services) closed the connection${cause}`),
         )
+      }
     }
   }
 
