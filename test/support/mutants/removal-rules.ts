@@ -15,6 +15,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     'even if its ring is changing again': [
       ['an evicted holder waits for its ring', force('evicted-holder-waits-for-no-ring', false)],
     ],
+    'starts no step once': [['only a heartbeat notices a removal', set('removal-ends-grace-at-once', 'undefined')]],
     'if its whole process was frozen': [['only isHeld notices a pause', skip('paused-node-gets-no-grace')]],
   }),
   ...caughtIn('integration/library/coordination/replica/short-removals', {

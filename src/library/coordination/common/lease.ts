@@ -20,6 +20,8 @@ const HEARTBEAT_MS = 1000
 const TICK_MS = 500
 /** A holder that sends heartbeats has at least this much of its lease left after a membership change. */
 export const LEASE_REST_MS = SLACK_MS - HEARTBEAT_MS - TICK_MS
+/** A replica that may have been evicted has this long to read the log. */
+export const CATCH_UP_MS = 250
 /** A healthy node replies to a heartbeat within this many ticks, however long they take. */
 const REPLY_TICKS = 4
 /** The minimum call timeout, used when the lease is shorter. */
@@ -95,6 +97,9 @@ export class LeaseLength {
   }
 }
 
+/** Where a node is that has been in a minority since its replica last read the log. */
+export type Removal = 'in minority' | 'returned'
+
 export interface LeaseHolder {
   /** Resolves when a majority has heard from this node after the call. */
   heartbeat(): Promise<unknown>
@@ -102,6 +107,8 @@ export interface LeaseHolder {
   isNeeded(): boolean
   /** The lease has expired, or has been renewed after that. */
   changed(isValid: boolean): void
+  /** Undefined if the other nodes cannot have evicted this replica, as far as it knows. */
+  removal?(): Removal | undefined
 }
 
 /** A holder's view of its lease. A client with a session has its own implementation. */
@@ -117,6 +124,8 @@ export class Lease {
   #confirmedAt = Number.NEGATIVE_INFINITY
   /** The end of the grace period that extends the lease after the event loop was blocked. */
   #graceUntil = Number.NEGATIVE_INFINITY
+  /** When the holder first found that its lease has run out after a removal. */
+  #doubtedAt: number | undefined
   #unansweredTicks = 0
   #renewing: Promise<void> | undefined
   #timer: Timer | undefined
@@ -147,24 +156,33 @@ export class Lease {
   }
 
   /**
-   * Like `isValid`, but first expires a lease that has run out while the node itself was paused, for long enough to be
-   * excluded. The expiry is final, so that a holder that stops working also releases what it holds.
+   * Like `isValid`, but first expires a lease that has run out while the node itself was removed, or paused for long
+   * enough to be excluded. The expiry is final, so that a holder that stops working also releases what it holds.
    */
   checkValid(): boolean {
     if (this.hasTimeLeft || this.#cluster.nodes.length === 1) return this.isValid
     const now = this.#timers.now()
     const pauseMs = this.#cluster.context.nodePauses?.pauseWithin(now - this.#confirmedAt) ?? 0
-    if (pauseMs > Math.max(this.#length.ms - SLACK_MS, DEFAULT_RING_CHANGE_MS)) {
+    if (pauseMs > Math.max(this.#length.ms - SLACK_MS, DEFAULT_RING_CHANGE_MS) || this.#mayBeEvicted(now)) {
       this.#graceUntil = Number.NEGATIVE_INFINITY
       this.#expireIfDue(now)
     }
     return this.isValid
   }
 
+  /** A refused heartbeat would show the same, but takes several turns of the event loop, each of which may be long. */
+  #mayBeEvicted(now: number): boolean {
+    // rule: removal-ends-grace-at-once
+    const removal = this.#holder.removal?.()
+    this.#doubtedAt = removal && (this.#doubtedAt ?? now)
+    return removal === 'in minority' || now > (this.#doubtedAt ?? now) + CATCH_UP_MS
+  }
+
   /** Records that a majority confirmed the request or heartbeat sent at `sentAt`. */
   confirm(sentAt: number): void {
     this.#confirmedAt = Math.max(this.#confirmedAt, sentAt)
     this.#unansweredTicks = 0
+    if (this.hasTimeLeft) this.#doubtedAt = undefined
     if (this.isValid || !this.hasTimeLeft) return
     this.isValid = true
     this.#holder.changed(true)

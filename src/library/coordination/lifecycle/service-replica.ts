@@ -237,7 +237,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   createLease(holder: LeaseHolder): Lease {
-    return new Lease(this.cluster, holder)
+    return new Lease(this.cluster, { ...holder, removal: () => this.clients.replica?.removal })
   }
 
   get identity(): StateIdentity | undefined {

@@ -87,7 +87,7 @@ export class Evictor implements MachineObserver {
     }
     // Restart the lease wait after being in a minority: a majority elsewhere may have confirmed leases meanwhile.
     if (this.#wasInMinority) this.#restoredAt = this.#driver.timers.now()
-    this.#wasInMinority = !this.#hasMajority
+    this.#wasInMinority = !this.hasMajority
     if (this.#wasInMinority) this.minorityCount++
     if (event.type === 'membership') {
       for (const member of event.left) {
@@ -127,7 +127,7 @@ export class Evictor implements MachineObserver {
     this.#run = 'idle'
   }
 
-  get #hasMajority(): boolean {
+  get hasMajority(): boolean {
     const { voters = [] } = this.#driver.algorithm
     return countVoters(voters, new Set(this.#driver.presence.nodes)) >= majorityOf(voters)
   }
@@ -143,7 +143,7 @@ export class Evictor implements MachineObserver {
     if ((await this.#driver.presence.reachAll()) === undefined) return RETRY_MS
     // In a minority, every other process seems gone, and the command would be committed after the merge.
     // rule: evict-only-from-majority
-    if (!this.#hasMajority) return RETRY_MS
+    if (!this.hasMajority) return RETRY_MS
     const evictOne = async (absence: Absence): Promise<number> => {
       const waitMs = await this.#waitMs(absence, now)
       if (waitMs > 0) return waitMs

@@ -7,11 +7,8 @@ import type { Timer } from '../../core/timers.js'
 import { syncReplica } from '../../replication/commands.js'
 import { countVoters, majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
-import type { LeaseLength } from '../common/lease.js'
+import { CATCH_UP_MS, type LeaseLength, type Removal } from '../common/lease.js'
 import type { Evictor } from './evictor.js'
-
-/** A replica that may have been evicted refuses a heartbeat if it cannot read the log within this time. */
-const CATCH_UP_MS = 250
 
 export class Heartbeats {
   readonly #driver: ReplicaDriver<unknown>
@@ -45,6 +42,11 @@ export class Heartbeats {
   /** Call it when the replica's state changes, so that a later heartbeat need not wait for the log. */
   review(): void {
     if (this.#driver.algorithm.state === 'active' && this.#wasRemoved) this.#sync().catch(() => {})
+  }
+
+  get removal(): Removal | undefined {
+    if (!this.#wasRemoved) return undefined
+    return this.#evictor.hasMajority ? 'returned' : 'in minority'
   }
 
   get #wasRemoved(): boolean {

@@ -24,7 +24,7 @@ import { hasRule, V0_1_LEVEL } from '../../replication/consensus/feature-rules.j
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { LogProgress, ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
-import { LeaseLength } from '../common/lease.js'
+import { LeaseLength, type Removal } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import type { ConnectedMachine } from '../state/connections.js'
 import type { CredentialCopy } from '../state/credential-copy.js'
@@ -280,6 +280,10 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** True if the other replicas may have recovered the locks without this one, which has not caught up yet. */
   get isRevoked(): boolean {
     return this.#revocation?.isRevoked === true
+  }
+
+  get removal(): Removal | undefined {
+    return this.#hasLeases ? this.#heartbeats?.removal : undefined
   }
 
   /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */

@@ -2,8 +2,9 @@
 // after every step.
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
+import { Heartbeats } from '../../../../../src/library/coordination/replica/heartbeats.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture, PLAIN_ENGINE } from '../../../../support/coordination/history/fixture.js'
 
@@ -74,6 +75,51 @@ describe('a waiter that is partitioned with the representative, which lends it t
       }
     })
   }
+})
+
+describe('a holder that blocks its event loop in long steps, with the removal of slow nodes', () => {
+  /** Resolves with `isHeld` before each step. The heartbeats get no turn in which to finish. */
+  async function stepAfter(t: TestContext, fault: (nodes: Nodes) => Promise<void>): Promise<boolean[]> {
+    const nodes = new Nodes(true)
+    const { scheduler, setup } = nodes.stage
+    const seen: boolean[] = []
+    await nodes.play(async () => {
+      const { process } = nodes.host(2).client!
+      const lock = await nodes.on(nodes.host(2), cluster => cluster.lock('a'))
+      await nodes.sleep(1500)
+      scheduler.block(process)
+      await nodes.sleep(2 * setup.leaseMs)
+      await fault(nodes)
+      t.mock.method(Heartbeats.prototype, 'send', () => new Promise(() => {}))
+      t.mock.method(Heartbeats.prototype, 'review', () => {})
+      for (let step = 0; step < 2; step++) {
+        scheduler.unblock(process, true)
+        await nodes.sleep(1)
+        seen.push(scheduler.readIn(process, () => lock.isHeld))
+        scheduler.block(process)
+        await nodes.sleep(3000)
+      }
+    })
+    return seen
+  }
+
+  it('starts no step once it has read that its node is in a minority', async t => {
+    const seen = await stepAfter(t, async nodes => {
+      nodes.partition(1, 2)
+      await nodes.sleep(nodes.stage.setup.leaseMs)
+    })
+    assert.deepEqual(seen, [false, false])
+  })
+
+  it('gets no second step to catch up after its node has returned', async t => {
+    const seen = await stepAfter(t, async nodes => {
+      nodes.partition(2)
+      await nodes.sleep(8000)
+      nodes.stage.deployment.ring.partition([])
+      await nodes.sleep(3000)
+    })
+    assert.equal(seen[1], false)
+  })
 })
 
 for (const [name, removesSlowNodes] of Object.entries({ with: true, without: false })) {
