@@ -151,14 +151,19 @@ for (const [name, removesSlowNodes] of Object.entries({ with: true, without: fal
       }
     })
 
-    it('is notified at once if it was evicted, even if its ring is changing again', () =>
-      play(async (nodes, resume) => {
+    it('is notified at once if it was evicted, even if its ring is changing again', async t => {
+      const fault = async (nodes: Nodes, resume: () => void) => {
         nodes.partition(1, 2)
         await nodes.sleep(3 * nodes.stage.setup.leaseMs)
         nodes.stage.deployment.ring.partition([[1], [2]])
         await nodes.sleep(1000)
         resume()
-      }, true))
+      }
+      await play(fault, true)
+      // A client of a coordination server learns of the removal only from its heartbeat.
+      t.mock.getter(Heartbeats.prototype, 'removal', () => undefined)
+      await play(fault, true)
+    })
 
     it('is notified at once if its whole process was frozen, and has lost the lock meanwhile', () =>
       play(async (nodes, resume) => {

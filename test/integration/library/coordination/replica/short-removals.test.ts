@@ -6,6 +6,7 @@ import { amfServiceOf } from '../../../../../src/library/availability/agent/mana
 import { needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager } from '../../../../../src/library/availability/manager/manager.js'
 import { loadedReplicas } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
+import { Heartbeats } from '../../../../../src/library/coordination/replica/heartbeats.js'
 import { QuorumDecisions } from '../../../../../src/library/coordination/replica/quorum-decisions.js'
 import type { ClusterHandle } from '../../../../../src/library/core/handle.js'
 import { holdServicesOnVoter } from '../../../../../src/library/operations/services.js'
@@ -171,13 +172,19 @@ describe('a slow node that is removed from the ring', () => {
     })
   })
 
-  it('loses its lock at once if its lease has expired during a pause', () => {
-    const fixture = new Removals('locks')
-    return fixture.play(async () => {
-      const { lock } = await fixture.lock(fixture.hosts[0])
-      await Promise.all([fixture.remove(2 * LEASE_MS + 50), fixture.block(fixture.hosts[0], 2 * LEASE_MS)])
-      assert.ok(lock.signal.aborted)
-    })
+  it('loses its lock at once if its lease has expired during a pause', async t => {
+    const play = () => {
+      const fixture = new Removals('locks')
+      return fixture.play(async () => {
+        const { lock } = await fixture.lock(fixture.hosts[0])
+        await Promise.all([fixture.remove(2 * LEASE_MS + 50), fixture.block(fixture.hosts[0], 2 * LEASE_MS)])
+        assert.ok(lock.signal.aborted)
+      })
+    }
+    await play()
+    // A client of a coordination server learns of the removal only from its heartbeat.
+    t.mock.getter(Heartbeats.prototype, 'removal', () => undefined)
+    await play()
   })
 
   it('does not renew an expired lease before it has caught up', () => {
