@@ -18,6 +18,12 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     'starts no step once': [['only a heartbeat notices a removal', set('removal-ends-grace-at-once', 'undefined')]],
     'if its whole process was frozen': [['only isHeld notices a pause', skip('paused-node-gets-no-grace')]],
   }),
+  ...caughtIn('unit/engine/totem/membership/outsiders', {
+    'doubles while': [['delayed joins split two rings for ever', force('repeated-refusal-doubles-pause', false)]],
+    'leaves a node alone': [
+      ['lone nodes refuse each other in every round', set('lone-node-ignores-last-refusals', '[]')],
+    ],
+  }),
   ...caughtIn('integration/library/coordination/replica/short-removals', {
     'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],

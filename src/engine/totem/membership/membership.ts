@@ -829,7 +829,14 @@ export class Membership {
 
     this.#ordering.install()
     const cDaemons = this.#connectivity.cDaemonsHeard().filter(processor => !this.#announcedLeave.has(processor))
-    this.#outsiders.ringInstalled(this.#members, this.#sets.grounds, cDaemons, timers.now, timers.roundMs)
+    this.#outsiders.ringInstalled(
+      this.#members,
+      this.#sets.grounds,
+      cDaemons,
+      timers.now,
+      timers.roundMs,
+      timers.parameters.joinMs,
+    )
     if (this.#outsiders.someAbsent) timers.startCall([...this.#outsiders.awaited()].length > 0)
     this.majority.noteSize(this.#sets.proc.size)
     this.readmission.ringInstalled(this.#failures(left))

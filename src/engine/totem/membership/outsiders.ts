@@ -12,19 +12,24 @@ import { RetryPauses } from './retry-pauses.js'
  * for this many join intervals. The outsider corrects its list with its next join, so a few are enough.
  */
 const IGNORED_JOINS = 4
+/** The limit of that pause, which doubles while refusals come right after its end: their delay is longer then. */
+const IGNORED_JOINS_MAX = 32
+
+interface RefusalPause {
+  readonly ms: number
+  readonly until: number
+}
 
 export class Outsiders {
   readonly #self: Processor
   readonly #absent = new Absent()
   readonly #pauses = new RetryPauses()
   /**
-   * The time until which each processor's refusals are ignored. Two merging rings can both act on a stale join from the
+   * For how long each processor's refusals are ignored. Two merging rings can both act on a stale join from the
    * other. Each then forms a new ring immediately, which makes the next joins stale too. Ignoring refusals briefly
    * breaks the loop.
    */
-  readonly #refusalIgnoredUntil = new Map<Processor, number>()
-  /** The processors whose refusals were accepted since the last installation, with the length of the pause in ms. */
-  readonly #believed = new Map<Processor, number>()
+  readonly #refusalPauses = new Map<Processor, RefusalPause>()
   /**
    * True once a token has arrived since the installation, which shows that all members have installed the ring. Until
    * then, outsiders are ignored, and they will retry. A member that has not installed the ring still has its old failed
@@ -46,20 +51,23 @@ export class Outsiders {
     cDaemons: readonly Processor[],
     now: number,
     roundMs: number,
+    joinMs: number,
   ): void {
     const leftOut = cDaemons.filter(processor => grounds.has(processor))
     this.#pauses.ringInstalled(members.length, leftOut, now, roundMs)
     this.#installedByAll = false
     this.#absent.formed(this.#absent.withYields(grounds, members), now, roundMs)
-    for (const [processor, until] of this.#refusalIgnoredUntil) {
-      if (until <= now) this.#refusalIgnoredUntil.delete(processor)
+    for (const [processor, { ms, until }] of this.#refusalPauses) {
+      if (until + ms <= now) this.#refusalPauses.delete(processor)
     }
-    // A node forms its own ring at once, while the outsider's last joins are in flight. If the round has outlasted the
-    // pause, that starts again.
-    for (const [processor, pauseMs] of members.length === 1 ? this.#believed : []) {
-      if (!this.#refusalIgnoredUntil.has(processor)) this.#refusalIgnoredUntil.set(processor, now + pauseMs)
+    // A node forms its own ring at once, while the last joins of the others are in flight. Their rounds may have timed
+    // out together with its own, and those joins then list it as failed.
+    const ms = IGNORED_JOINS * joinMs
+    // rule: lone-node-ignores-last-refusals
+    const failed = members.length === 1 ? grounds.keys() : []
+    for (const processor of failed) {
+      if (!this.ignoresRefusalOf(processor, now)) this.#refusalPauses.set(processor, { ms, until: now + ms })
     }
-    this.#believed.clear()
   }
 
   /** Called when a token of the installed ring arrives. */
@@ -107,12 +115,15 @@ export class Outsiders {
   }
 
   ignoresRefusalOf(processor: Processor, now: number): boolean {
-    return now < (this.#refusalIgnoredUntil.get(processor) ?? Number.NEGATIVE_INFINITY)
+    return now < (this.#refusalPauses.get(processor)?.until ?? Number.NEGATIVE_INFINITY)
   }
 
   /** Records that a processor's refusal was accepted, so that further ones are ignored for a while. */
   refusalBelieved(processor: Processor, now: number, joinMs: number): void {
-    this.#refusalIgnoredUntil.set(processor, now + IGNORED_JOINS * joinMs)
-    this.#believed.set(processor, IGNORED_JOINS * joinMs)
+    const last = this.#refusalPauses.get(processor)
+    // rule: repeated-refusal-doubles-pause
+    const isRepeated = last !== undefined && now >= last.until && now < last.until + last.ms
+    const ms = isRepeated ? Math.min(2 * last!.ms, IGNORED_JOINS_MAX * joinMs) : IGNORED_JOINS * joinMs
+    this.#refusalPauses.set(processor, { ms, until: now + ms })
   }
 }

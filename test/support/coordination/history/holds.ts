@@ -127,7 +127,11 @@ export class Holds {
     if (client.mayHaveLost(askedAt, setup)) return 'partition'
     // A new ring may lose its first tokens, and sends each again after about a quarter of the token timeout.
     const replyMs = SLACK_MS + (setup.engine?.loss ? setup.tokenMs / 2 : 0)
-    return client.unreachable.last >= now - replyMs && this.#mayHaveExpired(client, now) ? 'lease' : undefined
+    // Beside a transfer on slow links, a renewal takes longer than a holder that has just resumed may have left.
+    const isSlow = setup.engine?.largeState !== undefined && client.blocked.last >= now - RENEWAL_MS
+    return (isSlow || client.unreachable.last >= now - replyMs) && this.#mayHaveExpired(client, now)
+      ? 'lease'
+      : undefined
   }
 
   /** The client could not renew its lease for most of its length before that time. */
