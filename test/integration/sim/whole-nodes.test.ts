@@ -1,4 +1,5 @@
-// The campaign of whole nodes replays a seed exactly, and its nodes survive slow links. `npm run campaign nodes` runs many seeds, and so does CI.
+// The campaign of whole nodes replays a seed exactly, and its nodes survive slow links. `npm run campaign nodes` runs
+// many seeds, and so does CI.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

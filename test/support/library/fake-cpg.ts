@@ -42,6 +42,8 @@ function compare(a: MemberRecord, b: MemberRecord): number {
 }
 
 export class FakeConnection implements CpgConnection {
+  /** Like a C daemon, it has none, unless a test sets this and calls `sendsAnswered` itself. */
+  hasSafeSend = false
   readonly node: FakeNode
   readonly listener: CpgListener
   state: 'unjoined' | 'joining' | 'joined' | 'leaving' | 'closed' = 'unjoined'
@@ -93,9 +95,8 @@ export class FakeConnection implements CpgConnection {
     return CsError.OK
   }
 
-  /** Like a C daemon, it has no safe send. */
   mcast(buf: Uint8Array, off: number, len: number, isAnswered = false): CsErrorCode {
-    if (isAnswered) return CsError.NOT_SUPPORTED
+    if (isAnswered && !this.hasSafeSend) return CsError.NOT_SUPPORTED
     if (this.state !== 'joining' && this.state !== 'joined') return CsError.NOT_EXIST
     if (!this.node.accepts()) return CsError.TRY_AGAIN
     const data = buf.slice(off, off + len)

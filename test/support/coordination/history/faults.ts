@@ -214,8 +214,8 @@ export class Faults {
   }
 
   /**
-   * Partitions a minority of neighbours in the ring, among which the token still moves. It starts at the host, or at the
-   * representative, where the token of an idle ring rests.
+   * Partitions a minority of neighbours in the ring, among which the token still moves. It starts at the host, or at
+   * the representative, where the token of an idle ring rests.
    */
   #cutRing(host: Host): Promise<void> {
     const { prng, deployment, setup } = this.#stage

@@ -312,6 +312,7 @@ describe('sending to a CPG group with the option "safe"', () => {
     const { cpg, nodes } = clusters(1)
     const [{ cluster, node, listener }] = nodes as [FakeCluster]
     const group = await settled(cpg, cluster.cpg.join('g'))
+    node.connections[0]!.hasSafeSend = true
     const answer = async (messages: number, ...unknown: number[]) => {
       node.connections[0]!.listener.sendsAnswered!(messages, unknown)
       await quiesce(cpg)

@@ -163,14 +163,15 @@ describe('EVS (extended virtual synchrony) groups', () => {
   it('confirm a safe message when every node has received it', async () => {
     const { a, cpg, run } = await programs()
     await run(a.evs.join(['g']))
+    const connection = cpg.nodes.get(1)!.connections.find(({ group }) => group === 'corosync-ts evs')!
+    connection.hasSafeSend = true
     let isSafe = false
     const sending = a.evs.multicast('x', { guarantee: 'safe' }).then(() => {
       isSafe = true
     })
     await quiesce(cpg)
     assert.ok(!isSafe)
-    const { connections } = cpg.nodes.get(1)!
-    connections.find(({ group }) => group === 'corosync-ts evs')!.listener.sendsAnswered!(1, [])
+    connection.listener.sendsAnswered!(1, [])
     await run(sending)
   })
 
