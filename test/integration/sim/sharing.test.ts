@@ -11,7 +11,7 @@ import { SharingHistory } from '../../support/coordination/sharing-history.js'
 
 const CAMPAIGN = fileURLToPath(new URL('../../support/coordination/sharing-campaign.js', import.meta.url))
 /** These seeds include the rare events, such as a resumed watch. */
-const [FIRST_SEED, HISTORIES] = [13, 18]
+const [FIRST_SEED, HISTORIES] = [166, 18]
 /** Each of these must occur, or its checks have not run. */
 const EVENTS = [
   ...['blocks', 'freezes', 'overflows', 'partitions', 'kills', 'clean stops', 'stops of all nodes', 'clock steps'],

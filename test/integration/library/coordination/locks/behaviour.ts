@@ -97,6 +97,8 @@ export function lockBehaviour(stores: StoreCluster): void {
     await held.release()
     await (await back).release()
     assert.deepEqual(await c.locks(), [])
+    // A coordination server reports the leader once its next heartbeat has renewed its lease.
+    await stores.cluster.advance(500)
     assert.deepEqual(
       (await stores.drain(leaders)).map(({ leader }) => leader?.nodeId),
       [3, undefined, 3],
