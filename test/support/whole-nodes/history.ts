@@ -2,6 +2,7 @@
 // Each seed draws its own settings and a few kinds of faults (swarm testing), within the conditions of the guarantees
 // in docs/choosing.md. In: a seed. Out: counts. Throws an AssertionError when a guarantee is broken.
 
+import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/history/setup.js'
 import type { Tell } from '../coordination/history/stage.js'
@@ -129,7 +130,7 @@ function drawEngine(prng: Prng, nodes: number, services: Setup['services'], hasS
   const bytes = Math.round((prng.pick(TRANSFERS_MS) * SLOW_BYTES_PER_MS) / (nodes - 1))
   return {
     usesFastPath,
-    heldLevel: prng.chance(0.2) ? lowestLevel + prng.int(7 - lowestLevel) : undefined,
+    heldLevel: prng.chance(0.2) ? lowestLevel + prng.int(FEATURE_LEVEL - lowestLevel) : undefined,
     triggers: prng.shuffled(PROTOCOL_EVENTS.filter(occurs)).slice(0, prng.pick([1, 2, PROTOCOL_EVENTS.length])),
     // Histories of locks alone are the cheapest.
     faultsMax: `${services}` === 'locks' ? 24 : 8,

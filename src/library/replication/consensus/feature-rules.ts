@@ -9,10 +9,11 @@ export const V0_1_LEVEL = 4
 export const V0_2_LEVEL = 5
 export const V0_3_LEVEL = 6
 const V0_4_LEVEL = 7
+const V0_5_LEVEL = 8
 /** The highest level that this release supports. */
-export const FEATURE_LEVEL = V0_4_LEVEL
+export const FEATURE_LEVEL = V0_5_LEVEL
 /** The levels of all numbered releases, newest first. */
-export const RELEASE_LEVELS: readonly number[] = [V0_4_LEVEL, V0_3_LEVEL, V0_2_LEVEL, V0_1_LEVEL]
+export const RELEASE_LEVELS: readonly number[] = [V0_5_LEVEL, V0_4_LEVEL, V0_3_LEVEL, V0_2_LEVEL, V0_1_LEVEL]
 
 export const RULE_LEVELS = {
   // Replication

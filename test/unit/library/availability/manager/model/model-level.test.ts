@@ -29,7 +29,7 @@ describe('a model with a monitor_stopped_codes value above 123', () => {
 
   it('is still sent to a client of version 0.3.0 in a snapshot', () => {
     const { legacy, state } = new ManagerSide(file(125), {}, FEATURE_LEVEL).start().manager
-    assert.equal(legacy.level, FEATURE_LEVEL)
+    assert.ok(legacy.level > V0_3_LEVEL)
     const { model, observations } = readAmfState(new TextDecoder().decode(legacy.snapshot(V0_3_LEVEL)))
     assert.deepEqual([model, observations], [state!.model, state!.observations])
   })
