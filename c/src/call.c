@@ -23,6 +23,7 @@
 
 /* Counts the starts and ends of the calls that may invalidate what the library knows about an event. */
 static atomic_uint releases;
+static atomic_uint last_id;
 
 static void append(struct call *call, struct buffer *buffer, const void *bytes, uint64_t size, size_t limit)
 {
@@ -89,10 +90,13 @@ unsigned release_count(void)
 	return releases;
 }
 
+unsigned call_count(void)
+{
+	return last_id;
+}
+
 void call_begin(struct call *call, const char *name)
 {
-	static atomic_uint last_id;
-
 	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id, .is_watched = may_time_out(name) };
 	call->is_checkpoint_change = is_checkpoint_change(name);
 	call->is_release = is_release(name);

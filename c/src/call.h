@@ -50,6 +50,8 @@ bool call_run(struct call *call);
 void call_post(struct call *call, const struct call *cause);
 /* Replaces call_run if the result is known to be OK. Waits only until the request, or post, is in the socket. */
 void call_send(struct call *call);
+/* Changes at the start of each call. */
+unsigned call_count(void);
 /* Changes at the start and the end of each call with is_release. */
 unsigned release_count(void);
 /* False if release_count has changed since the start of this call. */

@@ -1,50 +1,8 @@
 /* The checkpoint service: callbacks, and the functions with buffers. */
 #include <stdlib.h>
 
+#include "ckpt-iteration.h"
 #include "ckpt.h"
-
-/* A section id that an iteration has returned. It is valid until one of its three handles is closed. */
-struct kept_id {
-	SaCkptHandleT session;
-	SaCkptCheckpointHandleT checkpoint;
-	SaCkptSectionIterationHandleT iteration;
-	struct kept_id *next;
-	SaUint8T bytes[];
-};
-
-static struct kept_id *kept_ids;
-
-static void keep_id(struct call *call, const struct value *id, SaCkptSectionIdT *sectionId)
-{
-	struct kept_id *kept = malloc(sizeof(*kept) + size_of(id) + 1);
-
-	if (!allocated(call, kept))
-		return;
-	kept->session = integer_of(call_result(call, "ckptHandle"));
-	kept->checkpoint = integer_of(call_result(call, "checkpointHandle"));
-	kept->iteration = call->handle;
-	*sectionId = (SaCkptSectionIdT){ copy_padded(id, kept->bytes, size_of(id) + 1), kept->bytes };
-	lock_state();
-	kept->next = kept_ids;
-	kept_ids = kept;
-	unlock_state();
-}
-
-static void free_ids(uint64_t handle)
-{
-	lock_state();
-	for (struct kept_id **link = &kept_ids; *link != NULL;) {
-		struct kept_id *kept = *link;
-
-		if (handle == kept->session || handle == kept->checkpoint || handle == kept->iteration) {
-			*link = kept->next;
-			free(kept);
-		} else {
-			link = &kept->next;
-		}
-	}
-	unlock_state();
-}
 
 static SaAisErrorT close_handle(const char *name, const char *key, uint64_t handle)
 {
@@ -53,7 +11,7 @@ static SaAisErrorT close_handle(const char *name, const char *key, uint64_t hand
 	call_begin(&call, name);
 	put_handle(&call, key, handle);
 	if (call_run(&call))
-		free_ids(handle);
+		end_iterations(handle);
 	return call_end(&call);
 }
 
@@ -65,23 +23,6 @@ SaAisErrorT saCkptCheckpointClose(SaCkptCheckpointHandleT checkpointHandle)
 SaAisErrorT saCkptSectionIterationFinalize(SaCkptSectionIterationHandleT sectionIterationHandle)
 {
 	return close_handle(__func__, "sectionIterationHandle", sectionIterationHandle);
-}
-
-SaAisErrorT saCkptSectionIterationNext(SaCkptSectionIterationHandleT sectionIterationHandle,
-				       SaCkptSectionDescriptorT *sectionDescriptor)
-{
-	struct call call;
-
-	call_begin(&call, __func__);
-	put_handle(&call, "sectionIterationHandle", sectionIterationHandle);
-	require(&call, sectionDescriptor);
-	if (call_run(&call)) {
-		const struct value *descriptor = call_result(&call, "sectionDescriptor");
-
-		get_SaCkptSectionDescriptorT(descriptor, sectionDescriptor);
-		keep_id(&call, field(descriptor, "sectionId"), &sectionDescriptor->sectionId);
-	}
-	return call_end(&call);
 }
 
 void put_SaCkptSectionIdT(struct call *call, const char *key, const SaCkptSectionIdT *sectionId)
@@ -219,5 +160,5 @@ const struct service ckpt_service = {
 	CKPT_NAMES,
 	.callbacks = { { "saCkptCheckpointOpenCallback", on_opened },
 		       { "saCkptCheckpointSynchronizeCallback", on_completed } },
-	.finalized = free_ids,
+	.finalized = end_iterations,
 };

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -81,6 +82,17 @@ int64_t thread_id(void)
 		id = ++last;
 	return id;
 #endif
+}
+
+int64_t context_switches(void)
+{
+#ifdef USE_LINUX_CALLS
+	struct rusage usage;
+
+	if (getrusage(RUSAGE_THREAD, &usage) == 0)
+		return usage.ru_nvcsw + usage.ru_nivcsw;
+#endif
+	return 0;
 }
 
 void block_signals(sigset_t *before)

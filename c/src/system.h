@@ -31,6 +31,8 @@ int64_t monotonic_ms(void);
 struct timespec to_timespec(int64_t ms);
 
 int64_t thread_id(void);
+/* How often this thread has waited or been preempted. Always 0 where the system does not say. */
+int64_t context_switches(void);
 void block_signals(sigset_t *before);
 /* The thread blocks all signals, so that the program's handlers run in the program's threads. */
 bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument);

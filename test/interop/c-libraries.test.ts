@@ -245,6 +245,7 @@ describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency:
         libraries.compile(`${SOURCES}/bursts.c`, '-levs'),
         libraries.compile(`${SOURCES}/pipelining.c`, '-lSaEvt'),
         libraries.compile(`${SOURCES}/pipelined-writes.c`, '-lSaCkpt', '-lSaLck'),
+        libraries.compile(`${SOURCES}/iterations.c`, ...libraries.internals),
         libraries.compile(`${SOURCES}/versions.c`, '-lSaCkpt', '-lSaEvt'),
         libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt', '-lSaMsg'),
       ])
@@ -282,6 +283,14 @@ describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency:
       receipts: 'do not redeliver a received queue message after the handle is finalized',
     })) {
       it(behaviour, () => passes('processes', name))
+    }
+    for (const [name, behaviour] of Object.entries({
+      batches: 'with few calls of the server',
+      deletions: 'without those that this process or another has just deleted',
+      threads: 'once each, even if several threads share the iteration',
+      closing: 'with ids that last until the checkpoint is closed',
+    })) {
+      it(`list sections ${behaviour}`, () => passes('iterations', name))
     }
     for (const name of ['backlogs', 'exits']) {
       it(`deliver bursts of EVS messages in order, even if ${name === 'exits' ? 'senders are killed' : 'a reader falls behind'}`, () =>
