@@ -46,10 +46,19 @@ export const DEFAULT_MONITOR: PeriodicMonitor = {
   intervalMs: MONITOR_INTERVAL_MS,
 }
 
-type Timeouts = Readonly<Record<'start' | 'stop' | 'monitor' | 'interval', number>>
+export type Timeouts = Readonly<Record<'start' | 'stop' | 'monitor' | 'interval', number>>
+
+export function readTimeouts(reader: ObjectReader): Timeouts {
+  return {
+    start: reader.whole('start_timeout', COMMAND_MS, 1),
+    stop: reader.whole('stop_timeout', COMMAND_MS, 1),
+    monitor: reader.whole('monitor_timeout', COMMAND_MS, 1),
+    interval: reader.whole('monitor_interval', MONITOR_INTERVAL_MS, 1),
+  }
+}
 
 /** Reads a component's commands. `commands` is empty if it has none of `run`, `start`, `ocf` and `systemd`. */
-export function readComponentSetup(reader: ObjectReader): ComponentSetup {
+export function readComponentSetup(reader: ObjectReader, timeouts: Timeouts): ComponentSetup {
   const [type, another] = COMPONENT_TYPES.filter(key => reader.has(key))
   if (another !== undefined) {
     reader.report(
@@ -57,12 +66,6 @@ export function readComponentSetup(reader: ObjectReader): ComponentSetup {
       'keep one',
       reader.lineOf(another),
     )
-  }
-  const timeouts = {
-    start: reader.whole('start_timeout', COMMAND_MS, 1),
-    stop: reader.whole('stop_timeout', COMMAND_MS, 1),
-    monitor: reader.whole('monitor_timeout', COMMAND_MS, 1),
-    interval: reader.whole('monitor_interval', MONITOR_INTERVAL_MS, 1),
   }
   const setup = { ...readPrograms(reader, timeouts), ...readOcf(reader, timeouts), ...readUnit(reader, timeouts) }
   const address = readAddress(reader)

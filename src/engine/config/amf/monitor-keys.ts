@@ -20,7 +20,6 @@ const WRAPPER_CODES = [124, 126, 127]
 /** A shell reports a signal as 128 plus its number. */
 const SIGNAL_CODES = { min: 129, max: 192 }
 export const STOPPED_CODES_HELP = `list exit codes from 1 to ${STOPPED_CODE_MAX}; 0 means running, and ${WRAPPER_CODES.join(', ')} and ${SIGNAL_CODES.min} to ${SIGNAL_CODES.max} mean a timeout, a missing command or a signal`
-const PROBE_VALUES = new Map(Object.entries({ yes: true, no: false, true: true, false: false, 1: true, 0: false }))
 
 /** True if the code means neither success nor a failure of the monitor itself. Only these can be stopped codes. */
 export function isOrdinaryExitCode(code: number): boolean {
@@ -32,7 +31,7 @@ export function isOrdinaryExitCode(code: number): boolean {
 export function readMonitorSettings(reader: ObjectReader): MonitorSettings {
   const monitorStoppedCodes = readStoppedCodes(reader)
   const monitorFailures = reader.whole(MONITOR_KEYS.monitorFailures, 0, 1)
-  const probe = readProbe(reader)
+  const probe = reader.yesOrNo(MONITOR_KEYS.probe)
   return {
     ...(monitorStoppedCodes && { monitorStoppedCodes }),
     ...(monitorFailures > 0 && { monitorFailures }),
@@ -51,14 +50,4 @@ function readStoppedCodes(reader: ObjectReader): readonly number[] | undefined {
   if (wrong !== undefined)
     reader.report(`${key} has an invalid code: '${wrong}'`, STOPPED_CODES_HELP, reader.lineOf(key))
   return [...new Set(words.map(Number))].sort((a, b) => a - b)
-}
-
-function readProbe(reader: ObjectReader): boolean | undefined {
-  const key = MONITOR_KEYS.probe
-  const word = reader.words(key)?.join(' ')
-  if (word === undefined) return undefined
-  const probe = PROBE_VALUES.get(word.toLowerCase())
-  if (probe === undefined)
-    reader.report(`${key} is neither yes nor no: '${word}'`, 'write yes or no', reader.lineOf(key))
-  return probe
 }

@@ -13,6 +13,7 @@ export interface AmfProblem {
 }
 
 const FLAGS: Readonly<Record<string, boolean>> = { true: true, false: false, 1: true, 0: false }
+const YES_OR_NO = new Map(Object.entries({ yes: true, no: false, true: true, false: false, 1: true, 0: false }))
 const SHORT_MS = 100
 const NO_LINES: AmfObject['blocks'][number]['lines'] = []
 
@@ -118,6 +119,15 @@ export class ObjectReader {
     if (value === undefined)
       this.report(`${key} is neither true nor false: '${found.value}'`, 'write true or false', found.line)
     return value ?? otherwise
+  }
+
+  /** Returns undefined if the attribute is missing or invalid. */
+  yesOrNo(key: string): boolean | undefined {
+    const word = this.words(key)?.join(' ')
+    if (word === undefined) return undefined
+    const value = YES_OR_NO.get(word.toLowerCase())
+    if (value === undefined) this.report(`${key} is neither yes nor no: '${word}'`, 'write yes or no', this.lineOf(key))
+    return value
   }
 
   word<Word extends string>(key: string, words: readonly Word[], otherwise: Word | undefined): Word {

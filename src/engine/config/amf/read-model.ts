@@ -2,7 +2,7 @@
 // that span several objects are in check-model.ts.
 
 import { checkAmfModel } from './check-model.js'
-import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck } from './component-types.js'
+import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck, readTimeouts } from './component-types.js'
 import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
 import { type AmfObject, AmfSyntaxError, parseAmf } from './grammar.js'
 import {
@@ -257,7 +257,7 @@ function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
 
 /** Merges the short-form keys, such as `run` and `ocf`, into a long-form component. */
 function withSetup(reader: ObjectReader, component: Component): Component {
-  const setup = readComponentSetup(reader)
+  const setup = readComponentSetup(reader, readTimeouts(reader))
   const type = COMPONENT_TYPES.find(key => reader.has(key))
   const own =
     type === undefined ? Object.keys(setup.commands) : ['instantiate', 'terminate', ...Object.keys(setup.commands)]

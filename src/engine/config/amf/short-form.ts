@@ -1,14 +1,18 @@
 // The short form of amf.conf: each service lists its nodes, and its components in start order. In: the file, and a
 // model with the defaults of the long form. Out: a model with one application, 2n group and instance for each service.
 
-import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck } from './component-types.js'
+import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck, readTimeouts } from './component-types.js'
 import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
+import { readHotStandby, refuseHotStandbyOfService } from './hot-standby.js'
 import type { AmfApplication, AmfModel, AmfNode, Component } from './model.js'
 import { readNotify } from './notify-keys.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 import { warnOfUnusedKeys } from './unused-keys.js'
 
 const RETRY_AFTER_MS = 30_000
+/** A hot standby takes over sooner than a restart. Every failure then disables a node, so that pause is short. */
+const HOT_RESTARTS = 0
+const HOT_RETRY_AFTER_MS = 5000
 /** Valid names exclude commas and spaces, which are separators in distinguished names. */
 const NAME = /^[\w.@:+-]+$/
 
@@ -58,8 +62,11 @@ function readService(reader: ObjectReader, defaults: AmfApplication): AmfApplica
   const nodes = readNodes(reader)
   const components = reader.objects('component', component => readComponent(component, name, unit.components[0]!))
   if (components.length === 0) reader.report(`service = ${name} has no component`, 'write component = NAME {')
+  refuseHotStandbyOfService(reader)
   const check = readStandbyCheck(reader)
   warnOfUnusedKeys(reader, 'group', { ...group, ...check })
+  const isHot = components.some(({ category }) => category === 'sa_aware')
+  const restarts = reader.whole('restarts', isHot ? HOT_RESTARTS : group.componentRestarts.max)
   const parts = components.map((component, i) => ({
     name: component.name,
     type: component.name,
@@ -73,10 +80,10 @@ function readService(reader: ObjectReader, defaults: AmfApplication): AmfApplica
         ...group,
         name,
         redundancy: '2n',
-        componentRestarts: { ...group.componentRestarts, max: reader.whole('restarts', group.componentRestarts.max) },
+        componentRestarts: { ...group.componentRestarts, max: restarts },
         unitRestarts: { ...group.unitRestarts, max: 0 },
         isRepaired: false,
-        retryAfterMs: reader.whole('retry_after', RETRY_AFTER_MS, 1),
+        retryAfterMs: reader.whole('retry_after', isHot ? HOT_RETRY_AFTER_MS : RETRY_AFTER_MS, 1),
         ...check,
         units: nodes.map((node, i) => ({ ...unit, name: `${name}-${node}`, node, rank: i + 1, components })),
       },
@@ -101,7 +108,8 @@ function readNodes(reader: ObjectReader): readonly string[] {
 function readComponent(reader: ObjectReader, service: string, defaults: Component): Component {
   const { name } = reader
   checkName(reader, name)
-  const setup = readComponentSetup(reader)
+  const timeouts = readTimeouts(reader)
+  const setup = readComponentSetup(reader, timeouts)
   if (!COMPONENT_TYPES.some(key => reader.has(key))) {
     const help = 'write run, ocf, systemd, address, or start and stop'
     reader.report(`${describeObject(reader.object)} does not specify what to start`, help)
@@ -109,7 +117,8 @@ function readComponent(reader: ObjectReader, service: string, defaults: Componen
   // OCF resource agents name their state files after OCF_RESOURCE_INSTANCE, so each component needs its own value.
   const instance = reader.has('ocf') && { OCF_RESOURCE_INSTANCE: `${service}-${name}` }
   const environment = { ...instance, ...setup.environment }
-  const component: Component = { ...defaults, ...setup, name, category: 'local', types: [name], environment }
+  const plain: Component = { ...defaults, ...setup, name, category: 'local', types: [name], environment }
+  const component = { ...plain, ...readHotStandby(reader, timeouts) }
   warnOfUnusedKeys(reader, 'component', component)
   return component
 }

@@ -57,7 +57,12 @@ const RULES: { readonly [Kind in keyof Things]: readonly Rule<Things[Kind]>[] } 
       ({ attempts }) => attempts.delayed === 0 && attempts.delayMs > 0,
       'without saAmfCompNumMaxInstantiateWithDelay',
     ],
-    [/^monitor_(interval|timeout)$/, ({ monitor }) => monitor === undefined, 'without monitor'],
+    [
+      /^monitor_(interval|timeout)$/,
+      ({ monitor, category }, reader) =>
+        monitor === undefined && !(category === 'sa_aware' && reader.has('hot_standby')),
+      'without monitor',
+    ],
     [
       /^(start|stop)_timeout$/,
       (_, reader) => ![...COMPONENT_TYPES, 'cleanup'].some(key => reader.has(key)),

@@ -44,6 +44,8 @@ export interface ServiceComponentDescription {
   readonly address?: string
   readonly interface?: string
   readonly run?: readonly string[]
+  /** With `run`: the program runs on all nodes of the service, and gets its role through `managedComponent()`. */
+  readonly hotStandby?: boolean
   readonly start?: readonly string[]
   readonly stop?: readonly string[]
   /** The OCF resource agent, such as `heartbeat:IPaddr2`. */
@@ -101,7 +103,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
                retryAfterMs: 'number', standbyCheck: COMMAND, standbyCheckIntervalMs: 'number',
                standbyCheckTimeoutMs: 'number' },
   component: { name: 'string', run: COMMAND, start: COMMAND, stop: COMMAND, ocf: 'string', parameters: PAIRS,
-               address: 'string', interface: 'string',
+               address: 'string', interface: 'string', hotStandby: 'boolean',
                systemd: 'string', monitor: COMMAND, cleanup: COMMAND, env: PAIRS, startTimeoutMs: 'number',
                stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number', user: 'string',
                monitorStoppedCodes: 'list of numbers', monitorFailures: 'number', probe: 'boolean' },

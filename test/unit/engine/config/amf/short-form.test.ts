@@ -6,6 +6,8 @@ import { agentRunner } from '../../../../../src/cli/run-agent.js'
 import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { joinWords, splitWords } from '../../../../../src/engine/config/amf/words.js'
+import { describeServices } from '../../../../../src/library/availability/manager/model/describe-services.js'
+import { newerKeysOf } from '../../../../../src/library/availability/manager/model/model-level.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
 
 const file = (lines: string, more = '') => `service = s {\nnodes = n1 n2\ncomponent = c {\n${lines}\n}\n}\n${more}`
@@ -22,6 +24,54 @@ describe('command arguments in amf.conf', () => {
     const words = ['a b', '', "it's", '"$x"', '\\', '#', '|', 'k=v w', 'a\\nb']
     assert.deepEqual(splitWords(String.raw`a\ b "" "it's" '"$x"' "\\" '#' \| k="v w" "a\nb" # comment`), words)
     assert.deepEqual(splitWords(joinWords(words)), words)
+  })
+})
+
+describe('a hot standby in the short syntax', () => {
+  const HOT = 'run = /a\nhot_standby = yes'
+  const groupOf = (text: string) => readModel(text).applications[0]!.groups[0]!
+
+  it('is an sa_aware component, whose callbacks and health check have the timeouts of the file', () => {
+    const lines = `${HOT}\nstart_timeout = 700\nstop_timeout = 800\nmonitor_interval = 300\nmonitor_timeout = 400`
+    const { category, callbacks, healthchecks, monitor } = componentOf(lines)
+    assert.deepEqual([category, monitor, remarks(file(lines))], ['sa_aware', undefined, ''])
+    assert.deepEqual(callbacks, { set: 700, quiesce: 800, remove: 800, terminate: 800 })
+    assert.deepEqual(healthchecks, [{ key: 'default', periodMs: 300, maxDurationMs: 400 }])
+  })
+
+  it('moves at its first failure, unless the service has restarts', () => {
+    const { componentRestarts, retryAfterMs } = groupOf(file(HOT))
+    assert.deepEqual([componentRestarts.max, retryAfterMs], [0, 5000])
+    assert.equal(groupOf(file(HOT).replace('nodes', 'restarts = 2\nnodes')).componentRestarts.max, 2)
+  })
+
+  it('changes nothing if it is turned off', () => {
+    assert.deepEqual(readModel(file('run = /a\nhot_standby = No')), readModel(file('run = /a')))
+  })
+
+  it('is the same in a file and in an object, and needs no feature level of its own', () => {
+    const components = [{ name: 'c', run: ['/a'], hotStandby: true }]
+    const reading = describeServices({ services: [{ name: 's', nodes: ['n1', 'n2'], components }] })
+    assert.deepEqual(reading, { model: readModel(file(HOT)), warnings: [] })
+    assert.deepEqual(newerKeysOf(readModel(file(HOT))), [])
+  })
+
+  it('is rejected with the line and the cause of each error', () => {
+    for (const [lines, expected] of [
+      ['run = /a\nhot_standby = maybe', "error 5: hot_standby is neither yes nor no: 'maybe'"],
+      ['run = /a\nhot_standby =', 'error 5: hot_standby is empty'],
+      ['address = 192.0.2.100/24\nhot_standby = yes', 'error 5: hot_standby needs run, not address'],
+      ['start = /a\nstop = /b\nhot_standby = yes', 'error 6: hot_standby needs run, not start'],
+      ['systemd = a\nhot_standby = yes', 'error 5: hot_standby needs run, not systemd'],
+      [`${HOT}\nmonitor = /b`, 'error 6: a hot standby cannot have monitor'],
+      [`${HOT}\nprobe = no`, 'error 6: a hot standby cannot have probe'],
+      [`${HOT}\nuser = redis`, 'error 6: a hot standby cannot have user'],
+      [`${HOT}\nmonitor_timeout = 1s`, "error 6: monitor_timeout is not a whole number of at least 1: '1s'"],
+    ] as const) {
+      assert.equal(remarks(file(lines)), expected)
+    }
+    const misplaced = file('run = /a').replace('nodes', 'hot_standby = yes\nnodes')
+    assert.equal(remarks(misplaced), 'error 2: hot_standby is a key of a component')
   })
 })
 
