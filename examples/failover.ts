@@ -1,53 +1,59 @@
-// `npm run example:failover`: three nodes on this machine run a web service that counts requests, under constant load.
-// The serving process is killed, and then the serving node. Another one takes over within a second, and no count is
-// lost. The optional argument is the port (8080).
+// `npm run example:failover`: three nodes on this machine run the session server of docs/how-to/stateful-failover.md,
+// while its client sends steps. The active process is killed, and then the active node. A hot standby takes over each
+// time, and no acknowledged step is lost. The optional argument is the port (7000).
 
-import { fork } from 'node:child_process'
+import { type ChildProcess, fork } from 'node:child_process'
+import { EventEmitter, once } from 'node:events'
+import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { requireAddresses } from './loopback.js'
 
-type Answer = { visitors: number; node: number; pid: number }
+const WAIT_MS = 120_000
+const SERVING_MS = 1500
 
-const NODE = fileURLToPath(new URL('failover/node.js', import.meta.url))
-const port = Number(process.argv[2] ?? 8080)
-const seconds = (since = 0) => `${((performance.now() - since) / 1000).toFixed(2)} s`
-const tell = (text: string) => console.log(`${seconds().padStart(8)}  ${text}`)
+const port = process.argv[2] ?? '7000'
+const tell = (text: string): void => console.log(`${(performance.now() / 1000).toFixed(2).padStart(6)} s  ${text}`)
+const events = new EventEmitter()
+const next = (event: string): Promise<unknown> => once(events, event, { signal: AbortSignal.timeout(WAIT_MS) })
+let active = { node: 0, pid: 0 }
 
-let answered = 0
-
-/** Retries until a request succeeds, for at most two minutes. */
-async function visit(): Promise<Answer> {
-  for (const signal = AbortSignal.timeout(120_000); !signal.aborted; ) {
-    const response = await fetch(`http://127.0.0.1:${port}`).catch(() => pause(5))
-    const answer = (await response?.json().catch(() => undefined)) as Answer | undefined
-    if (answer === undefined) continue
-    if (answer.visitors < ++answered) throw new Error(`visitor ${answered} was counted as number ${answer.visitors}`)
-    return answer
-  }
-  throw new Error(`no node serves port ${port}`)
+function start(program: string, args: readonly string[], onLine: (line: string) => void): ChildProcess {
+  const path = fileURLToPath(new URL(`failover/${program}.js`, import.meta.url))
+  const child = fork(path, args, { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
+  createInterface(child.stdout!).on('line', onLine)
+  process.on('exit', () => child.kill('SIGKILL'))
+  // A program that fails prints the reason.
+  return child.on('close', code => code && process.exit(code))
 }
 
 await requireAddresses()
-tell(`Three nodes start a web service: http://127.0.0.1:${port}`)
-const nodes = [1, 2, 3].map(id => fork(NODE, [`${id}`, `${port}`]))
-// A node that cannot start prints the reason and exits.
-for (const node of nodes) node.on('exit', code => code && process.exit(code))
-await visit()
-for (const victim of ['web server', 'node'] as const) {
-  const killAt = performance.now() + 1500
-  let answer = await visit()
-  while (performance.now() < killAt) answer = await visit()
-  tell(`Node ${answer.node} has counted ${answer.visitors} visitors. The ${victim} is killed.`)
-  const since = performance.now()
+tell(`Three nodes start a session server on 127.0.0.1:${port}.`)
+const nodes = [1, 2, 3].map(node =>
+  start('node', [`${node}`, port], line => {
+    const [, pid] = /process (\d+) is active/.exec(line) ?? []
+    if (pid === undefined) return
+    active = { node, pid: Number(pid) }
+    tell(`Node ${node} is active.`)
+    events.emit('active')
+  }),
+)
+const client = start('session-client', ['127.0.0.1', port], line => {
+  tell(`Client: ${line}`)
+  events.emit('reply')
+})
+await next('reply')
+for (const victim of ['server', 'node'] as const) {
+  await pause(SERVING_MS)
+  tell(victim === 'node' ? `Node ${active.node} is killed.` : `The server on node ${active.node} is killed.`)
   try {
-    process.kill(victim === 'node' ? nodes[answer.node - 1]!.pid! : answer.pid, 'SIGKILL')
+    process.kill(victim === 'node' ? nodes[active.node - 1]!.pid! : active.pid, 'SIGKILL')
   } catch {
     // On an overloaded machine, its lease can expire first.
   }
-  const { visitors, node } = await visit()
-  tell(`Node ${node} welcomes visitor ${visitors}, ${seconds(since)} later.`)
+  await Promise.all([next('active'), next('reply')])
 }
-const { visitors } = await visit()
-tell(`${answered} visitors got a response, and ${visitors} were counted. No visit was lost.`)
+await pause(SERVING_MS)
+client.kill('SIGINT')
+await once(client, 'close')
 process.exit()

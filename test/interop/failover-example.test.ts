@@ -11,38 +11,39 @@ import { unless } from '../support/requirements.js'
 import { editedExample } from '../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../examples/', import.meta.url)
-const SOURCES = ['failover.ts', 'failover/node.ts', 'failover/counter.ts']
+const SOURCES = ['failover/session-server.ts', 'failover/session-client.ts', 'c/session-server.c']
 
-/** The example's own leases expire at every stall, and its client keeps a core busy. */
+/** The example's own leases expire at every stall. */
 const EDITS = {
-  'failover.js': { 'now() + 1500': 'now() + 200', 'pause(5)': 'pause(100)' },
+  'failover.js': { 'SERVING_MS = 1500': 'SERVING_MS = 200' },
   'failover/node.js': { 'continueAfterMs: 500': 'continueAfterMs: 6000' },
-  'failover/counter.js': {},
+  'failover/session-server.js': {},
+  'failover/session-client.js': { 'REPLY_MS = 200': 'REPLY_MS = 5000' },
   'loopback.js': {},
 }
 
-/** Nodes of the example with that port among their arguments. */
+/** Processes of the example with that port among their arguments. */
 function leftOver(port: string): readonly string[] {
   return readdirSync('/proc').filter(name => {
     try {
       const line = readFileSync(`/proc/${name}/cmdline`, 'utf8')
-      return /failover\/node\.js/.test(line) && line.split('\0').includes(port)
+      return /failover\/[\w-]+\.js/.test(line) && line.split('\0').includes(port)
     } catch {
       return false
     }
   })
 }
 
-describe('the example web service with failover', { skip: unless('loopback network') }, () => {
-  it('keeps its visitor count when a node is killed, and leaves no process running', async t => {
+describe('the example session server', { skip: unless('loopback network') }, () => {
+  it('loses no step when its process and then its node are killed, and leaves no process running', async t => {
     const project = editedExample(t, EDITS)
     const port = String(await freePort())
     const story = new Child(process.execPath, [join(project, 'failover.js'), port])
     try {
       assert.equal((await story.ended).code, 0, story.stdout + story.stderr)
-      const [, lost, next] = /Node (\d) has .* The node is killed\.\n.*Node (\d) welcomes/.exec(story.stdout) ?? []
+      const [, lost, next] = /Node (\d) is killed\..*Node (\d) is active/s.exec(story.stdout) ?? []
       assert.notEqual(next, lost, story.stdout)
-      assert.match(story.stdout, /No visit was lost/)
+      assert.match(story.stdout, / \d+ steps acknowledged, 0 lost, 0 wrong totals; longest gap \d+ ms\n$/)
       await eventually(() => leftOver(port).length === 0)
     } finally {
       await story.stop()
@@ -50,9 +51,11 @@ describe('the example web service with failover', { skip: unless('loopback netwo
   })
 })
 
-describe('the source code of the failover example', () => {
-  it('has fewer than 100 lines, not counting comments', () => {
-    const lines = SOURCES.flatMap(name => readFileSync(new URL(`../../examples/${name}`, EXAMPLES), 'utf8').split('\n'))
-    assert.ok(lines.filter(line => !/^\s*(\/\/|\/\*\*|\*|$)/.test(line)).length < 100)
+describe('each program of the guide to stateful failover', () => {
+  it('has at most 100 lines', () => {
+    for (const name of SOURCES) {
+      const text = readFileSync(new URL(`../../examples/${name}`, EXAMPLES), 'utf8')
+      assert.ok(text.trimEnd().split('\n').length <= 100, name)
+    }
   })
 })
