@@ -149,7 +149,7 @@ await runNamed(
     },
     {
       name: 'failover',
-      what: 'Redis and PostgreSQL on real daemons: kills, cuts, failing stops, sick disks, loads, maintenance mode; needs root and kmod',
+      what: 'Redis, PostgreSQL and session servers on real daemons: kills, cuts, failing stops, sick disks, loads, maintenance mode; needs root and kmod',
       file: 'dist/test/support/failover/campaign.js',
       usage: '[FAULTS|each [SEED [TITLE_PATTERN [FAULT_PATTERN]]]]',
     },

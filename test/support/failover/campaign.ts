@@ -1,6 +1,7 @@
-// Random faults (faults.ts) for Redis and PostgreSQL with a floating address, on several clusters of real daemons at
-// once. It fails if two hosts ever have a part of the service, if the service does not return without an operator, or
-// if a harmless fault interrupts it. Needs root, loop devices and PostgreSQL.
+// Random faults (faults.ts) for Redis, PostgreSQL and the session servers with a floating address, on several clusters
+// of real daemons at once. It fails if two hosts ever have a part of the service, if the service does not return
+// without an operator, if a harmless fault interrupts it, or if a session loses a step. Needs root, loop devices and
+// PostgreSQL.
 // Arguments: the number of faults (200), or `each` to spread one of each kind over the clusters; the seed (1); and
 // patterns for the titles of the clusters and the names of the faults.
 
@@ -11,7 +12,8 @@ import { join } from 'node:path'
 import { Prng } from '../../../src/sim/prng.js'
 import { pause } from '../testbed/testbed.js'
 import { FAULTS, type Fault } from './faults.js'
-import { Trial, type TrialSetup } from './trial.js'
+import { runFault } from './run-fault.js'
+import { hasSessions, Trial, type TrialSetup } from './trial.js'
 
 const SETUPS: readonly TrialSetup[] = [
   { server: 'redis', kind: 'three nodes', hasFencing: true },
@@ -20,18 +22,25 @@ const SETUPS: readonly TrialSetup[] = [
   { server: 'postgres', kind: 'three nodes', hasFencing: false },
   { server: 'postgres', kind: 'quorum device', hasFencing: true },
   { server: 'pg_ctl', kind: 'three nodes', hasFencing: true },
+  { server: 'sessions in TypeScript', kind: 'three nodes', hasFencing: false, hasPageTimeouts: true },
+  { server: 'sessions in C', kind: 'three nodes', hasFencing: false, hasPageTimeouts: true },
 ]
 /** Clusters that start together would starve each other. */
 const STAGGER_MS = 5000
 
 const [count = '200', seed = '1', titlePattern = '', faultPattern = ''] = process.argv.slice(2)
 
+/** The acknowledged steps of all session servers. */
+let steps = 0
+
 function titleOf({ server, kind, hasFencing }: TrialSetup): string {
   return `${server}, ${kind}, ${hasFencing ? 'fenced' : 'unfenced'}`
 }
 
 function faultsFor(setup: TrialSetup): readonly Fault[] {
-  return FAULTS.filter(({ name, applies }) => new RegExp(faultPattern).test(name) && (applies?.(setup) ?? true))
+  return FAULTS.filter(({ name, applies }) => new RegExp(faultPattern).test(name) && (applies?.(setup) ?? true)).filter(
+    ({ suitsSessions }) => suitsSessions || !hasSessions(setup),
+  )
 }
 
 /** Draws without replacement, so that a run has every kind. It does not depend on the other clusters. */
@@ -54,28 +63,6 @@ function plansFor(setups: readonly TrialSetup[]): readonly (readonly Fault[])[] 
   return plans
 }
 
-async function runFault(trial: Trial, fault: Fault, prng: Prng, note: (text: string) => void): Promise<void> {
-  const { site } = trial
-  const active = await site.serving()
-  const standby = prng.pick(site.nodes.filter(each => each !== active))
-  const node = prng.chance(0.7) ? active : standby
-  note(`${node === active ? 'active' : 'standby'} n${node}`)
-  const fences = site.power.fenced.length
-  const identity = async (): Promise<string> => `${await site.serverOf(active)} ${site.observer.changes}`
-  const before = await identity()
-  await fault.run({ trial, prng, active, standby, node, note })
-  await trial.repair()
-  await site.serving()
-  await trial.settle()
-  note(`now on n${await site.serving()}`)
-  const fenced = site.power.fenced.slice(fences)
-  for (const each of fenced) note(`fenced n${each}`)
-  assert.ok(site.violations.length === 0, 'two hosts were active')
-  if (fault.interrupts === 'never') assert.ok(fenced.length === 0, 'a node was fenced')
-  if (fault.interrupts === 'never' || (fault.interrupts !== 'always' && node !== active))
-    assert.ok((await identity()) === before, 'the service was interrupted')
-}
-
 /** Resolves with the number of faults that have passed. After a failure, a new cluster gets the remaining faults. */
 async function runCluster(setup: TrialSetup, plan: readonly Fault[]): Promise<number> {
   let trial: Trial | undefined
@@ -90,7 +77,9 @@ async function runCluster(setup: TrialSetup, plan: readonly Fault[]): Promise<nu
         await trial.start()
       }
       since = new Date()
-      await runFault(trial, fault, new Prng(Number(seed), name), text => notes.push(text))
+      const report = await runFault(trial, fault, new Prng(Number(seed), name), text => notes.push(text))
+      if (report !== undefined) notes.push(`${report.steps} steps, longest gap ${report.longestGapMs} ms`)
+      steps += report?.steps ?? 0
       console.log(`${name}: ${notes.join(', ')} (${Math.round((Date.now() - since.getTime()) / 1000)} s)`)
       passed++
     } catch (error) {
@@ -119,5 +108,5 @@ const passed = counts.reduce((sum, each) => sum + each, 0)
 console.log(
   process.exitCode
     ? `FAILED: ${passed} of ${plans.flat().length} faults have passed`
-    : `${passed} faults: two hosts were never active, and the service always returned`,
+    : `${passed} faults: two hosts were never active, and the service always returned${steps > 0 ? `; none of ${steps} steps was lost` : ''}`,
 )

@@ -4,7 +4,7 @@
 import type { Prng } from '../../../src/sim/prng.js'
 import { pause, until } from '../testbed/testbed.js'
 import type { ProcessRole } from './redis-site.js'
-import type { Trial, TrialSetup } from './trial.js'
+import { hasSessions, type Trial, type TrialSetup } from './trial.js'
 
 /** Some faults end during the takeover. Infinity: the fault lasts until the service is back. */
 const DURATIONS_MS = [500, 3000, 8000, Infinity, Infinity, Infinity]
@@ -29,6 +29,8 @@ export interface Fault {
   readonly weight: number
   readonly interrupts: 'never' | 'on the active node' | 'always'
   readonly applies?: (setup: TrialSetup) => boolean
+  /** Session servers have no maintenance mode, and their writes wait for the state disks. */
+  readonly suitsSessions?: true
   run(turn: Turn): Promise<unknown>
 }
 
@@ -64,6 +66,7 @@ const amf =
 const cut: Step = async ({ trial, node }) => trial.site.host(node).cut()
 const heal: Step = async ({ trial, node }) => trial.site.host(node).heal()
 const powerOff: Step = ({ trial, node }) => trial.site.power.off(node)
+const pauseHost: Step = ({ trial, node }) => trial.site.pause(node)
 const terminate: Step = async ({ trial, node }) => trial.site.host(node).daemon!.signal('SIGTERM')
 const kill: Step = ({ trial, node }) => trial.site.signal(node, { daemon: 'KILL', agent: 'KILL' })
 const fill: Step = ({ trial, node }) => trial.stateDisks.get(node)!.fill()
@@ -126,13 +129,35 @@ const inMaintenance = (...all: readonly Step[]): Step =>
   steps(amf('maintenance on'), ...all, repair, amf('maintenance off'))
 const stop = steps(terminate, exited)
 const hasData = ({ server }: TrialSetup): boolean => server !== 'redis'
+const ONLY_SESSIONS = { applies: hasSessions, suitsSessions: true } as const
 
 export const FAULTS: readonly Fault[] = [
-  { name: 'signals', weight: 7, interrupts: 'on the active node', run: steps(signals, someTime) },
-  { name: 'cut', weight: 3, interrupts: 'on the active node', run: steps(cut, someTime) },
-  { name: 'power off', weight: 2, interrupts: 'on the active node', run: steps(powerOff, someTime) },
-  { name: 'stop corosync', weight: 1, interrupts: 'on the active node', run: steps(stop, someTime) },
-  { name: 'reboot all', weight: 1, interrupts: 'always', run: onAll(powerOff) },
+  { name: 'signals', weight: 7, interrupts: 'on the active node', suitsSessions: true, run: steps(signals, someTime) },
+  { name: 'cut', weight: 3, interrupts: 'on the active node', suitsSessions: true, run: steps(cut, someTime) },
+  {
+    name: 'power off',
+    weight: 2,
+    interrupts: 'on the active node',
+    suitsSessions: true,
+    run: steps(powerOff, someTime),
+  },
+  {
+    name: 'stop corosync',
+    weight: 1,
+    interrupts: 'on the active node',
+    suitsSessions: true,
+    run: steps(stop, someTime),
+  },
+  { name: 'reboot all', weight: 1, interrupts: 'always', suitsSessions: true, run: onAll(powerOff) },
+  { ...ONLY_SESSIONS, name: 'pause', weight: 3, interrupts: 'on the active node', run: steps(pauseHost, someTime) },
+  {
+    ...ONLY_SESSIONS,
+    name: 'kill the coordination server',
+    weight: 1,
+    interrupts: 'on the active node',
+    run: async ({ trial, node }) => trial.site.coordinationServers.get(node)!.signal('SIGKILL'),
+  },
+  { ...ONLY_SESSIONS, name: 'swap', weight: 1, interrupts: 'always', run: amf('swap sessions') },
   {
     name: 'broken stop',
     weight: 2,

@@ -24,10 +24,17 @@ export type SiteKind = 'three nodes' | 'quorum device' | 'two_node'
 export type ProcessRole = 'component' | 'guard' | 'keeper' | 'agent' | 'daemon'
 
 export interface Workload {
-  readonly processName: string
+  /** The name of a process that may exist on only one host. A hot standby has none. */
+  readonly processName?: string
+  /** The pgrep arguments that find the server, if it has no such name. */
+  readonly pattern?: string
+  /** Another guide, whose corosync.conf the nodes get. */
+  readonly page?: string
+  readonly needsCoordinationServer?: boolean
   readonly mountPoint?: string
-  /** The components for amf.conf, given the lines that define the address. */
-  components(address: string): string
+  /** The components for amf.conf, given the lines that define the address. Otherwise `install` writes the file. */
+  components?(address: string): string
+  install?(site: RedisSite): Promise<void>
   /** Resolves with true if a client gets a reply. */
   request(site: RedisSite): Promise<boolean>
 }
@@ -69,8 +76,8 @@ const ROLES: Readonly<Record<Exclude<ProcessRole, 'component'>, string>> = {
 }
 
 /** The testbed has other addresses than the page. */
-function example(name: string): string {
-  return exampleOf(PAGE, name).replaceAll('192.0.2.', '10.77.0.')
+function example(name: string, page = PAGE): string {
+  return exampleOf(page, name).replaceAll('192.0.2.', '10.77.0.')
 }
 
 export class RedisSite {
@@ -79,6 +86,7 @@ export class RedisSite {
   readonly kind: SiteKind
   readonly nodes: readonly number[]
   readonly observer: Observer
+  readonly coordinationServers: Map<number, HostProcess> = new Map()
   readonly #devices = new Map<number, HostProcess>()
   readonly #options: SiteOptions
   readonly #workload: Workload
@@ -111,7 +119,7 @@ export class RedisSite {
   }
 
   async #configure(): Promise<void> {
-    let conf = example('three-nodes')
+    let conf = example('three-nodes', this.#workload.page)
     if (!this.#options.hasPageTimeouts) conf = conf.replace(/token: \d+\s+token_coefficient: 0/, 'token: 1000')
     if (this.#options.hasRingNetwork) conf = conf.replaceAll('10.77.0.', '10.77.1.')
     if (this.kind !== 'three nodes') {
@@ -201,6 +209,10 @@ export class RedisSite {
     // The daemon's agent and guard may outlive it, and keep its pipes open.
     const isRunning = host.daemon?.child.exitCode === null && host.daemon.child.signalCode === null
     if (!isRunning) host.daemon = host.spawn(process.execPath, [join(this.#bin, 'corosync'), '-f'])
+    if (this.#workload.needsCoordinationServer && !this.coordinationServers.get(node)?.running) {
+      const command = [join(this.#bin, 'corosync-services'), 'serve']
+      this.coordinationServers.set(node, host.spawn(process.execPath, command))
+    }
     if (this.kind !== 'quorum device' || this.#devices.get(node)?.running) return
     const script = 'mkdir -p /run/corosync-qdevice; while :; do corosync-qdevice -f; sleep 0.5; done'
     this.#devices.set(node, host.spawn('sh', ['-c', script]))
@@ -209,7 +221,7 @@ export class RedisSite {
   /** One command signals all of them, inside the host's own process namespace. */
   async signal(node: number, signals: Partial<Record<ProcessRole, 'KILL' | 'STOP'>>): Promise<void> {
     const roles = Object.keys(signals) as ProcessRole[]
-    const patterns = { ...ROLES, component: `-x ${this.#workload.processName}` }
+    const patterns = { ...ROLES, component: this.#serverPattern }
     const find = roles.map(role => `${role}=$(pgrep ${patterns[role]}) || ${role === 'component' ? ':' : 'exit 1'}`)
     const killed = roles.filter(role => signals[role] === 'KILL')
     const kill = (signal: string, some: readonly string[]) =>
@@ -220,8 +232,18 @@ export class RedisSite {
     if (signals.daemon === 'KILL') this.host(node).daemon?.child.kill('SIGCONT')
   }
 
+  get #serverPattern(): string {
+    return this.#workload.pattern ?? `-x ${this.#workload.processName}`
+  }
+
+  /** Freezes every process in the host's own process namespace. Unlike a paused machine, its kernel keeps running. */
+  async pause(node: number): Promise<void> {
+    await this.sh(node, 'kill -STOP -1')
+  }
+
   async thaw(node: number): Promise<void> {
     await this.host(node).run('kill', ['-CONT', '-1'])
+    this.coordinationServers.get(node)?.child.kill('SIGCONT')
     this.host(node).daemon?.child.kill('SIGCONT')
   }
 
@@ -260,7 +282,7 @@ exec ${real} "$@"
 
   /** The process id of the server, or '' if it does not run. */
   async serverOf(node: number): Promise<string> {
-    return (await this.host(node).run('pgrep', ['-o', '-x', this.#workload.processName], WAIT_MS)).stdout
+    return (await this.host(node).run('sh', ['-c', `exec pgrep -o ${this.#serverPattern}`], WAIT_MS)).stdout
   }
 
   /** Resolves when every node can take over. */
@@ -295,6 +317,7 @@ exec ${real} "$@"
     this.observer.close()
     await this.power.close()
     for (const node of this.nodes) this.host(node).daemon?.child.kill('SIGCONT')
+    for (const { child } of this.coordinationServers.values()) child.kill('SIGCONT')
     await this.testbed.down()
   }
 }

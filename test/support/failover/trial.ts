@@ -8,15 +8,29 @@ import { until } from '../testbed/testbed.js'
 import { LoopDisk } from './loop-disk.js'
 import { Postgres } from './postgres.js'
 import { ADDRESS, AGENT_ADDRESS, REDIS, RedisSite, type SiteKind, type Workload } from './redis-site.js'
+import { Sessions } from './sessions.js'
 
 const WAIT_MS = 180_000
 const POLL_MS = 700
 const STATUS = '127.0.0.1:9644'
 
+const WORKLOADS = {
+  redis: (): Workload => REDIS,
+  postgres: (): Workload => new Postgres('foreground'),
+  pg_ctl: (): Workload => new Postgres('pg_ctl'),
+  'sessions in TypeScript': (): Workload => new Sessions('TypeScript'),
+  'sessions in C': (): Workload => new Sessions('C'),
+}
+
 export interface TrialSetup {
-  readonly server: 'redis' | 'postgres' | 'pg_ctl'
+  readonly server: keyof typeof WORKLOADS
   readonly kind: SiteKind
   readonly hasFencing: boolean
+  readonly hasPageTimeouts?: boolean
+}
+
+export function hasSessions({ server }: TrialSetup): boolean {
+  return server.startsWith('sessions')
 }
 
 export class Trial {
@@ -29,9 +43,9 @@ export class Trial {
   readonly settings: { nodes: readonly number[]; monitorMs: number; release: number }
 
   static async create(setup: TrialSetup): Promise<Trial> {
-    const workload =
-      setup.server === 'redis' ? REDIS : new Postgres(setup.server === 'pg_ctl' ? 'pg_ctl' : 'foreground')
-    return new Trial(setup, await RedisSite.create(setup.kind, { workload, statusListen: STATUS }), workload)
+    const workload = WORKLOADS[setup.server]()
+    const options = { workload, statusListen: STATUS, hasPageTimeouts: setup.hasPageTimeouts ?? false }
+    return new Trial(setup, await RedisSite.create(setup.kind, options), workload)
   }
 
   private constructor(setup: TrialSetup, site: RedisSite, workload: Workload) {
@@ -51,23 +65,28 @@ export class Trial {
 
   async start(): Promise<void> {
     const { site, workload } = this
-    for (const node of site.nodes)
+    for (const node of hasSessions(this.setup) ? [] : site.nodes)
       this.stateDisks.set(node, await LoopDisk.mount(site.host(node), '/var/lib/corosync', 128))
-    if (workload instanceof Postgres) await workload.install(site)
+    await workload.install?.(site)
     site.power.mountPoint = workload.mountPoint
     site.power.onPowerCut = node => {
-      this.stateDisks.get(node)!.thaw()
+      this.stateDisks.get(node)?.thaw()
       this.dataDisk?.thaw()
     }
     this.describe()
     site.start()
     await this.settle()
     const parts = site.observer.partsOn(site.host(await site.serving()))
-    assert.equal(parts.length, workload.mountPoint ? 3 : 2, `the observer sees only ${parts}`)
+    assert.equal(
+      parts.length,
+      1 + [workload.mountPoint, workload.processName].filter(Boolean).length,
+      `the observer sees only ${parts}`,
+    )
   }
 
-  /** Writes amf.conf on all nodes. Its notification command always hangs. */
+  /** Writes amf.conf on all nodes. Its notification command always hangs. A guide's own file stays as it is. */
   describe(): void {
+    if (this.workload.components === undefined) return
     const { site, setup } = this
     const { nodes, monitorMs, release } = this.settings
     const components = this.workload
