@@ -7,7 +7,8 @@ import { connect, type Socket } from 'node:net'
 import { createInterface, type Interface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 
-/** A dead host closes no connection, so only a timeout reveals its failure. */
+/** A dead host closes no connection, so only a timeout reveals its failure. These two suit a local network. */
+const CONNECT_MS = 50
 const REPLY_MS = 200
 const PAUSE_MS = 10
 
@@ -21,6 +22,7 @@ let repliedAt: number | undefined
 async function request(line: string): Promise<string | undefined> {
   if (connection === undefined || connection.socket.destroyed) {
     const socket = connect(Number(port), host)
+    setTimeout(() => socket.connecting && socket.destroy(), CONNECT_MS)
     connection = { socket, lines: createInterface(socket).on('error', () => socket.destroy()) }
   }
   const { socket, lines } = connection

@@ -21,6 +21,9 @@ export type SessionLanguage = 'TypeScript' | 'C'
 export interface ClientReport {
   readonly steps: number
   readonly longestGapMs: number
+  /** The lost steps and the wrong totals. */
+  readonly errors: number
+  readonly output: string
 }
 
 /** The testbed has other addresses than the page. */
@@ -67,8 +70,15 @@ mkdir -p /opt/corosync-ts; mount --bind ${THIS_BUILD} /opt/corosync-ts`,
     return (await stepOf(site, 'probe')) !== undefined
   }
 
-  /** Runs the page's client before, during and after `action`. Rejects if a step was lost or counted twice. */
+  /** Like `observe`, but rejects if a step was lost or counted twice. */
   async withClients(site: RedisSite, action: () => Promise<unknown>, count = CLIENTS): Promise<ClientReport> {
+    const report = await this.observe(site, action, count)
+    assert.equal(report.errors, 0, `the clients report:\n${report.output}`)
+    return report
+  }
+
+  /** Runs `count` clients of the page before, during and after `action`. */
+  async observe(site: RedisSite, action: () => Promise<unknown>, count: number): Promise<ClientReport> {
     const command = `PATH=${dirname(process.execPath)}:$PATH; exec ${guideExample('client')}`
     const clients = Array.from({ length: count }, () => site.host(CLIENT).spawn('sh', ['-c', command]))
     try {
@@ -79,12 +89,16 @@ mkdir -p /opt/corosync-ts; mount --bind ${THIS_BUILD} /opt/corosync-ts`,
       await Promise.all(clients.map(client => client.stop('SIGINT')))
     }
     const summaries = clients.map(({ result, stdout, stderr }) => {
-      assert.equal(result, 0, `a client reports:\n${stdout}${stderr}`)
-      return SUMMARY.exec(stdout)!.map(Number)
+      const [, steps, lost, wrong, gapMs] = SUMMARY.exec(stdout)?.map(Number) ?? assert.fail(stdout + stderr)
+      const errors = lost! + wrong!
+      assert.equal(result, errors === 0 ? 0 : 1, stdout + stderr)
+      return { steps: steps!, errors, gapMs: gapMs! }
     })
     return {
-      steps: summaries.reduce((sum, summary) => sum + summary[1]!, 0),
-      longestGapMs: Math.max(...summaries.map(summary => summary[4]!)),
+      steps: summaries.reduce((sum, { steps }) => sum + steps, 0),
+      errors: summaries.reduce((sum, { errors }) => sum + errors, 0),
+      output: clients.map(({ stdout }) => stdout).join(''),
+      longestGapMs: Math.max(...summaries.map(({ gapMs }) => gapMs)),
     }
   }
 }
