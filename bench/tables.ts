@@ -183,6 +183,14 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['keepalived'],
   },
   {
+    name: 'stateful-failover',
+    what: 'the gaps of a session server with a hot standby, beside keepalived',
+    program: 'stateful-failover',
+    quick: [],
+    places: ['stateful-failover'],
+    peers: ['keepalived'],
+  },
+  {
     name: 'c-libraries',
     what: 'CPG, EVS, events and checkpoints from C, beside openais, libcpg and a Node.js client',
     program: 'c-libraries',
