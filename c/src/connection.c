@@ -523,13 +523,14 @@ bool session_end(struct session *session)
 	return is_first;
 }
 
-bool has_disconnected_locks(void)
+bool has_disconnected_holder(void)
 {
 	bool is_found = false;
 
 	lock_state();
 	for (struct session *session = sessions; session != NULL && !is_found; session = session->next)
-		is_found = session->locks > 0 && !session->is_finalized && connection_is_closed(session->connection);
+		is_found = (session->locks > 0 || session->has_assignment) && !session->is_finalized &&
+			   connection_is_closed(session->connection);
 	unlock_state();
 	return is_found;
 }

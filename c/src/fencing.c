@@ -20,16 +20,25 @@ struct lock {
 	SaNameT resource;
 };
 
-typedef bool (*lock_query)(void);
+typedef bool (*loss_query)(void);
+
+struct library {
+	const char *name;
+	const char *query;
+};
 
 static struct lock *buckets[BUCKETS];
 #ifdef __APPLE__
 /* macOS knows a loaded library by its install name. */
-static const char *const LOCK_LIBRARIES[] = { "@rpath/libSaLck.3.dylib", "@rpath/libais.3.dylib" };
+#define LIBRARY(name) "@rpath/lib" name ".3.dylib"
 #else
-static const char *const LOCK_LIBRARIES[] = { "libSaLck.so.3", "libais.so.3" };
+#define LIBRARY(name) "lib" name ".so.3"
 #endif
-static _Atomic lock_query queries[COUNT_OF(LOCK_LIBRARIES)];
+/* In libais, either query covers all of its sessions. */
+static const struct library LIBRARIES[] = { { LIBRARY("SaLck"), "saLck_has_lost_locks" },
+					    { LIBRARY("SaAmf"), "saAmf_has_lost_role" },
+					    { LIBRARY("ais"), "saLck_has_lost_locks" } };
+static _Atomic loss_query queries[COUNT_OF(LIBRARIES)];
 
 static struct lock **bucket_of(const SaNameT *resource)
 {
@@ -115,14 +124,14 @@ void fencing_forget(struct session *session)
 				link = &(*link)->next;
 }
 
-/* A lock library that is loaded later cannot have lost a lock with an earlier server. */
-static void find_lock_libraries(void)
+/* A library that is loaded later cannot have lost anything with an earlier server. */
+static void find_libraries(void)
 {
-	for (size_t i = 0; i < COUNT_OF(LOCK_LIBRARIES); i++) {
-		void *library = queries[i] == NULL ? dlopen(LOCK_LIBRARIES[i], RTLD_LAZY | RTLD_NOLOAD) : NULL;
+	for (size_t i = 0; i < COUNT_OF(LIBRARIES); i++) {
+		void *library = queries[i] == NULL ? dlopen(LIBRARIES[i].name, RTLD_LAZY | RTLD_NOLOAD) : NULL;
 
 		if (library != NULL)
-			queries[i] = (lock_query)dlsym(library, "saLck_has_lost_locks");
+			queries[i] = (loss_query)dlsym(library, LIBRARIES[i].query);
 	}
 	dlerror();
 }
@@ -147,13 +156,13 @@ void fencing_prepare(struct call *call, const char *name)
 	if (call->rc != SA_AIS_OK)
 		return;
 	if (strcmp(name, "saCkptInitialize") == 0) {
-		find_lock_libraries();
+		find_libraries();
 		call_begin(&allow, "sa.allowPipelinedWrites");
 		announce(&allow, call);
-	} else if (strcmp(name, "saLckInitialize") != 0) {
+	} else if (strcmp(name, "saLckInitialize") != 0 && strncmp(name, "saAmf", strlen("saAmf")) != 0) {
 		return;
 	}
-	/* A server in another container cannot see that the connections of both libraries belong to one process. */
+	/* A server in another container cannot see that the connections of these libraries belong to one process. */
 	stat("/proc/self/ns/pid", &namespace);
 	snprintf(process, sizeof(process), "%ju:%d", (uintmax_t)namespace.st_ino, getpid());
 	call_begin(&identify, "sa.identify");
@@ -183,5 +192,10 @@ bool is_fenced(void)
 
 bool saLck_has_lost_locks(void)
 {
-	return has_disconnected_locks();
+	return has_disconnected_holder();
+}
+
+bool saAmf_has_lost_role(void)
+{
+	return has_disconnected_holder();
 }

@@ -1,6 +1,6 @@
-/* Keeps a process that has lost a lock from changing checkpoints (docs/spec/sa-calls.md, section 8). The server does
- * that while it runs, but its successor knows nothing of the locks that ended with it. So the lock library keeps a
- * list of its locks, and the checkpoint library asks it before each change. */
+/* Keeps a process that has lost a lock or its active role from changing checkpoints (docs/spec/sa-calls.md, sections 8
+ * and 12). The server does that while it runs, but its successor knows nothing of what ended with it. So the checkpoint
+ * library asks the lock and AMF libraries before each change. */
 #ifndef FENCING_H
 #define FENCING_H
 
@@ -17,5 +17,6 @@ bool is_fenced(void);
 
 /* Exported for the checkpoint library, not for programs. */
 bool saLck_has_lost_locks(void);
+bool saAmf_has_lost_role(void);
 
 #endif

@@ -208,10 +208,12 @@ struct dispatch {
 
 static void run_callback(struct dispatch *dispatch, struct call *call)
 {
-	const struct session *session = dispatch->session;
+	struct session *session = dispatch->session;
 	const struct callback *known = session->service->callbacks;
 	const struct value *name = call_result(call, "callback");
 
+	if (is_text(name, "saAmfCSISetCallback") || is_text(name, "csiSet"))
+		session->has_assignment = true;
 	for (size_t i = 0; i < CALLBACKS_MAX && !session->is_finalized; i++)
 		if (session->callbacks[i] != NULL && is_text(name, known[i].name))
 			known[i].run(call, session->callbacks[i]);

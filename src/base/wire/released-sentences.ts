@@ -13,6 +13,7 @@ export const ERROR_SENTENCES = {
   no_majority: 'not in a majority',
   no_quorum: 'no quorum: ',
   no_room_for_list: 'this connection has too many unread lists and events; read or close them first',
+  role_lost: 'another process has taken over the active role of this one',
   unknown_call: 'there is no call ',
   unknown_service: 'there is no service ',
 } as const

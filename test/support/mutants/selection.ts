@@ -16,6 +16,7 @@ import { REMOVAL_MUTATIONS } from './removal-rules.js'
 import { REPEAT_MUTATIONS } from './repeat-rules.js'
 import { RESTART_MUTATIONS } from './restart-rules.js'
 import { RETIRED_HOST_MUTATIONS } from './retired-host-rules.js'
+import { ROLE_MUTATIONS } from './role-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
 import { UNORDERED_MUTATIONS } from './unordered-rules.js'
 
@@ -31,6 +32,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...ADDRESS_MUTATIONS,
   ...CLOCK_MUTATIONS,
   ...JOB_MUTATIONS,
+  ...ROLE_MUTATIONS,
   ...CLIENT_MUTATIONS,
   ...SICK_NODE_MUTATIONS,
   ...RETIRED_HOST_MUTATIONS,

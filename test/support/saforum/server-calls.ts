@@ -1,5 +1,6 @@
 // A connection to the SA Forum calls of the coordination server, without a socket.
 
+import type { CallMessage } from '../../../src/library/call-protocol/messages.js'
 import { CallSession } from '../../../src/library/call-protocol/session.js'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { FIRST_CONNECTION } from '../../../src/library/coordination/state/envelope.js'
@@ -9,14 +10,14 @@ import { SA_CALLS } from '../../../src/library/saforum/server-functions/table.js
 
 let connection = FIRST_CONNECTION
 
-export function connectCalls(cluster: Cluster, pid: number) {
+export function connectCalls(cluster: Cluster, pid: number, notify = (_event: CallMessage): void => {}) {
   const session = new CallSession({
     cluster,
     peer: { pid, uid: 1, gid: 1 },
     connection: ++connection,
     authorize: async () => {},
     acceptPosts: () => true,
-    notify: () => {},
+    notify,
   })
   const { signal } = new AbortController()
   const send = async (name: string, args = {}) =>

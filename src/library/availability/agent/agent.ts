@@ -177,6 +177,10 @@ export class AmfAgent {
     return this.#service.manager
   }
 
+  get stateId(): string | undefined {
+    return this.#service.replica.identity?.stateId
+  }
+
   /** The attempt to join that is in progress. It resolves even if it fails. */
   get joining(): Promise<unknown> | undefined {
     return this.#joining

@@ -35,6 +35,7 @@ import { attachmentOf, ServiceAttachment } from './attachment.js'
 import { CallScheduler } from './call-scheduler.js'
 import { checkCallBytes, defineCall } from './define.js'
 import { entriesResult, turnForValue } from './maps.js'
+import { MARK_CHECKS } from './marks.js'
 import { sendPositions } from './positions.js'
 import { calledReplica, SERVICE_CHECKS } from './services.js'
 import { ConnectionShare } from './share.js'
@@ -146,10 +147,15 @@ export const LIBRARY_CALLS: CallTable = {
     'lock.renew': { number: checkRequestNumber },
     'lock.release': { numbers: checkListOf(checkRequestNumber) },
   }),
-  ...ticketCalls(queuesOf, QUEUE_WRITES, {
-    'queue.request': { ...REQUEST_CHECKS, queue: checkName },
-    'queue.renew': { number: checkRequestNumber },
-    'queue.acknowledge': { number: checkRequestNumber },
-    'queue.release': { ends: checkListOf(checkDeliveryEnd) },
-  }),
+  ...ticketCalls(
+    queuesOf,
+    QUEUE_WRITES,
+    {
+      'queue.request': { ...REQUEST_CHECKS, queue: checkName },
+      'queue.renew': { number: checkRequestNumber },
+      'queue.acknowledge': { number: checkRequestNumber },
+      'queue.release': { ends: checkListOf(checkDeliveryEnd) },
+    },
+    MARK_CHECKS,
+  ),
 }

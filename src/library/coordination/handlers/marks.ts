@@ -7,6 +7,7 @@ import { markIdsOf, WRITE_MARKS_MAX } from '../lifecycle/mark-sets.js'
 import { HOLDER_KINDS, type HolderName, placeMark } from '../lifecycle/mark-writes.js'
 import { checkJobId } from '../queues/options.js'
 import { MARK_LENGTH } from '../state/holder-marks.js'
+import { ROLE_MARK_PREFIX } from '../state/role-marks.js'
 import { defineCall } from './define.js'
 import { calledReplica } from './services.js'
 import { sinkOf } from './writes.js'
@@ -19,7 +20,8 @@ export const MARK_CHECKS = {
   mark(name: string, value: unknown): void {
     checkName(name, value)
     const ids = markIdsOf(value)
-    if (ids.length > WRITE_MARKS_MAX || ids.some(id => id.length > MARK_LENGTH))
+    const ofRoles = ids.at(-1)!.startsWith(ROLE_MARK_PREFIX) ? 1 : 0
+    if (ids.length > WRITE_MARKS_MAX + ofRoles || ids.some(id => id.length > MARK_LENGTH))
       throw wrongArgument(name, `the result of map.mark or queue.mark, or up to ${WRITE_MARKS_MAX} of them`, value)
   },
 }

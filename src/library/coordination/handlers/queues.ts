@@ -81,14 +81,15 @@ function endJob(
   return served.finish(() => end(queuesOf(session.cluster).service, served.claim))
 }
 
-function sink(call: RunningCall): CommandSink<QueueAnswer> {
-  return sinkOf(call, queuesOf(call.session.cluster).replica)
+function sink(call: RunningCall, mark: string | undefined): CommandSink<QueueAnswer> {
+  return withMark(sinkOf(call, queuesOf(call.session.cluster).replica), mark)
 }
 
 function deadLetterCall(name: 'queue.requeueDeadLetters' | 'queue.removeDeadLetters'): CallTable {
-  return defineCall<InQueue & { readonly ids: DeadLetterSelection }>(name, {
+  return defineCall<InQueue & { readonly ids: DeadLetterSelection } & Marked>(name, {
     required: { ...QUEUE, ids: unchecked },
-    run: ({ queue, ids }, call) => QUEUE_WRITES[name](sink(call), { queue, ids: selectedIds(ids) }),
+    optional: MARK_CHECKS,
+    run: ({ queue, ids, mark }, call) => QUEUE_WRITES[name](sink(call, mark), { queue, ids: selectedIds(ids) }),
   })
 }
 
@@ -99,7 +100,7 @@ export const QUEUE_CALLS: CallTable = {
     optional: { ...PUT_CHECKS, ...MARK_CHECKS },
     run({ queue, value, mark, ...options }, call) {
       const job = { queue, value: CALL_VALUES.encode(value), ...checkedPutOptions(options, STRICT) }
-      return QUEUE_WRITES['queue.put'](withMark(sink(call), mark), job)
+      return QUEUE_WRITES['queue.put'](sink(call, mark), job)
     },
   }),
   ...defineCall<InQueue & TakeOptions>('queue.take', {
@@ -170,17 +171,20 @@ export const QUEUE_CALLS: CallTable = {
       return { job: await queuesOf(session.cluster).replica.serve(store => store.get(queue, id, turn)) }
     },
   }),
-  ...defineCall<OfJob>('queue.cancel', {
+  ...defineCall<OfJob & Marked>('queue.cancel', {
     required: JOB,
-    run: (args, call) => QUEUE_WRITES['queue.cancel'](sink(call), args),
+    optional: MARK_CHECKS,
+    run: (args, call) => QUEUE_WRITES['queue.cancel'](sink(call, args.mark), args),
   }),
-  ...defineCall<InQueue>('queue.clear', {
+  ...defineCall<InQueue & Marked>('queue.clear', {
     required: QUEUE,
-    run: (args, call) => QUEUE_WRITES['queue.clear'](sink(call), args),
+    optional: MARK_CHECKS,
+    run: (args, call) => QUEUE_WRITES['queue.clear'](sink(call, args.mark), args),
   }),
-  ...defineCall<InQueue>('queue.forgetDeduplicationIds', {
+  ...defineCall<InQueue & Marked>('queue.forgetDeduplicationIds', {
     required: QUEUE,
-    run: (args, call) => QUEUE_WRITES['queue.forgetDeduplicationIds'](sink(call), args),
+    optional: MARK_CHECKS,
+    run: (args, call) => QUEUE_WRITES['queue.forgetDeduplicationIds'](sink(call, args.mark), args),
   }),
   ...defineCall<InQueue & DeadLetterOptions>('queue.deadLetters', {
     required: QUEUE,

@@ -7,6 +7,7 @@ import { ClusterError, withFate } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { OptionChecks } from '../../core/validation/options.js'
 import type { CommandSink, WriteArguments, WriteTable } from '../common/store-access.js'
+import { withMark } from '../lifecycle/mark-writes.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import type { ServedClients } from '../replica/served-clients.js'
 import { attachmentOf, hasAttached } from './attachment.js'
@@ -67,14 +68,16 @@ export function ticketCalls<Writes extends WriteTable>(
   serviceOf: (cluster: ClusterHandle) => { readonly replica: AnyServiceReplica },
   writes: Writes,
   checks: { readonly [Name in keyof Writes]?: OptionChecks<WriteArguments<Writes[Name]>> },
+  optional: OptionChecks<{ readonly mark?: string }> | Record<string, never> = {},
 ): CallTable {
   const tables = Object.entries(checks).map(([name, required]) =>
-    defineCall<object>(name, {
+    defineCall<{ readonly mark?: string }>(name, {
       required: required!,
+      optional,
       run(args, call) {
         const { replica } = serviceOf(call.session.cluster)
         const sink = sessionSink<never>(call, replica, true) ?? attachmentOf(call.session, replica).sink<never>(true)
-        return writes[name]!(sink, args as never)
+        return writes[name]!(withMark(sink, args.mark), args as never)
       },
     }),
   )

@@ -1,23 +1,12 @@
 // The reads and writes of one holder in one service (docs/internals/replication/locks.md, "Writes under a lock"). It
 // places a mark, and then confirms that it still holds the lock, so the mark of every later holder replaces its own.
-// In: calls. Out: the same in their order, the writes with the mark. If only the mark was lost, it repeats them with a
-// new one.
+// In: calls. Out: the same in their order, the writes with the mark.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { Fifo } from '../../../base/fifo.js'
-import { abortable, abortedWriteError } from '../../core/abortable.js'
-import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
-import {
-  ClusterError,
-  conditionOf,
-  NoQuorumError,
-  QueueFullError,
-  quorumFailureOf,
-  ResultUnknownError,
-  withFate,
-} from '../../core/errors.js'
+import { ClusterError, conditionOf, withFate } from '../../core/errors.js'
 import type { DataAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
 import type { HolderName } from './mark-writes.js'
+import { failureOfMark, MarkedCalls, type MarkSource } from './marked-calls.js'
 
 export interface HeldClaim {
   /** Several only for the locks of `lock([a, b])`. */
@@ -30,28 +19,12 @@ export interface HeldClaim {
   confirm(): Promise<void>
 }
 
-interface HolderCall {
-  readonly number: number
-  readonly isWrite: boolean
-  readonly send: (mark: string) => Promise<unknown>
-  readonly resolve: (result: never) => void
-  readonly reject: (error: unknown) => void
-  isSent: boolean
-}
-
 export class HolderAccess<Store, Writes extends WriteTable> implements DataAccess<Store, Writes> {
   /** The writes that the application still waits for. */
   readonly pending = new Set<Promise<unknown>>()
   readonly #access: DataAccess<Store, Writes>
-  readonly #claim: HeldClaim
-  readonly #placeMark: () => Promise<{ readonly mark: string }>
-  readonly #waiting = new Fifo<HolderCall>()
-  /** The writes whose mark was lost. They precede `#waiting`. */
-  readonly #refused: HolderCall[] = []
-  #mark: string | undefined
-  #isMarking = false
-  #writesInFlight = 0
-  #lastNumber = 0
+  readonly #source: MarkSource<string>
+  readonly #calls = new MarkedCalls<string>('mark_lost', { readsWait: true })
 
   constructor(
     access: DataAccess<Store, Writes>,
@@ -59,12 +32,11 @@ export class HolderAccess<Store, Writes extends WriteTable> implements DataAcces
     placeMark: () => Promise<{ readonly mark: string }>,
   ) {
     this.#access = access
-    this.#claim = claim
-    this.#placeMark = placeMark
+    this.#source = { check: () => claim.check(), place: wasRefused => confirmedMark(claim, placeMark, wasRefused) }
   }
 
   read<Value>(action: (store: Store) => Promise<Value>, signal?: AbortSignal): Promise<Value> {
-    return this.#add(false, signal, () => this.#access.read(action, signal))
+    return this.#calls.add(this.#source, false, signal, () => this.#access.read(action, signal))
   }
 
   write<Name extends keyof Writes & string>(
@@ -72,86 +44,13 @@ export class HolderAccess<Store, Writes extends WriteTable> implements DataAcces
     args: WriteArguments<Writes[Name]>,
     terms?: WriteTerms,
   ): ReturnType<Writes[Name]> {
-    return this.#add(true, terms?.signal, mark =>
-      this.#access.write(name, Object.assign({ mark }, args), terms),
-    ) as ReturnType<Writes[Name]>
-  }
-
-  #add<Result>(
-    isWrite: boolean,
-    signal: AbortSignal | undefined,
-    send: (mark: string) => Promise<Result>,
-  ): Promise<Result> {
-    let call: HolderCall | undefined
-    const start = (): Promise<Result> =>
-      new Promise((resolve, reject) => {
-        if (this.#waiting.length >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} calls`)
-        call = { number: ++this.#lastNumber, isWrite, send, resolve, reject, isSent: false }
-        this.#waiting.push(call)
-        this.#advance()
-      })
-    if (!isWrite) return abortable(signal, start)
-    return this.track(
-      abortable(signal, start, aborted => (call?.isSent ? undefined : abortedWriteError(aborted, false))),
-    )
+    const send = (mark: string): Promise<unknown> => this.#access.write(name, Object.assign({ mark }, args), terms)
+    return this.track(this.#calls.add(this.#source, true, terms?.signal, send)) as ReturnType<Writes[Name]>
   }
 
   track<Result>(write: Promise<Result>): Promise<Result> {
     this.pending.add(write)
-    return write.finally(() => this.pending.delete(write))
-  }
-
-  #advance(): void {
-    const waiting = this.#waiting
-    if (waiting.length + this.#refused.length === 0) return
-    try {
-      this.#claim.check()
-    } catch (error) {
-      this.#rejectWaiting(error as Error)
-      return
-    }
-    const mark = this.#mark
-    if (mark === undefined) {
-      if (this.#writesInFlight === 0 && !this.#isMarking) this.#renewMark()
-      return
-    }
-    for (const call of this.#refused.splice(0).sort((a, b) => a.number - b.number)) this.#send(call, mark)
-    // A read must not overtake a write that may be repeated.
-    while (waiting.length > 0 && (waiting.peek()!.isWrite || this.#writesInFlight === 0))
-      this.#send(waiting.shift()!, mark)
-  }
-
-  async #renewMark(): Promise<void> {
-    this.#isMarking = true
-    try {
-      this.#mark = await confirmedMark(this.#claim, this.#placeMark, this.#refused.length > 0)
-    } catch (error) {
-      this.#rejectWaiting(error as Error)
-    }
-    this.#isMarking = false
-    this.#advance()
-  }
-
-  async #send(call: HolderCall, mark: string): Promise<void> {
-    call.isSent = true
-    if (call.isWrite) this.#writesInFlight++
-    try {
-      call.resolve((await call.send(mark)) as never)
-    } catch (error) {
-      if (call.isWrite && conditionOf(error) === 'mark_lost') {
-        call.isSent = false
-        this.#mark = undefined
-        this.#refused.push(call)
-      } else call.reject(error)
-    }
-    if (call.isWrite) this.#writesInFlight--
-    this.#advance()
-  }
-
-  #rejectWaiting(cause: Error): void {
-    const error = withFate(cause, 'no')
-    for (const { reject } of this.#refused.splice(0)) reject(error)
-    while (this.#waiting.length > 0) this.#waiting.shift()!.reject(error)
+    return (this.#access.track?.(write) ?? write).finally(() => this.pending.delete(write))
   }
 }
 
@@ -168,13 +67,12 @@ export async function confirmedMark(
     await claim.confirm()
     return mark
   } catch (error) {
-    throw withFate(claim.signal.reason ?? failureOfMark(error as Error), 'no')
+    throw withFate(claim.signal.reason ?? failureOfHolder(error as Error), 'no')
   }
 }
 
-function failureOfMark(error: Error): Error {
-  if (error instanceof ResultUnknownError) return new NoQuorumError(0, 0, quorumFailureOf(error) ?? error.reason)
-  if (conditionOf(error) !== 'unknown_call') return error
+function failureOfHolder(error: Error): Error {
+  if (conditionOf(error) !== 'unknown_call') return failureOfMark(error)
   return new ClusterError(
     CsError.NOT_SUPPORTED,
     'a call under a lock, leadership or job is not available until the server is upgraded',

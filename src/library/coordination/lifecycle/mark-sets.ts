@@ -26,6 +26,11 @@ export async function placeMarks(
   return { mark: placed.map(({ mark }) => mark).join(SEPARATOR) }
 }
 
+/** Adds a mark to the arguments of a write, which may have others. */
+export function addMark<Arguments extends { readonly mark?: string }>(args: Arguments, mark: string): Arguments {
+  return { ...args, mark: args.mark === undefined ? mark : `${args.mark}${SEPARATOR}${mark}` }
+}
+
 export function markIdsOf(mark: string): string[] {
   return mark.split(SEPARATOR)
 }

@@ -1,10 +1,11 @@
 // The writes that place and carry the mark of a holder (../state/holder-marks.ts). In: checked arguments. Out:
 // commands.
 
-import { createHash, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { markDigestOf } from '../common/process-roles.js'
 import type { CommandSink } from '../common/store-access.js'
-import { MARK_LENGTH, markedCommand, placeMarkCommand } from '../state/holder-marks.js'
+import { markedCommand, placeMarkCommand } from '../state/holder-marks.js'
 import { markIdsOf, SET_OPERATION } from './mark-sets.js'
 import { submitUpgraded } from './upgraded-command.js'
 
@@ -26,7 +27,7 @@ export function placeMark(
   sink: CommandSink<unknown>,
   { kind, name, id = 0, shared = false }: HolderName,
 ): Promise<{ readonly mark: string }> {
-  const key = createHash('sha256').update(`${kind} ${id} ${name}`).digest('base64url').slice(0, MARK_LENGTH)
+  const key = markDigestOf(`${kind} ${id} ${name}`)
   const command = placeMarkCommand({ key, id: randomBytes(ID_BYTES).toString('base64url'), isShared: shared })
   return submitUpgraded(sink as CommandSink<{ readonly mark: string }>, 'holderMarks', OPERATION, command)
 }

@@ -3,12 +3,15 @@
 
 import { abortable, abortableWrite } from '../../core/abortable.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { processRolesOf, type RoleSource } from '../common/process-roles.js'
 import type { CommandSource, ServiceBackend } from '../common/service-backend.js'
 import type { StateListener, StoreAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
 import type { SubmittingConnection } from '../compat/submitting-connection.js'
 import type { ThinConnection } from '../server-connection/connection.js'
 import type { OwnedMachine } from '../state/owned-machine.js'
+import { addMark } from './mark-sets.js'
 import { withMark } from './mark-writes.js'
+import { RoleCalls } from './role-calls.js'
 import type { ServerChoiceOptions } from './server-choice.js'
 import { ServiceReplica } from './service-replica.js'
 import type { StateCopy } from './state-copy.js'
@@ -20,7 +23,11 @@ export interface StoreReplicaOptions<Machine, Result, Store, Local, Writes> {
   readonly local: (copy: StateCopy<Machine, Result>) => Local
   readonly remote: (connection: ThinConnection) => Store
   readonly listener: StateListener
+  /** A command without effect. Present if the service refuses the writes of a former active process. */
+  readonly roleCommand?: Uint8Array
 }
+
+const WITHOUT_ROLES: RoleSource = { tenure: undefined, track: write => write }
 
 export class StoreReplica<
     Machine extends OwnedMachine<Result>,
@@ -33,12 +40,20 @@ export class StoreReplica<
   implements StoreAccess<Store, Writes>
 {
   readonly #options: StoreReplicaOptions<Machine, Result, Store, Local, Writes>
+  readonly #roles: RoleSource
+  readonly #calls: RoleCalls
   #local: Local | undefined
   #remote: { readonly store: Store; readonly connection: SubmittingConnection<unknown> } | undefined
 
   constructor(cluster: ClusterHandle, options: StoreReplicaOptions<Machine, Result, Store, Local, Writes>) {
     super(cluster, options.service, options.createMachine, options.listener)
     this.#options = options
+    this.#roles = options.roleCommand ? processRolesOf(cluster) : WITHOUT_ROLES
+    this.#calls = new RoleCalls(this.#roles, {
+      supportsRoles: () => this.supports('roleMarks'),
+      open: () => this.lifecycle.read(async () => this.hasState && this.copy.open()),
+      commit: wrap => this.submit(wrap(options.roleCommand!)),
+    })
   }
 
   protected override connect(options: ServerChoiceOptions<Result>): Promise<ServiceBackend<Result> | undefined> {
@@ -62,7 +77,7 @@ export class StoreReplica<
   }
 
   read<Value>(action: (store: Store) => Promise<Value>, signal?: AbortSignal): Promise<Value> {
-    return abortable(signal, () => this.lifecycle.read(() => action(this.store)))
+    return this.#calls.read(() => abortable(signal, () => this.lifecycle.read(() => action(this.store))), signal)
   }
 
   /** Like `read`, for the calls of a coordination server, whose store is always local. */
@@ -75,11 +90,24 @@ export class StoreReplica<
     args: WriteArguments<Writes[Name]>,
     terms?: WriteTerms,
   ): ReturnType<Writes[Name]> {
-    if (terms?.signal === undefined)
-      return this.lifecycle.write(() => this.#send(name, args)) as ReturnType<Writes[Name]>
-    return abortableWrite(terms.signal, sending =>
-      this.lifecycle.write(() => this.#sendUnlessAborted(name, args, sending)),
+    const signal = terms?.signal
+    return this.#withRoles(args, signal, marked =>
+      signal === undefined
+        ? this.lifecycle.write(() => this.#send(name, marked))
+        : abortableWrite(signal, sending => this.lifecycle.write(() => this.#sendUnlessAborted(name, marked, sending))),
     ) as ReturnType<Writes[Name]>
+  }
+
+  track<Written>(write: Promise<Written>): Promise<Written> {
+    return this.#roles.track(write)
+  }
+
+  #withRoles(
+    args: { readonly mark?: string },
+    signal: AbortSignal | undefined,
+    send: (args: { readonly mark?: string }) => Promise<unknown>,
+  ): Promise<unknown> {
+    return this.#calls.write(mark => send(mark === undefined ? args : addMark(args, mark)), signal)
   }
 
   async writeIfOpen<Name extends keyof Writes & string>(
@@ -87,7 +115,10 @@ export class StoreReplica<
     args: WriteArguments<Writes[Name]>,
     placed: () => void,
   ): Promise<void> {
-    if (this.lifecycle.isOpen) await this.lifecycle.write(() => this.#send(name, args, placed))
+    if (!this.lifecycle.isOpen) return
+    await this.#withRoles(args, undefined, async marked => {
+      if (this.lifecycle.isOpen) await this.lifecycle.write(() => this.#send(name, marked, placed))
+    })
   }
 
   /** A replica asks for the command when it is ready to submit it. */

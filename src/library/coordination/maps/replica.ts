@@ -7,6 +7,7 @@ import { valueFormatOf } from '../../core/validation/values.js'
 import type { StateListener } from '../common/store-access.js'
 import { StoreReplica } from '../lifecycle/store-replica.js'
 import { SharedMap } from './api.js'
+import { expireEntriesCommand } from './commands.js'
 import { EntryExpiry } from './entry-expiry.js'
 import { LocalMapStore } from './local.js'
 import { RemoteMapStore } from './remote.js'
@@ -38,6 +39,7 @@ export class MapReplica implements StateListener {
       local: (copy): LocalMapStore => new LocalMapStore(copy, this, this.service.watchers),
       remote: ({ server }): MapStore => new RemoteMapStore(server, this.service.watchers),
       listener: this,
+      roleCommand: expireEntriesCommand([]),
     })
     this.expiry = new EntryExpiry(this.replica)
     this.service = new MapService(this.replica)

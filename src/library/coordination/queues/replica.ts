@@ -11,7 +11,7 @@ import { TicketReplica } from '../lifecycle/ticket-replica.js'
 import { mapsOf } from '../maps/replica.js'
 import { eachOf } from '../state/steps.js'
 import { JobQueue } from './api.js'
-import { expireJobsCommand, wakeQueuesCommand } from './commands.js'
+import { expireJobsCommand, renewJobCommand, wakeQueuesCommand } from './commands.js'
 import type { QueueContent } from './content.js'
 import { LocalQueueStore } from './local.js'
 import type { JobTicket } from './records.js'
@@ -24,6 +24,8 @@ import { WakeTimers } from './wake-timers.js'
 import { QUEUE_WRITES } from './writes.js'
 
 const QUEUES = new FeatureKey<QueueReplica>()
+/** Requests are numbered from 1. */
+const NO_REQUEST = 0
 
 export function queuesOf(cluster: ClusterHandle): QueueReplica {
   return cluster.context.feature(QUEUES, () => new QueueReplica(cluster))
@@ -50,6 +52,7 @@ export class QueueReplica extends TicketReplica<JobTicket> {
       remote: (connection): QueueStore =>
         new RemoteQueueStore(connection, number => this.service.ticketChanged(number)),
       listener: this,
+      roleCommand: renewJobCommand(NO_REQUEST),
     })
     this.service = new Jobs(this.replica, () => mapsOf(cluster).service)
     this.#wakeTimers = new WakeTimers(this.replica, queues =>

@@ -91,12 +91,13 @@ export class ServiceMemory {
       (stored.kindOf?.(withoutMark(command)) === 'value' || growthWithMark(stored, command) > 0)
     )
       this.#refuse(requestTooLarge(command.length, requestBytes))
-    const growth = ticketMemory?.growthOf(command)
+    const request = withoutMark(command)
+    const growth = ticketMemory?.growthOf(request)
     if (!growth) return send()
     const { bytes } = ticketMemory!
     const reserve = RESERVED_TICKET_SHARE * this.#node.shared.ticketBytes
     if (owner && !this.#fits('ticketBytes', bytes + growth + reserve)) {
-      if (ticketMemory!.isRepeated(command, owner)) return send()
+      if (ticketMemory!.isRepeated(request, owner)) return send()
       return this.#spend('ticketBytes', bytes, growth, () => this.#useReserve(owner, send))
     }
     return this.#spend('ticketBytes', bytes, growth, send)

@@ -11,10 +11,11 @@ import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { CREDENTIAL_COPY, CREDENTIAL_COPY_PREFIX, NO_CREDENTIAL_COPY } from './credential-copy.js'
 import { decodeEnvelope, type EpochStamp } from './envelope.js'
 import { GATE_STATE, GrantGate, OPEN_GATE } from './grant-gate.js'
-import { concernsMark, HolderMarks, MARKS_STATE } from './holder-marks.js'
+import { concernsMark, HolderMarks, MARKS_STATE, withoutMark } from './holder-marks.js'
 import { Invariants, type ViolationListener } from './invariants.js'
 import type { OwnedMachine } from './owned-machine.js'
 import { RetentionStarts } from './retention-starts.js'
+import { NO_ROLES, ROLES_STATE } from './role-marks.js'
 import { NO_TIME, stampedTime, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { SESSION_COMMAND } from './session-commands.js'
 import { NO_SESSIONS, SESSIONS_STATE, type SessionOutput, SessionTable } from './sessions.js'
@@ -39,6 +40,8 @@ const REVOKED_EXTENDED = 0xffff_fffa
 const SESSION_IDS = listOf(U53)
 /** Starts a snapshot that has the marks of holders (feature level 6). Any of the layouts above follows them. */
 const WITH_MARKS = 0xffff_fffb
+/** The same for the marks of active processes (feature level 8), which follow those of holders. */
+const WITH_ROLES = 0xffff_fff9
 
 /** Notifications for the parts of a replica that measure time or keep leases. */
 export interface MachineObserver {
@@ -198,7 +201,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   isBookkeeping(bytes: Uint8Array): boolean {
     // The command is being submitted, so it may be ahead of the level that this replica has applied.
     const { body } = decodeEnvelope(bytes, FEATURE_LEVEL)
-    const storesNoData = (command: Uint8Array): boolean => this.#machine.isBookkeeping?.(command) === true
+    const storesNoData = (command: Uint8Array): boolean => this.#machine.isBookkeeping?.(withoutMark(command)) === true
     switch (body.kind) {
       case 'direct':
       case 'client':
@@ -273,8 +276,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
-    // A client that numbers its commands computes their results on a copy of its own, which has no marks.
-    if (number !== 0 || !concernsMark(command, this.#level)) return this.#applyOwn(command, owner, number)
+    // Only a client with a copy of the state numbers its commands.
+    if (!concernsMark(command, this.#level, number !== 0)) return this.#applyOwn(command, owner, number)
     return this.#marks.apply(command, own => this.#applyOwn(own, owner, number)) as Result
   }
 
@@ -465,6 +468,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
     this.#marks.state = []
+    this.#marks.roles.state = NO_ROLES
     this.credentials = NO_CREDENTIAL_COPY
     this.absences.state = NO_ABSENCES
     this.sessions.clear()
@@ -492,6 +496,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       if (marks.length > 0) {
         head.u32(WITH_MARKS)
         MARKS_STATE.write(head, marks)
+      }
+      if (!this.#marks.roles.isEmpty) {
+        head.u32(WITH_ROLES)
+        ROLES_STATE.write(head, this.#marks.roles.state)
       }
       if (this.sessions.wasUsed) head.u32(revoked.length > 0 ? REVOKED_EXTENDED : SESSIONS_EXTENDED)
       else head.u32(hasRule(this.#level, 'clockOffsets') ? CLOCKS_EXTENDED : EXTENDED)
@@ -521,7 +529,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const credentials = prefix === CREDENTIAL_COPY_PREFIX ? yield* input.one(CREDENTIAL_COPY.read) : NO_CREDENTIAL_COPY
     const first = prefix === CREDENTIAL_COPY_PREFIX ? yield* input.one(U32.read) : prefix
     const marks = first === WITH_MARKS ? yield* input.one(MARKS_STATE.read) : []
-    const layout = first === WITH_MARKS ? yield* input.one(U32.read) : first
+    const second = first === WITH_MARKS ? yield* input.one(U32.read) : first
+    const roles = second === WITH_ROLES ? yield* input.one(ROLES_STATE.read) : NO_ROLES
+    const layout = second === WITH_ROLES ? yield* input.one(U32.read) : second
     const hasSessions = layout === SESSIONS_EXTENDED || layout === REVOKED_EXTENDED
     const hasClocks = layout === CLOCKS_EXTENDED || hasSessions
     const isExtended = layout === EXTENDED || hasClocks
@@ -551,6 +561,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       this.sessions.state = sessions
       this.sessions.revoked = revoked
       this.#marks.state = marks
+      this.#marks.roles.state = roles
       this.#advance(time.micros)
       this.#connections.clear()
       for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))

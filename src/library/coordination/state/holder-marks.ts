@@ -1,7 +1,7 @@
 // Refuses the writes of former holders (docs/internals/replication/locks.md, "Writes under a lock"). Each name has one
 // mark, which its latest holder has placed, and a marked write applies only while all its marks exist. So dropping a
 // mark is always safe. In: commands that place a mark, or carry marks. Out: the service's own command, or a refusal.
-// Must not know: the state of the locks, which have another log.
+// The marks of active processes are in role-marks.ts. Must not know: the state of the locks, which have another log.
 
 import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import {
@@ -18,6 +18,7 @@ import {
 } from '../../codecs/codecs.js'
 import { OwnershipLostError, withCondition, withFate } from '../../core/errors.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { ROLE_CLAIM_FIELDS, ROLE_MARK_PREFIX, type RoleClaim, RoleMarks, roleLostError } from './role-marks.js'
 import type { StateSize } from './size-limit.js'
 
 /** Beyond this, the oldest quarter is dropped. All marks take less than 1 MiB in a snapshot. */
@@ -35,14 +36,22 @@ const COMMAND = variantOf({
   place: [0x1_0001, MARK],
   marked: [0x1_0002, recordOf({ id: TEXT, command: REST })],
   markedBySet: [0x1_0003, recordOf({ ids: listOf(TEXT), command: REST })],
+  /** From feature level 8 on. A client with a copy of the state gets its result by applying `command`. */
+  claim: [0x1_0004, recordOf({ ...ROLE_CLAIM_FIELDS, command: REST })],
+  challenge: [0x1_0005, recordOf({ id: TEXT, command: REST })],
 })
-const isMarked = COMMAND.hasKind('marked', 'markedBySet')
+const wrapsCommand = COMMAND.hasKind('marked', 'markedBySet', 'claim', 'challenge')
 const isPlacement = COMMAND.hasKind('place')
 const concernsOneMark = COMMAND.hasKind('place', 'marked')
 const concernsAnyMark = COMMAND.hasKind('place', 'marked', 'markedBySet')
 
-/** False for a command that the level does not have. The service then refuses it as unknown. */
-export function concernsMark(command: Uint8Array, level: number): boolean {
+/**
+ * False for a command that the level does not have. The service then refuses it as unknown. `isFromCopy`: the sender
+ * computes the result on a copy of its own, which has no marks.
+ */
+export function concernsMark(command: Uint8Array, level: number, isFromCopy = false): boolean {
+  if (hasRule(level, 'roleMarks') && wrapsCommand(command)) return true
+  if (isFromCopy) return false
   return hasRule(level, 'lockSets')
     ? concernsAnyMark(command)
     : concernsOneMark(command) && hasRule(level, 'holderMarks')
@@ -52,13 +61,21 @@ export function placeMarkCommand(mark: HolderMark): Uint8Array {
   return encodeWith(COMMAND, { kind: 'place', ...mark })
 }
 
+export function claimRolesCommand(claim: RoleClaim, command: Uint8Array): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'claim', ...claim, command })
+}
+
+export function challengeCommand(id: string, command: Uint8Array): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'challenge', id, command })
+}
+
 export function markedCommand(ids: readonly string[], command: Uint8Array): Uint8Array {
   if (ids.length === 1) return encodeWith(COMMAND, { kind: 'marked', id: ids[0]!, command })
   return encodeWith(COMMAND, { kind: 'markedBySet', ids, command })
 }
 
 export function withoutMark(bytes: Uint8Array): Uint8Array {
-  const command = isMarked(bytes) ? tryDecodeWith(COMMAND, bytes) : undefined
+  const command = wrapsCommand(bytes) ? tryDecodeWith(COMMAND, bytes) : undefined
   return command === undefined || command.kind === 'place' ? bytes : command.command
 }
 
@@ -67,7 +84,22 @@ export function growthWithMark(size: StateSize, command: Uint8Array): number {
   return isPlacement(command) ? 0 : size.growthOf(withoutMark(command))
 }
 
+function checkRoleCommand(command: Extract<Decoded<typeof COMMAND>, { readonly kind: 'claim' | 'challenge' }>): void {
+  if (command.kind === 'challenge' ? isShort(command.id) : isValidClaim(command)) return
+  throw new RangeError(`the ${command.kind} is invalid`)
+}
+
+function isValidClaim({ mark, roles }: RoleClaim): boolean {
+  const names = roles.flatMap(({ work, holder, origin, peers }) => [work, holder, origin, ...peers])
+  return roles.length > 0 && mark.startsWith(ROLE_MARK_PREFIX) && [mark, ...names].every(isShort)
+}
+
+function isShort(name: string): boolean {
+  return name.length <= MARK_LENGTH
+}
+
 export class HolderMarks {
+  readonly roles = new RoleMarks()
   /** Oldest first. */
   #byKey = new Map<string, HolderMark>()
   #ids = new Set<string>()
@@ -85,10 +117,18 @@ export class HolderMarks {
   apply<Result>(bytes: Uint8Array, write: (command: Uint8Array) => Result): Result | { readonly mark: string } {
     const command = decodeWith(COMMAND, bytes)
     if (command.kind === 'place') return { mark: this.#place(command) }
+    if (command.kind === 'claim' || command.kind === 'challenge') {
+      checkRoleCommand(command)
+      if (command.kind === 'claim') this.roles.claim(command)
+      else this.roles.challenge(command.id)
+      return write(command.command)
+    }
     // rule: write-needs-every-mark
     const ids = command.kind === 'marked' ? [command.id] : command.ids
+    const isValid = (id: string): boolean => this.#ids.has(id) || this.roles.has(id)
     // rule: marked-write-needs-its-mark
-    if (ids.length > 0 && ids.every(id => this.#ids.has(id))) return write(command.command)
+    if (ids.length > 0 && ids.every(isValid)) return write(command.command)
+    if (ids.some(id => id.startsWith(ROLE_MARK_PREFIX) && !isValid(id))) throw roleLostError()
     throw withFate(withCondition(new OwnershipLostError(ERROR_SENTENCES.mark_lost), 'mark_lost'), 'no')
   }
 

@@ -100,6 +100,8 @@ export const RULE_LEVELS = {
   holderMarks: V0_3_LEVEL,
   /** A write may carry the marks of several locks. */
   lockSets: V0_4_LEVEL,
+  /** Maps, queues and checkpoints refuse the writes of a former active process. */
+  roleMarks: V0_5_LEVEL,
   /** A session stores the result of its latest write, whatever its size. */
   largeResults: V0_3_LEVEL,
   /** The quota counts each queue and map itself. Without a quota, the memory of the replicas limits the data. */

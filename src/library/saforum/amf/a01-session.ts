@@ -25,6 +25,7 @@ import {
 import { callingClient } from '../common/client.js'
 import { Handles, SaError, SaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
+import { callingProcess } from '../fencing/process.js'
 import { type NameClass, PlainNames } from './a01-names.js'
 import { TRANSITIONS } from './session.js'
 import { currentProtectionGroup, HA_STATES, ProtectionTracking } from './tracking.js'
@@ -115,6 +116,7 @@ export class A01Session extends SaSession {
         lost: () => session.lose(),
       },
       callingClient()?.environment[AGENT_VARIABLE],
+      callingProcess().roles,
     )
     session.#link = link
     session.onFinalize(() => {

@@ -18,6 +18,7 @@ import {
 } from '../common/ais.js'
 import { callingClient } from '../common/client.js'
 import { SaError, SaSession } from '../common/session.js'
+import { callingProcess } from '../fencing/process.js'
 import { HA_STATES, ProtectionTracking } from './tracking.js'
 import {
   SA_AMF_CSI_ADD_ONE,
@@ -54,7 +55,11 @@ export class ManagedSession extends SaSession {
       membersChanged: (work, members) => session.#membersChanged(work, members),
       lost: () => session.lose(),
     }
-    const link = await ComponentConnection.open(listener, callingClient()?.environment[AGENT_VARIABLE])
+    const link = await ComponentConnection.open(
+      listener,
+      callingClient()?.environment[AGENT_VARIABLE],
+      callingProcess().roles,
+    )
     session.#link = link
     session.onFinalize(() => link.close())
     return session

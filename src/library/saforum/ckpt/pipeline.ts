@@ -42,6 +42,7 @@ export function pipelineWrite(
   session: PipelinedSession,
   request: CheckpointRequest,
   losses: number,
+  mark: string | undefined,
 ): boolean {
   if (request.kind !== 'write' && request.kind !== 'overwrite') return false
   const write = { ...request, clock: clock(session.state.replica.timers) }
@@ -50,10 +51,10 @@ export function pipelineWrite(
   if (bytes > WRITE_BATCH_BYTES || guard.refusalOf(losses) !== undefined) return false
   if (!mayReturnEarly(session.state, write.checkpoint, pieces)) return false
   const { extensible } = guard
-  const fits = extensible instanceof WriteBatch && extensible.accepts(session, losses, bytes)
+  const fits = extensible instanceof WriteBatch && extensible.accepts(session, losses, mark, bytes)
   // rule: write-backlog-is-bounded
   if (!fits && guard.deferredCount >= WRITE_BATCHES_MAX) return false
-  const batch = fits ? extensible : new WriteBatch(session, losses)
+  const batch = fits ? extensible : new WriteBatch(session, losses, mark)
   batch.add(encodeCheckpointCommand(write), bytes)
   if (!fits) guard.defer(batch)
   return true
@@ -73,19 +74,22 @@ class WriteBatch implements DeferredChange {
   readonly losses: number
   readonly timers: Timers
   readonly #session: PipelinedSession
+  readonly #mark: string | undefined
   readonly #commands: Uint8Array[] = []
   readonly #deadlineMs: number
   #bytes = 0
 
-  constructor(session: PipelinedSession, losses: number) {
+  constructor(session: PipelinedSession, losses: number, mark: string | undefined) {
     this.losses = losses
     this.timers = session.state.replica.timers
     this.#session = session
+    this.#mark = mark
     this.#deadlineMs = this.timers.now() + RETRY_FOR_MS
   }
 
-  accepts(session: PipelinedSession, losses: number, bytes: number): boolean {
-    return session === this.#session && losses === this.losses && this.#bytes + bytes <= WRITE_BATCH_BYTES
+  accepts(session: PipelinedSession, losses: number, mark: string | undefined, bytes: number): boolean {
+    const isAlike = session === this.#session && losses === this.losses && mark === this.#mark
+    return isAlike && this.#bytes + bytes <= WRITE_BATCH_BYTES
   }
 
   add(command: Uint8Array, bytes: number): void {
@@ -98,7 +102,7 @@ class WriteBatch implements DeferredChange {
   }
 
   async send(epoch: number | undefined): Promise<unknown> {
-    const change = this.#session.state.guarded({ kind: 'batch', commands: this.#commands }, this.losses)
+    const change = this.#session.state.guarded({ kind: 'batch', commands: this.#commands }, this.losses)(this.#mark)
     try {
       const answer = await change.send(epoch)
       if (answer?.refusal !== undefined) throw new Error(REASONS[answer.refusal] ?? answer.refusal)

@@ -4,8 +4,11 @@
 // quorum.
 
 import { clock } from '../../coordination/common/clock.js'
+import type { RoleSource } from '../../coordination/common/process-roles.js'
+import { RoleCalls } from '../../coordination/lifecycle/role-calls.js'
 import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/envelope.js'
+import { markedCommand } from '../../coordination/state/holder-marks.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
@@ -14,7 +17,7 @@ import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
-import type { GuardedChange } from '../fencing/guard.js'
+import type { ChangeGuard, GuardedChange } from '../fencing/guard.js'
 import type { CheckpointDeadline } from './content.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, CheckpointTable } from './state.js'
@@ -30,6 +33,7 @@ const OWNER_FIRST_MS = 250
 const INTERRUPTION_MS = 500
 /** The retry delay for a `keep` command that failed in a membership change. */
 const KEEP_AGAIN_MS = 100
+const NO_CHANGE = encodeCheckpointCommand({ kind: 'expire', deadlines: [] })
 
 /** A command without its `clock` field, which is added on submission. */
 type Untimed<Command> = Command extends unknown ? Omit<Command, 'clock'> : never
@@ -54,6 +58,7 @@ export class CheckpointState {
   /** `interrupted`: the replica was active, but other nodes may now commit without this one. */
   #phase: 'idle' | 'active' | 'interrupted' = 'idle'
   readonly #waiting = new Set<() => void>()
+  readonly #roleCalls = new WeakMap<RoleSource, RoleCalls>()
 
   constructor(cluster: ClusterHandle) {
     const output = {
@@ -82,19 +87,44 @@ export class CheckpointState {
     return this.#commit(this.#commandOf(request), client, nameIn(request))
   }
 
-  /** Prepares a change for the guard of a process. The caller may reuse its buffers afterwards. */
-  guarded(request: CheckpointRequest, losses: number, client?: SaClient): GuardedChange<CheckpointAnswer> {
+  /**
+   * Prepares a change for the guard of a process, given the mark of its roles. The caller may reuse its buffers
+   * afterwards.
+   */
+  guarded(
+    request: CheckpointRequest,
+    losses: number,
+    client?: SaClient,
+  ): (mark: string | undefined) => GuardedChange<CheckpointAnswer> {
     const command = this.#commandOf(request)
     const owner = request.kind === 'activate' || request.kind === 'open' ? client : undefined
-    return {
+    return mark => ({
       losses,
       readEpoch: () => this.readEpoch(),
       send: async epoch => {
         const bytes = epoch === undefined ? command : encodeCheckpointCommand({ kind: 'guarded', epoch, command })
-        const answer = await this.#commit(bytes, owner, nameIn(request))
+        const answer = await this.#commit(
+          mark === undefined ? bytes : markedCommand([mark], bytes),
+          owner,
+          nameIn(request),
+        )
         return answer.isRevoked ? undefined : answer
       },
-    }
+    })
+  }
+
+  /** The calls of the process with these roles and this guard. */
+  roleCallsOf(roles: RoleSource, guard: ChangeGuard): RoleCalls {
+    const calls =
+      this.#roleCalls.get(roles) ??
+      new RoleCalls(roles, {
+        supportsRoles: () => this.replica.supports('roleMarks'),
+        open: () => this.known(),
+        // A claim revokes the previous mark of the process, which its pipelined writes may still carry.
+        commit: wrap => guard.inOrder(() => this.#commit(wrap(NO_CHANGE), undefined)),
+      })
+    this.#roleCalls.set(roles, calls)
+    return calls
   }
 
   async readEpoch(): Promise<number | undefined> {

@@ -2,6 +2,8 @@
 // handles. Out: the objects behind them, and state machine results as error codes. Closing a handle closes everything
 // that it owns.
 
+import type { RoleCalls } from '../../coordination/lifecycle/role-calls.js'
+import { conditionOf } from '../../core/errors.js'
 import {
   SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_HANDLE,
@@ -129,7 +131,7 @@ export class OpenCheckpoint {
    * have learned of a newer write in between.
    */
   recent(): Promise<SharedCheckpoint> {
-    if (this.session.hasUncommittedWrites) return this.read(true)
+    if (this.session.hasUncommittedWrites || !this.session.roleCalls.isReady) return this.read(true)
     this.#recent ??= this.#readOnce()
     return this.#recent
   }
@@ -173,6 +175,10 @@ function checked(answer: CheckpointAnswer): CheckpointAnswer {
   throw index === undefined ? new SaError(CODES[refusal]) : new VectorError(CODES[refusal], index)
 }
 
+function refuseFormerActive(error: unknown): never {
+  throw conditionOf(error) === 'role_lost' ? new SaError(SA_AIS_ERR_ACCESS) : error
+}
+
 export class CheckpointSession extends SaSession {
   readonly state: CheckpointState
   readonly callbacks: SaCkptCallbacksT
@@ -196,10 +202,19 @@ export class CheckpointSession extends SaSession {
     this.onFinalize(() => this.close([...this.#openings.keys()]))
   }
 
-  /** Rejects if the process has lost a lock; see `LockLedger.refusalOf`. */
+  get roleCalls(): RoleCalls {
+    return this.state.roleCallsOf(this.client?.announcedRoles ?? this.#process.roles, this.#process.guard)
+  }
+
+  /** Rejects if the process has lost a lock (see `LockLedger.refusalOf`), or has been replaced in an active role. */
   change(request: CheckpointRequest, losses = this.#process.ledger.losses): Promise<CheckpointAnswer> {
-    if (this.isPipelined && pipelineWrite(this.#process.guard, this, request, losses)) return Promise.resolve({})
-    return this.#process.guard.change(this.state.guarded(request, losses, this.client))
+    const { guard } = this.#process
+    const { roleCalls } = this
+    if (this.isPipelined && roleCalls.isReady && pipelineWrite(guard, this, request, losses, roleCalls.mark))
+      return Promise.resolve({})
+    const changeWith = this.state.guarded(request, losses, this.client)
+    if (roleCalls.isUnused) return guard.change(changeWith(undefined))
+    return roleCalls.write(mark => guard.change(changeWith(mark))).catch(refuseFormerActive)
   }
 
   get hasUncommittedWrites(): boolean {
@@ -222,10 +237,13 @@ export class CheckpointSession extends SaSession {
 
   /** Starts a call after the earlier changes of the process. Rejects instead if a pipelined one has failed. */
   afterChanges<Result>(isLocal: boolean, call: () => Promise<Result>): Promise<Result> {
-    return this.#inOrder(isLocal, async () => {
-      this.checkWrites()
-      return call()
-    })
+    const start = (): Promise<Result> =>
+      this.#inOrder(isLocal, async () => {
+        this.checkWrites()
+        return call()
+      })
+    const { roleCalls } = this
+    return roleCalls.isReady ? start() : roleCalls.read(start).catch(refuseFormerActive)
   }
 
   /** With `isLocal`, a partitioned node waits only if a change is already acknowledged. */
@@ -280,7 +298,8 @@ export class CheckpointSession extends SaSession {
       for (const iteration of iterations) SECTION_ITERATIONS.delete(iteration)
       CHECKPOINTS.delete(handle)
     }
-    return this.#inOrder(true, () => this.state.close(openings, this.client))
+    const close = (): Promise<void> => this.#inOrder(true, () => this.state.close(openings, this.client))
+    return this.roleCalls.afterWaiting(close)
   }
 }
 

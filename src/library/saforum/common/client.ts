@@ -2,6 +2,7 @@
 // operations that its sessions create. Out: its identity, and whether it has reached a limit. Must not know: the
 // protocol, or any service.
 
+import type { RoleSource } from '../../coordination/common/process-roles.js'
 import type { ClusterHandle } from '../../core/handle.js'
 
 /** Handles of all kinds, timers and subscriptions. Locks have a cluster-wide limit. */
@@ -74,6 +75,8 @@ export class SaClient {
   received: (() => Promise<void>) | undefined
   /** `ChangeGuard.flush` of its process, once it uses locks or checkpoints. */
   flushWrites: (() => Promise<void> | undefined) | undefined
+  /** The active roles of a client that talks to its agent itself. They replace those that this server has seen. */
+  announcedRoles: RoleSource | undefined
   readonly #exit = new AbortController()
   readonly #turn: () => Promise<void>
   #unpacedBytes = 0

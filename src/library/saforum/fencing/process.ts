@@ -1,7 +1,9 @@
-// The state that the lock and checkpoint sessions of one process share. Each C library has a connection of its own, so
-// the coordination server joins connections by their process. In this process, each chosen cluster counts separately.
+// The state that the lock, checkpoint and AMF sessions of one process share. Each C library has a connection of its
+// own, so the coordination server joins connections by their process. In this process, each chosen cluster counts
+// separately, except for the active roles.
 
 import { randomUUID } from 'node:crypto'
+import { OWN_ROLES, ProcessRoles, processRolesOf } from '../../coordination/common/process-roles.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { callingClient, type SaClient } from '../common/client.js'
@@ -17,12 +19,19 @@ export class SaProcess {
   /** The open sessions that run here, and those of both services that a coordination server runs for this process. */
   readonly sessions = { locks: 0, checkpoints: 0, forwarded: 0 }
 
+  readonly roles: ProcessRoles
+
+  /** Without `roles`, it is a client of this coordination server. */
+  constructor(roles?: ProcessRoles) {
+    this.roles = roles ?? new ProcessRoles(() => this.received().then(() => this.guard.flush()))
+  }
+
   get hasLocalSessions(): boolean {
     return this.sessions.locks + this.sessions.checkpoints > 0
   }
 
   /** A change that timed out while the server was frozen may still be arriving on another connection than `own`. */
-  async received(own: SaClient): Promise<void> {
+  async received(own?: SaClient): Promise<void> {
     await new Promise(resolve => setImmediate(resolve))
     for (const client of [...this.clients]) if (client !== own) await client.received?.()
   }
@@ -38,10 +47,10 @@ export class SaProcess {
 const OWN_PROCESS = new FeatureKey<SaProcess>()
 const SERVED_PROCESSES = new FeatureKey<Map<string, SaProcess>>()
 /** Outlasts each connection to the daemon, so that a lock stays lost after the daemon's restart. */
-const DAEMON_CLIENT = new SaProcess()
+const DAEMON_CLIENT = new SaProcess(OWN_ROLES)
 
 export function ownSaProcess(chosen: ClusterHandle | undefined): SaProcess {
-  return chosen?.context.feature(OWN_PROCESS, () => new SaProcess()) ?? DAEMON_CLIENT
+  return chosen?.context.feature(OWN_PROCESS, () => new SaProcess(processRolesOf(chosen))) ?? DAEMON_CLIENT
 }
 
 /** The process for which the running function was called. Valid until the first `await`. */

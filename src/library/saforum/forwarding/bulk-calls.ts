@@ -2,7 +2,8 @@
 // with a round trip for each callback, a subscriber would fall behind a publisher and lose events.
 
 import { type CallMessage, decodeCallMessage } from '../../call-protocol/messages.js'
-import type { CallHandler, CallTable } from '../../call-protocol/session.js'
+import type { CallHandler, CallSession, CallTable } from '../../call-protocol/session.js'
+import type { ActiveRole } from '../../coordination/state/role-marks.js'
 import { CHECKPOINTS } from '../ckpt/session.js'
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
 import { checkSaName, resultOf, resultWith } from '../common/session.js'
@@ -11,9 +12,10 @@ import { EVT_CHANNELS, EVT_EVENTS } from '../evt/session.js'
 import { MSG_RECEIPTS } from '../msg/session.js'
 import { SaConnection, type SaReply } from '../server-functions/connection.js'
 import { rematchEvent } from '../server-functions/pipelined-events.js'
-import { SA_TYPES, type SaFields, saChoice, saObject } from '../server-functions/types.js'
+import { SA_TYPES, type SaFields, saArray, saChoice, saObject } from '../server-functions/types.js'
 import { SA_PARAMETERS } from './arguments.js'
 import { listSections } from './iteration.js'
+import { AnnouncedRoles } from './roles.js'
 
 /** The services that have replicated state. */
 export const FORWARDED_SERVICES = ['saCkpt', 'saEvt', 'saLck', 'saMsg'] as const
@@ -38,17 +40,23 @@ export interface TakenCallback {
   readonly checkpointId?: number | undefined
 }
 
-const { HANDLE, U32, U64, SIZE, BYTES, BOOLEAN } = SA_TYPES
+const { HANDLE, U32, U64, SIZE, BYTES, BOOLEAN, NAME } = SA_TYPES
 const { eventHandle: _, ...ATTRIBUTES } = Object.fromEntries(SA_PARAMETERS.get('saEvtEventAttributesSet')!.inputs!)
+
+const ROLE = saObject({ work: NAME, holder: NAME, origin: NAME, number: SIZE, peers: saArray(NAME) })
+
+function announcedRolesOf(session: CallSession): AnnouncedRoles {
+  return session.state('announced roles', () => new AnnouncedRoles(session))
+}
 
 function handlerOf(
   fields: SaFields,
-  run: (connection: SaConnection, args: CallMessage) => Promise<SaReply>,
+  run: (connection: SaConnection, args: CallMessage, session: CallSession) => Promise<SaReply>,
 ): CallHandler {
   const { read } = saObject(fields)
   return (args, { session }) => {
     const connection = session.state('sa', () => new SaConnection(session))
-    return run(connection, read(args, 'args', connection.client) as CallMessage)
+    return run(connection, read(args, 'args', connection.client) as CallMessage, session)
   }
 }
 
@@ -144,6 +152,15 @@ export const SA_BULK_CALLS: CallTable = {
   ),
   'sa.allowPipelinedWrites': handlerOf({}, async connection => {
     connection.allowsPipelinedWrites = true
+    return { rc: SA_AIS_OK }
+  }),
+  'sa.roles': handlerOf({ roles: saArray(ROLE) }, async ({ client }, { roles }, session) => {
+    client.announcedRoles = announcedRolesOf(session)
+    announcedRolesOf(session).announce(roles as ActiveRole[])
+    return { rc: SA_AIS_OK }
+  }),
+  'sa.rolesConfirmed': handlerOf({ isActive: { ...BOOLEAN, isOptional: true } }, async (_, { isActive }, session) => {
+    announcedRolesOf(session).answered(isActive as boolean | undefined)
     return { rc: SA_AIS_OK }
   }),
   'sa.confirm': receiptHandlerOf(true),

@@ -16,6 +16,7 @@ import { detachedCopy } from './arguments.js'
 import { START_WINDOW } from './bulk-calls.js'
 import { ReplyDeadlines } from './deadlines.js'
 import { LockLeases } from './lock-leases.js'
+import { RoleAnnouncer } from './roles.js'
 
 const SA_LINK = new FeatureKey<RefCounted<SaLink>>()
 
@@ -48,6 +49,7 @@ export class SaLink implements Closable {
   /** The sessions, by their handles on the server. */
   readonly listeners = new Map<bigint, SaLinkListener>()
   readonly deadlines: ReplyDeadlines
+  readonly roles = new RoleAnnouncer((name, args) => this.callWithoutDeadline(name, args))
   readonly #client: CallClient
   /** The calls that wait for room in the window, or behind such a call. */
   readonly #waiting = new WaitQueue<() => void>()
@@ -65,6 +67,7 @@ export class SaLink implements Closable {
     client.onEvent = ({ event, handle, pending, sentAtMs, validMs, ...change }): void => {
       if (typeof validMs === 'number') leases.renew(handle as bigint, sentAtMs as number, validMs)
       if (event === 'sa.lock') this.listeners.get(handle as bigint)?.lockChanged(change as unknown as LockChange)
+      if (event === 'sa.confirmRoles') this.roles.confirm(change.mark as string)
       if (event === 'sa.pending') this.listeners.get(handle as bigint)?.pendingChanged(pending === true)
     }
     client.closed.then(() => {

@@ -148,7 +148,14 @@ export class RemoteSaSession {
   }
 
   /** `field` is the name of the handle in `fields`. */
-  async call(name: string, field: string, fields: CallMessage): Promise<SaReply> {
+  call(name: string, field: string, fields: CallMessage): Promise<SaReply> {
+    const calling = this.#call(name, field, fields)
+    return CHECKPOINT_CHANGE.test(name) || fields.checkpointCreationAttributes
+      ? this.#process!.roles.track(calling)
+      : calling
+  }
+
+  async #call(name: string, field: string, fields: CallMessage): Promise<SaReply> {
     const handle = fields[field] as bigint
     const ledger = this.#process?.ledger
     const refusal = ledger?.refusalOf(this.#losses.get(handle))
@@ -202,6 +209,7 @@ export class RemoteSaSession {
 
   async #send(name: string, args: CallMessage): Promise<SaReply> {
     if (this.#placement === undefined) return { rc: SA_AIS_ERR_LIBRARY }
+    if (this.#options.service === 'saCkpt') this.#placement.link?.roles.announce(this.#process!.roles.tenure)
     return this.#placement.link?.call(name, args) ?? callLocally(name, Object.values(args))
   }
 

@@ -2,7 +2,7 @@
 
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import type { Lock, LockOptions } from '../../../../src/library/coordination/locks/api.js'
-import type { Host } from './deployment.js'
+import type { Client, Host } from './deployment.js'
 import type { EngineSetup, Focus, Setup } from './setup.js'
 import { Stage } from './stage.js'
 
@@ -19,8 +19,8 @@ export class Fixture {
   readonly stage: Stage
   readonly hosts: readonly [Host, Host, Host]
 
-  constructor(service: Setup['services'][number], focus: Focus = {}) {
-    this.stage = new Stage(1, () => {}, undefined, { ...FOCUS, kind: 'daemon', services: [service], ...focus })
+  constructor(service: Setup['services'][number], focus: Focus = {}, started = (_client: Client): void => {}) {
+    this.stage = new Stage(1, started, undefined, { ...FOCUS, kind: 'daemon', services: [service], ...focus })
     this.hosts = this.stage.deployment.hosts as [Host, Host, Host]
   }
 

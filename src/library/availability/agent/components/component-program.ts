@@ -1,5 +1,6 @@
 // The operations that a node's agent can perform on a component, whether or not the component uses the library.
 
+import type { ActiveRole } from '../../../coordination/state/role-marks.js'
 import type { HaState } from '../../manager/state.js'
 import type { LaunchedCommand } from '../guard/guard-messages.js'
 import type { FamilyIdentity } from '../processes/process-family.js'
@@ -16,6 +17,8 @@ export interface WorkAssignment extends ActiveBefore {
   /** True if the component may finish its current work first. */
   readonly isGraceful: boolean
   readonly standbyRank: number
+  /** Set if an SA-aware component becomes active. */
+  readonly role?: ActiveRole
 }
 
 /** Each operation is idempotent, and rejects with the reason if it fails. */

@@ -24,7 +24,7 @@ import { AGENT_VARIABLE, type ComponentWork } from '../registration/component-fr
 import { ComponentRegistry } from '../registration/component-registry.js'
 import { ComponentRequests } from '../registration/component-requests.js'
 import { ComponentServer, type ComponentServerListener } from '../registration/component-server.js'
-import { ActiveHistory, standbyRankOf, workNameOf } from '../registration/component-work.js'
+import { ActiveHistory, activeRoleOf, standbyRankOf, workNameOf } from '../registration/component-work.js'
 import type { CoordinationSocket } from '../registration/coordination-socket.js'
 import type { StopMode } from '../state/component-state.js'
 import { isStartUnfinished } from '../state/views.js'
@@ -54,6 +54,8 @@ export interface ManagerAccess {
 export interface ReplicaAccess extends ManagerAccess {
   /** Resolves when the replica has applied every command committed before the call. */
   sync(): Promise<AmfManager>
+  /** Changes when the manager loses its state, and so the numbers of its orders. */
+  readonly stateId?: string | undefined
 }
 
 const AGAIN_MS = 1000
@@ -154,6 +156,8 @@ export class NodeComponents {
       failed: (component, recovery, reason) => this.#failed(component, recovery, reason),
       report: (component, recovery, reason) => this.#order({ do: 'error', component, recovery, reason }),
       clear: name => this.#order({ do: 'administer', operation: 'repaired', name }),
+      sync: () => access.sync(),
+      warn: words => access.warn(words),
       outcomeOf: (component, pid) => this.#aware.get(component)?.outcomeOf(pid),
     })
     const listener: ComponentServerListener = {
@@ -270,7 +274,12 @@ export class NodeComponents {
         const before = this.#history.before(state, dn, workNameOf(work))
         const unit = unitDnOf(dn)
         const standbyRank = to === 'standby' ? standbyRankOf(state, { unit, instance }) : 0
-        return program.assign({ work, to, isGraceful, standbyRank, ...before })
+        // A proxy may outlive its component without a call that ends the role.
+        const role =
+          to === 'active' && this.#aware.has(dn)
+            ? activeRoleOf(state, this.#access.stateId ?? '', dn, workNameOf(work), order.number)
+            : undefined
+        return program.assign({ work, to, isGraceful, standbyRank, ...before, ...(role && { role }) })
       }
     }
   }

@@ -3,6 +3,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { CsError, type CsErrorCode } from '../../../../base/cs-errors.js'
+import { OWN_ROLES, type ProcessRoles } from '../../../coordination/common/process-roles.js'
 import { ClusterError, ConnectionLostError } from '../../../core/errors.js'
 import type { ReadinessState } from '../../manager/explanations/overview.js'
 import {
@@ -16,6 +17,7 @@ import {
   componentFrame,
   type ProtectionMember,
 } from './component-frames.js'
+import { ComponentRoles } from './component-roles.js'
 
 export interface ComponentConnectionListener {
   /** The agent has sent a call, which the client must acknowledge with `answer`. */
@@ -52,9 +54,17 @@ export class ComponentConnection {
   readonly #waiting = new Map<number, WaitingRequest>()
   #last = 0
   #isClosed = false
+  readonly #roles: ComponentRoles
 
-  /** Connects to the agent that started this process, or else to the daemon's agent. Rejects if it is unreachable. */
-  static async open(listener: ComponentConnectionListener, path = usualAgentSocket()): Promise<ComponentConnection> {
+  /**
+   * Connects to the agent that started this process, or else to the daemon's agent. Rejects if it is unreachable.
+   * `roles` are those of the client's process.
+   */
+  static async open(
+    listener: ComponentConnectionListener,
+    path = usualAgentSocket(),
+    roles = OWN_ROLES,
+  ): Promise<ComponentConnection> {
     const socket = connect({ path })
     await new Promise<void>((resolve, reject) => {
       socket.once('connect', resolve)
@@ -64,10 +74,12 @@ export class ComponentConnection {
         reject(new ClusterError(CsError.TRY_AGAIN, message, { cause }))
       })
     })
-    return new ComponentConnection(socket, listener)
+    return new ComponentConnection(socket, listener, roles)
   }
 
-  private constructor(socket: Socket, listener: ComponentConnectionListener) {
+  /** `socket` is connected to the agent. */
+  constructor(socket: Socket, listener: ComponentConnectionListener, roles: ProcessRoles) {
+    this.#roles = new ComponentRoles(roles, request => this.request(request))
     this.#socket = socket
     this.#listener = listener
     socket.on('error', () => {})
@@ -81,13 +93,22 @@ export class ComponentConnection {
       if (this.#socket.destroyed) throw new ConnectionLostError(NO_AGENT)
       const number = ++this.#last
       this.#waiting.set(number, { resolve, reject })
-      this.#send({ kind: 'request', number, request })
+      const send = (): void =>
+        this.#send({
+          kind: 'request',
+          number,
+          request: request.ask === 'register' ? { ...request, marksWrites: true } : request,
+        })
+      // A write may wait for the first of these, and the second has a deadline.
+      if (request.ask === 'confirmActive' || request.ask === 'confirmHealthcheck') send()
+      else this.#roles.afterAnswers(send)
     })
   }
 
   /** Responds to a call. `kind` is `quiesced` for the second response to a quiescing call, which reports completion. */
   answer(invocation: number, error?: string, kind: 'answer' | 'quiesced' = 'answer'): void {
-    this.#send({ kind, invocation, ...(error === undefined ? {} : { error }) })
+    const message = { kind, invocation, ...(error === undefined ? {} : { error }) }
+    this.#roles.answer(message, () => this.#send(message))
   }
 
   /** Closes the connection. Resolves when all earlier messages have been sent. */
@@ -96,7 +117,7 @@ export class ComponentConnection {
     return new Promise(resolve => {
       if (this.#socket.destroyed) resolve()
       this.#socket.once('close', () => resolve())
-      this.#socket.end()
+      this.#roles.afterAnswers(() => this.#socket.end())
     })
   }
 
@@ -117,8 +138,10 @@ export class ComponentConnection {
   }
 
   #handle(message: AgentMessage): void {
-    if (message.kind === 'call') this.#listener.called(message.invocation, message.component, message.call)
-    else if (message.kind === 'members') this.#listener.membersChanged(message.work, message.members)
+    if (message.kind === 'call') {
+      this.#roles.called(message.invocation, message.component, message.call)
+      this.#listener.called(message.invocation, message.component, message.call)
+    } else if (message.kind === 'members') this.#listener.membersChanged(message.work, message.members)
     else if (message.kind === 'readiness') this.#listener.readinessChanged?.(message.component, message.readiness)
     else {
       const waiting = this.#waiting.get(message.number)

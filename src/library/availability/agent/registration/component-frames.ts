@@ -3,6 +3,7 @@
 
 import type { ComponentCapability, ErrorRecovery } from '../../../../engine/config/amf/model.js'
 import { FrameReader } from '../../../call-protocol/frame-reader.js'
+import type { ActiveRole } from '../../../coordination/state/role-marks.js'
 import type { ReadinessState } from '../../manager/explanations/overview.js'
 import type { HaState } from '../../manager/state.js'
 
@@ -40,6 +41,8 @@ export type ComponentCall =
       readonly transition: ActiveTransition
       /** The standby rank: 1 for the standby that takes over first; 0 if the component is not a standby. */
       readonly standbyRank: number
+      /** With `active`: what the process claims before it uses checkpoints, maps or queues. */
+      readonly role?: ActiveRole
     }
   | { readonly call: 'remove'; readonly work: ComponentWork }
   | { readonly call: 'terminate' | 'instantiate' | 'cleanup' }
@@ -48,7 +51,13 @@ export type ComponentCall =
 /** A request from a client to the agent. */
 export type ComponentRequest =
   /** `proxy`: the registered component that acts as this component's proxy. */
-  | { readonly ask: 'register' | 'unregister'; readonly component: string; readonly proxy?: string }
+  | {
+      readonly ask: 'register' | 'unregister'
+      readonly component: string
+      readonly proxy?: string
+      /** Absent if the client's library predates `role`. */
+      readonly marksWrites?: true
+    }
   /** Starts the configured health checks, or the library's default check if there are none. */
   | { readonly ask: 'checkHealth'; readonly component: string }
   | {
@@ -84,7 +93,8 @@ export type ComponentRequest =
       readonly isWithDescendants: boolean
       readonly ends: number
     }
-  | { readonly ask: 'haState'; readonly component: string; readonly work: string }
+  /** `confirmActive` reads the manager's state with a majority, and replies with `isActive`. */
+  | { readonly ask: 'haState' | 'confirmActive'; readonly component: string; readonly work: string }
   /** Reads the members of a protection group, or subscribes to or unsubscribes from its changes. */
   | { readonly ask: 'track' | 'members' | 'untrack'; readonly work: string }
   | {
@@ -119,6 +129,7 @@ export interface ProtectionMember {
 
 export interface ComponentReply {
   readonly state?: ComponentHaState
+  readonly isActive?: boolean
   readonly members?: readonly ProtectionMember[]
   readonly names?: readonly string[]
   readonly status?: ComponentStatus

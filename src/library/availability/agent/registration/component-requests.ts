@@ -14,7 +14,7 @@ import { ProcessWatches } from './component-processes.js'
 import type { ComponentRegistry } from './component-registry.js'
 import type { ConnectedProgram } from './component-server.js'
 import { componentStatusOf, distinguishedNamesOf } from './component-status.js'
-import { protectionGroupOf } from './component-work.js'
+import { protectionGroupOf, workNameOf } from './component-work.js'
 
 export interface ComponentEnvironment {
   readonly manager: AmfManager
@@ -25,6 +25,9 @@ export interface ComponentEnvironment {
   /** Resolves when the manager has recorded the error; rejects if it refuses the report. */
   report(component: string, recovery: ErrorRecovery, reason: string): Promise<void>
   clear(component: string): Promise<void>
+  /** Resolves when `manager` has applied every command that was committed before the call. */
+  sync(): Promise<unknown>
+  warn(words: string): void
   outcomeOf(component: string, pid: number): ProcessOutcome | undefined
 }
 
@@ -94,6 +97,8 @@ export class ComponentRequests {
         return this.#unwatchProcess(request)
       case 'haState':
         return this.#haState(request)
+      case 'confirmActive':
+        return this.#confirmActive(program, request)
       case 'members':
         return { members: this.#membersOf(request.work) }
       case 'track':
@@ -167,7 +172,10 @@ export class ComponentRequests {
     return component
   }
 
-  #register(program: ConnectedProgram, { component: name, proxy }: Asked<'register' | 'unregister'>): ComponentReply {
+  #register(
+    program: ConnectedProgram,
+    { component: name, proxy, marksWrites }: Asked<'register' | 'unregister'>,
+  ): ComponentReply {
     const { registry, manager } = this.#environment
     const component = this.#componentOf(name, CsError.INVALID_PARAM)
     if (registry.programOf(name) !== undefined)
@@ -183,6 +191,12 @@ export class ComponentRequests {
       throw refusal(isEnded ? CsError.TRY_AGAIN : CsError.BAD_OPERATION, reason)
     }
     registry.register(name, program)
+    if (marksWrites === undefined) {
+      this.#environment.warn(
+        `${name} uses a library before version 0.5.0, so its writes to checkpoints, maps and queues can be applied ` +
+          'after another process has taken over',
+      )
+    }
     return NOTHING
   }
 
@@ -268,13 +282,25 @@ export class ComponentRequests {
     throw refusal(CsError.NOT_EXIST, 'the process is not being monitored')
   }
 
-  #haState({ component, work }: Asked<'haState'>): ComponentReply {
+  #haState({ component, work }: Asked<'haState' | 'confirmActive'>): ComponentReply {
     this.#componentOf(component)
     const members = this.#membersOf(work)
     const state =
       this.#environment.registry.stateOf(component, work) ?? members.find(each => each.component === component)?.state
     if (state === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' has no assignment for '${work}'`)
     return { state }
+  }
+
+  /** A node rejoins only after its components have stopped, so a program that is still registered has no successor. */
+  async #confirmActive(
+    program: ConnectedProgram,
+    { component, work }: Asked<'haState' | 'confirmActive'>,
+  ): Promise<ComponentReply> {
+    await this.#environment.sync()
+    const { manager, registry } = this.#environment
+    const parts = AmfManager.contextOf(manager)?.partsOf({ component }) ?? []
+    const mayBeActive = parts.some(part => part.mayBeActive && workNameOf(part) === work)
+    return { isActive: mayBeActive && registry.programOf(component) === program }
   }
 
   #statusOf(component: string): ComponentStatus | undefined {

@@ -1,6 +1,8 @@
 // Derives the holders of each component service instance (spec: ais 9.5). In: the manager's state. Out: protection
 // groups, and the details that a component receives with an assignment.
 
+import { markDigestOf } from '../../../coordination/common/process-roles.js'
+import type { ActiveRole } from '../../../coordination/state/role-marks.js'
 import type { AmfState, PartState } from '../../manager/state.js'
 import type { ActiveTransition, ProtectionMember } from './component-frames.js'
 
@@ -39,6 +41,20 @@ export function standbyRankOf({ plans }: AmfState, { unit, instance }: Pick<Part
 
 function isNamed(instance: string, name: string): boolean {
   return instance.startsWith(`safSi=${name},`)
+}
+
+/** The role of a component that the order with this number makes active. `stateId` identifies the manager's state. */
+export function activeRoleOf(
+  { parts }: AmfState,
+  stateId: string,
+  component: string,
+  work: string,
+  number: number,
+): ActiveRole {
+  const peers = [...parts.values()]
+    .filter(part => part.mayBeActive && part.component !== component && workNameOf(part) === work)
+    .map(part => markDigestOf(part.component))
+  return { work: markDigestOf(work), holder: markDigestOf(component), origin: markDigestOf(stateId), number, peers }
 }
 
 export interface ActiveBefore {

@@ -1,0 +1,124 @@
+// The reads and writes of one process in one service, while it is active for some work
+// (docs/internals/replication/locks.md, "Writes under a role"). Its first call claims its roles, which revokes the mark
+// of its predecessor. In: calls. Out: the same in their order, the writes with the mark of the roles at their start.
+
+import { randomUUID } from 'node:crypto'
+import { conditionOf } from '../../core/errors.js'
+import { markDigestOf, type RoleSource, type Tenure } from '../common/process-roles.js'
+import { challengeCommand, claimRolesCommand } from '../state/holder-marks.js'
+import { roleLostError } from '../state/role-marks.js'
+import { failureOfMark, MarkedCalls, type MarkSource } from './marked-calls.js'
+
+export interface RoleService {
+  /** False until the service is open. */
+  supportsRoles(): boolean
+  open(): Promise<unknown>
+  /** `wrap` takes a command of the service that changes nothing. */
+  commit(wrap: (command: Uint8Array) => Uint8Array): Promise<unknown>
+}
+
+type Mark = string | undefined
+
+const UNMARKED: MarkSource<Mark> = { place: async () => undefined }
+
+class TenureMark implements MarkSource<Mark> {
+  readonly tenure: Tenure
+  state: 'new' | 'claimed' | 'unsupported' = 'new'
+  readonly #service: RoleService
+
+  constructor(tenure: Tenure, service: RoleService) {
+    this.tenure = tenure
+    this.#service = service
+  }
+
+  async place(): Promise<Mark> {
+    try {
+      await this.#service.open()
+      if (!this.#service.supportsRoles()) {
+        this.state = 'unsupported'
+        return undefined
+      }
+      // A mark ends only with a successor or with a loss of data, and the numbers cannot tell which.
+      let isClaimed = this.state !== 'claimed' && (await this.#claim(''))
+      while (!isClaimed) isClaimed = await this.#claimAfterChallenge()
+    } catch (error) {
+      throw failureOfMark(error as Error)
+    }
+    this.state = 'claimed'
+    return this.tenure.mark
+  }
+
+  async #claimAfterChallenge(): Promise<boolean> {
+    const id = markDigestOf(randomUUID())
+    await this.#service.commit(command => challengeCommand(id, command))
+    // rule: manager-confirms-conflicting-role
+    if (!(await this.tenure.confirm())) throw roleLostError()
+    return this.#claim(id)
+  }
+
+  async #claim(challenge: string): Promise<boolean> {
+    const { mark, roles } = this.tenure
+    try {
+      await this.#service.commit(command => claimRolesCommand({ mark, roles, challenge }, command))
+      return true
+    } catch (error) {
+      if (conditionOf(error) === 'role_lost') return false
+      throw error
+    }
+  }
+}
+
+export class RoleCalls {
+  readonly #roles: RoleSource
+  readonly #service: RoleService
+  /** Only a loss of data makes an active process repeat a write, so its reads need not wait for its writes. */
+  readonly #calls = new MarkedCalls<Mark>('role_lost', { readsWait: false })
+  #latest: TenureMark | undefined
+
+  constructor(roles: RoleSource, service: RoleService) {
+    this.#roles = roles
+    this.#service = service
+  }
+
+  /** True if calls need no mark, and cannot overtake one that has. The caller may then skip this class. */
+  get isUnused(): boolean {
+    return this.#roles.tenure === undefined && this.#calls.isIdle
+  }
+
+  /** True if a call would be sent at once. */
+  get isReady(): boolean {
+    return this.isUnused || this.#calls.isReadyFor(this.#source)
+  }
+
+  /** The mark of a write that is sent while `isReady` holds. */
+  get mark(): Mark {
+    const source = this.#source
+    return source instanceof TenureMark && source.state === 'claimed' ? source.tenure.mark : undefined
+  }
+
+  get #source(): MarkSource<Mark> {
+    const { tenure } = this.#roles
+    // rule: active-marks-its-writes
+    if (tenure === undefined) return UNMARKED
+    const isUpgraded = this.#latest?.state === 'unsupported' && this.#service.supportsRoles()
+    if (this.#latest?.tenure !== tenure || isUpgraded) this.#latest = new TenureMark(tenure, this.#service)
+    return this.#latest
+  }
+
+  read<Value>(send: () => Promise<Value>, signal?: AbortSignal): Promise<Value> {
+    // rule: first-read-claims-roles
+    return this.isReady ? send() : this.#calls.add(this.#source, false, signal, send)
+  }
+
+  /** Starts a call that needs no claim, such as a close, after those that wait for one. */
+  afterWaiting(send: () => Promise<void>): Promise<void> {
+    return this.#calls.hasWaiting
+      ? this.#calls.add(this.#source, false, undefined, async () => {}).then(send, send)
+      : send()
+  }
+
+  write<Result>(send: (mark: Mark) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
+    if (this.isUnused) return send(undefined)
+    return this.#roles.track(this.#calls.add(this.#source, true, signal, send))
+  }
+}
