@@ -3,6 +3,8 @@
 // what has happened. Throws an AssertionError when a promise of docs/reference/coordination.md is broken.
 
 import { ClusterError } from '../../../src/library/core/errors.js'
+import { preloadServices } from '../../../src/library/operations/services.js'
+import { FailoverWorkload } from '../whole-nodes/failover.js'
 import type { Client } from './history/deployment.js'
 import { Faults } from './history/faults.js'
 import { GroupWorkload } from './history/groups.js'
@@ -36,6 +38,7 @@ export class SharingHistory {
     if (engine !== undefined && services.includes('maps')) {
       workloads.unshift(new Ledger(stage), ...(services.includes('locks') ? [new GuardedWrites(stage)] : []))
     }
+    if (engine?.failover) workloads.push(new FailoverWorkload(stage))
     this.#workloads = workloads
   }
 
@@ -43,7 +46,9 @@ export class SharingHistory {
     return this.#stage.counts
   }
 
-  run(): Promise<void> {
+  async run(): Promise<void> {
+    // An import needs the real event loop.
+    if (this.#stage.setup.engine?.failover) await preloadServices()
     return this.#stage.run(() => this.#script())
   }
 
@@ -77,6 +82,7 @@ export class SharingHistory {
 
   #started(client: Client): void {
     const { setup, prng } = this.#stage
+    for (const workload of this.#workloads) workload.started?.(client)
     const acts = this.#workloads
       .flatMap(({ acts }) => acts)
       .filter(() => !setup.engine || prng.chance(setup.engine.activity))

@@ -35,6 +35,8 @@ class SimulatedSocket extends EventEmitter {
     return !this.destroyed
   }
 
+  unref(): void {}
+
   cork(): void {}
 
   uncork(): void {}
@@ -89,10 +91,10 @@ type Accept = (socket: SimulatedSocket) => void
 
 interface ReadingOptions {
   readonly path: string
-  readonly onread: { readonly buffer: Buffer; readonly callback: (count: number) => boolean }
+  readonly onread?: { readonly buffer: Buffer; readonly callback: (count: number) => boolean }
 }
 
-function readInto({ buffer, callback }: ReadingOptions['onread'], chunk: Buffer): void {
+function readInto({ buffer, callback }: NonNullable<ReadingOptions['onread']>, chunk: Buffer): void {
   for (let at = 0; at < chunk.length; at += buffer.length) callback(chunk.copy(buffer, 0, at))
 }
 
@@ -110,18 +112,24 @@ export class SimulatedSockets {
     for (const socket of this.#clients) if (socket.owner === client) socket.fill()
   }
 
+  listen(path: string, owner: SimulatedProcess, accept: Accept): void {
+    this.#servers.set(path, { owner, accept })
+  }
+
   /** Each host has one path, and a server listens there from its creation. */
   readonly createServer = (_options: unknown, accept: Accept) => {
     const owner = this.#scheduler.current!
-    this.#servers.set(owner.host.socketPath, { owner, accept })
+    this.listen(owner.host.socketPath, owner, accept)
     return { close: (done: () => void) => done() }
   }
 
   readonly connect = (target: string | ReadingOptions): SimulatedSocket => {
     const socket = new SimulatedSocket(this.#scheduler, this.#scheduler.current!)
-    if (typeof target !== 'string') socket.on('data', chunk => readInto(target.onread, chunk))
+    const onread = typeof target === 'string' ? undefined : target.onread
+    if (onread !== undefined) socket.on('data', chunk => readInto(onread, chunk))
     const server = this.#servers.get(typeof target === 'string' ? target : target.path)
     if (!server?.owner.isAlive) {
+      socket.later(() => socket.listenerCount('error') > 0 && socket.emit('error', new Error('ECONNREFUSED')))
       socket.destroy()
       return socket
     }

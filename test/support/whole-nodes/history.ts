@@ -14,6 +14,8 @@ import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
 const SESSIONS = 0.25
 /** The share of the others that repeat one kind of fault at one kind of protocol event. */
 const TARGETED = 0.3
+/** The share of the others in which a service fails over. */
+const FAILOVER = 0.1
 /** The default of `totem.token_coefficient`. */
 const TOKEN_PER_NODE_MS = 650
 /** The time in which a slow link carries a large state to all other nodes. */
@@ -50,7 +52,10 @@ export class WholeNodeHistory {
     const { hasSessions = prng.chance(SESSIONS) } = focus
     const aim = new Prng(seed, 'targets')
     const isTargeted = !hasSessions && focus.faults === undefined && aim.chance(TARGETED)
-    const drawn = isTargeted ? drawTargetedSetup(aim, focus) : drawSetup(prng, hasSessions, focus)
+    const standby = new Prng(seed, 'failover')
+    const hasFailover = !hasSessions && !isTargeted && focus.faults === undefined && standby.chance(FAILOVER)
+    const wanted = hasFailover ? focusOnFailover(standby, focus) : focus
+    const drawn = isTargeted ? drawTargetedSetup(aim, focus) : drawSetup(prng, hasSessions, wanted)
     const setup = { ...drawn, ...focus }
     this.#history = hasSessions ? new SessionHistory(seed, tell, setup) : new SharingHistory(seed, tell, setup)
   }
@@ -62,6 +67,19 @@ export class WholeNodeHistory {
   run(): Promise<void> {
     return this.#history.run()
   }
+}
+
+/** Its guarantee needs the latest feature level. The heartbeats of the agents make large clusters slow to simulate. */
+function focusOnFailover(prng: Prng, focus: Focus): Focus {
+  const failover = prng.pick(['server', 'checkpoint', 'map'] as const)
+  const engineFocus = { failover, heldLevel: undefined, largeState: undefined, activity: 0.5, faultsMax: 5 }
+  const nodes = prng.pick([
+    [1, 2, 3],
+    [1, 2, 3],
+    [1, 2, 3, 4],
+    [1, 2, 3, 4, 5],
+  ])
+  return { services: ['maps'], nodes, ...focus, engineFocus: { ...engineFocus, ...focus.engineFocus } }
 }
 
 /** Few faults of a mixed history hit a given pair of a fault and an event, and fewer still at the right node. */

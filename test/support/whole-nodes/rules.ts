@@ -89,6 +89,25 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
     [['a former holder writes', force('marked-write-needs-its-mark', true), /guarded write \d+ is lost/, ['block']]],
   ),
   ...rulesOf(
+    ['maps'],
+    [
+      [
+        'a former active process overwrites the checkpoint of its successor',
+        set('active-marks-its-writes', 'true'),
+        /acknowledged step \d+ is lost|of a former active process/,
+        ['partition'],
+        { engineFocus: { failover: 'server', activity: 0 } },
+      ],
+      [
+        'a successor leaves the mark of a former active process',
+        force('claim-revokes-former-marks', false),
+        /acknowledged step \d+ is lost|of a former active process/,
+        ['freeze', 'partition'],
+        { engineFocus: { failover: 'map', activity: 0 } },
+      ],
+    ],
+  ),
+  ...rulesOf(
     ['queues'],
     [['a job is lost', skip('requeue-jobs-of-departed'), /is lost|stays with a worker/, ['kill']]],
   ),

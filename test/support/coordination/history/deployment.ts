@@ -287,7 +287,8 @@ export class Deployment {
       }
     }
     this.runIn(keeper.process, async () => {
-      await Promise.all(this.#setup.services.map(sync))
+      const { services, engine } = this.#setup
+      await Promise.all([...services, ...(engine?.failover ? ['amf', 'sa checkpoints'] : [])].map(sync))
       keeper.isSettled = true
       this.review()
       if (this.engines === undefined) return

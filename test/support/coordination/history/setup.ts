@@ -34,6 +34,8 @@ export interface EngineSetup {
   readonly loss: number
   /** The time that a disk takes for a sync. */
   readonly syncMs: number
+  /** The nodes run a hot standby, which keeps its state in this way (../../whole-nodes/standbys.ts). */
+  readonly failover?: 'server' | 'checkpoint' | 'map' | undefined
   /** The size of a map that is written first, and the rate at which each host sends afterwards. */
   readonly largeState: { readonly bytes: number; readonly bytesPerMs: number } | undefined
 }

@@ -38,6 +38,8 @@ export type Act = (client: Client) => Promise<void>
 
 export interface Workload {
   readonly acts: readonly Act[]
+  /** Called in the process of each new client. */
+  started?(client: Client): void
   /** All replicas have stopped, or all but one. */
   stoppedAll?(): void
   /** Runs in a client when all is repaired and all acts have finished. */
