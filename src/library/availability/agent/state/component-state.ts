@@ -45,7 +45,7 @@ export interface StrayCopy extends Pick<Observation, 'state' | 'evidence'> {
 export type Run = {
   readonly workload: WorkloadKind
   readonly last: LastResult
-} /** `first start`: no start has succeeded since it was stopped. The cause may be a typo that all nodes have. */ & (
+} /** `first start`: it has not worked since its stop, or since maintenance mode. The cause may be a typo. */ & (
   | { readonly origin: 'first start' | 'service'; readonly copy?: undefined }
   /** `plain copy`: only a plain monitor has found it, which is no reason for a fence. */
   | { readonly origin: 'copy' | 'plain copy'; readonly copy: StrayCopy }

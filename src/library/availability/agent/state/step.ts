@@ -38,10 +38,12 @@ function transition(state: LocalState, event: ComponentEvent, policy: Policy): T
       const isVoid = run.workload === 'tracked' && !event.hasProcesses && policy.command !== 'none'
       const voided = event.cannotRestart ? 'untracked' : 'unwatched'
       const isReplaced = state.processes === 'running' && !event.hasProcesses && policy.monitor !== undefined
-      return {
-        state: { is: 'running', run: { ...run, workload: isVoid ? voided : run.workload, last: 'unverified' } },
-        effect: isReplaced ? { do: 'replace' } : undefined,
-      }
+      // An administrator stops PostgreSQL on n1, and makes a typo in its file. Its stop, its start and its monitor then
+      // fail, as in a first start. A reset would hit the other services of n1, and the typo would still be there.
+      // rule: maintenance-typo-resets-no-host
+      const origin = event.cannotRestart ? 'service' : 'first start'
+      const next: Run = { workload: isVoid ? voided : run.workload, last: 'unverified', origin }
+      return { state: { is: 'running', run: next }, effect: isReplaced ? { do: 'replace' } : undefined }
     }
     case 'leftover':
       return event.on === 'monitored' ? examineLeftover(run, event.outcome, policy) : undefined
