@@ -29,6 +29,7 @@ import { quorumFailureOf } from '../library/core/errors.js'
 import { readNodeKeys } from '../library/core/nodelist/node-keys.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
 import { killLines } from './amf-kills.js'
+import { tryMonitors } from './amf-trials.js'
 import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
@@ -43,12 +44,14 @@ export interface LoadRequest {
   readonly isDryRun: boolean
   /** How long to wait for the restarts; 0: not at all. */
   readonly timeoutS: number
+  /** The limit for the trials of monitors. Their time counts towards `timeoutS`. */
+  readonly trialTimeoutS: number
 }
 
 export async function loadModelFile(
   cluster: Cluster,
   availability: Availability,
-  { file, isForced, isDryRun, timeoutS }: LoadRequest,
+  { file, isForced, isDryRun, timeoutS, trialTimeoutS }: LoadRequest,
   terminal: Terminal,
 ): Promise<void> {
   const path = resolve(file)
@@ -68,9 +71,9 @@ export async function loadModelFile(
   // Scripts rely on the exit status for the long-form files of earlier releases, which have no built-in address.
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
   const hasAddress = allComponents(model).some(({ address }) => address !== undefined)
-  if ((isShort || hasAddress) && !isForced && findings.some(finding => !before.includes(finding))) {
-    throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
-  }
+  const mayRefuse = (isShort || hasAddress) && !isForced
+  const refusalText = `${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`
+  if (mayRefuse && findings.some(finding => !before.includes(finding))) throw new Failure(refusalText)
   if (current === undefined) {
     if (!isDryRun) await service.replace(model, names)
     return terminal.out(`${file} ${isDryRun ? 'would be' : 'is in force as'} the first configuration of this cluster.`)
@@ -83,6 +86,14 @@ export async function loadModelFile(
     const advice = 'Resolve that first, or use --force to have it applied afterwards'
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed: ${preview.blockedBy}. ${advice}`)
   }
+  const catalog = new Catalog(withProbeDefaults(model, names.lookups))
+  const began = performance.now()
+  if (!isDryRun) {
+    const { failures, warnings } = await tryMonitors(service, catalog, preview.updated, trialTimeoutS * MS_PER_S)
+    for (const line of [...warnings, ...failures]) warn(escapeControls(`${file}: ${line}`))
+    if (mayRefuse && failures.length > 0) throw new Failure(refusalText)
+  }
+  const remainingMs = Math.max(0, Math.round(timeoutS * MS_PER_S - (performance.now() - began)))
   const earlier = await availability.state()
   if (!isDryRun) await service.replace(model, names)
   if (!preview.isChanged) return terminal.out(`the cluster already runs the applications of ${file}`)
@@ -91,7 +102,6 @@ export async function loadModelFile(
     if (names.length > 0) terminal.out(escapeControls(`To be ${effect}: ${names.join(', ')}.`))
   }
   const affected = [...preview.restarted, ...preview.stopped, ...preview.suspended, ...preview.retried]
-  const catalog = new Catalog(withProbeDefaults(model, names.lookups))
   const probed = new Set(preview.added.filter(dn => findsCopies(catalog, dn)).map(nameInDn))
   if (probed.size > 0)
     terminal.out(escapeControls(`To be stopped first, if started by hand: ${[...probed].join(', ')}.`))
@@ -104,7 +114,7 @@ export async function loadModelFile(
     const reason = quorumFailureOf(cause) === undefined ? cause.message : 'this node has lost the quorum'
     throw new Failure(`${PROGRAM}: ${file} was accepted, but its result is unknown: ${reason}`)
   }
-  const isDone = await completion(service, groups, timeoutS).catch(unobserved)
+  const isDone = await completion(service, groups, remainingMs).catch(unobserved)
   const later = await availability.state().catch(unobserved)
   const kills = killLines(eventsSince(earlier, later), groups)
   if (later.pendingModel !== undefined) {
@@ -149,8 +159,8 @@ function groupDnOf(dn: string): string {
 }
 
 /** Waits until the model is in force, and the nodes have carried out all orders for these groups. */
-async function completion(service: AmfService, groups: ReadonlySet<string>, timeoutS: number): Promise<boolean> {
-  for await (const { state } of managerChanges(service, AbortSignal.timeout(timeoutS * MS_PER_S))) {
+async function completion(service: AmfService, groups: ReadonlySet<string>, timeoutMs: number): Promise<boolean> {
+  for await (const { state } of managerChanges(service, AbortSignal.timeout(timeoutMs))) {
     if (state !== undefined && state.next === undefined && !hasOrders(state, groups)) return true
   }
   return false

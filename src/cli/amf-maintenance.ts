@@ -1,11 +1,43 @@
-// The result of a `maintenance on` that cancels a `maintenance off`. The usual reason for it is an absent node, so it
-// waits only for the nodes that have an agent. In: the state before the command, and the manager. Out: whether the
-// command is complete, and its report.
+// The results of `maintenance off`, and of a `maintenance on` that cancels it. The usual reason for the latter is an
+// absent node, so it waits only for the nodes that have an agent. In: the state before the command, and the manager.
+// Out: whether the command is complete, and its report.
 
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
 import type { AmfService } from '../library/availability/agent/manager-service.js'
 import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
-import { groupsOf } from '../library/availability/manager/progress.js'
+import { isResetDue } from '../library/availability/manager/fencing.js'
+import { AmfManager } from '../library/availability/manager/manager.js'
+import { groupsOf, isAmfSettled } from '../library/availability/manager/progress.js'
+import { failedCleanupsOf } from '../library/availability/manager/retries.js'
+
+/** Like `Availability.settled`, but does not wait for the retries after a failed cleanup, which may never succeed. */
+export async function endSettled(service: AmfService, dn: string, signal: AbortSignal): Promise<boolean> {
+  for await (const manager of managerChanges(service, signal)) {
+    const context = AmfManager.contextOf(manager)
+    if (context === undefined) continue
+    const isOver = groupsOf(context.catalog, dn).every(group => {
+      const isBlocked = group.units.some(
+        unit => failedCleanupsOf(context, unit).length > 0 && !isResetDue(context, unit.nodeDn),
+      )
+      return (isBlocked && !context.isMaintained(group.dn)) || isAmfSettled(context.state, group.dn)
+    })
+    if (isOver) return true
+  }
+  return false
+}
+
+/** The entity's service groups in which a cleanup is still failing, or one of these events is a failed restart. */
+export function failedGroups({ manager }: AmfService, dn: string, events: AmfOverview['events']): readonly string[] {
+  const context = AmfManager.contextOf(manager)!
+  const failures = events.filter(({ what }) => what === 'instantiation_failed' || what === 'termination_failed')
+  return groupsOf(context.catalog, dn)
+    .filter(
+      group =>
+        failures.some(({ name }) => name.endsWith(`,${group.dn}`)) ||
+        group.units.some(unit => failedCleanupsOf(context, unit).length > 0),
+    )
+    .map(group => group.dn)
+}
 
 /** The entity's service groups whose maintenance mode was ending. */
 export function cancelledGroups({ manager }: AmfService, dn: string, before: AmfOverview): readonly string[] {

@@ -6,7 +6,8 @@ import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { type Availability, findName, type NameUse } from '../library/availability/api.js'
 import type { AmfOperation } from '../library/availability/manager/administration.js'
 import { possibleCopiesOf } from '../library/availability/manager/copies/run-state.js'
-import type { AmfOverview } from '../library/availability/manager/explanations/overview.js'
+import { unstoppableCopiesOf } from '../library/availability/manager/copies/unstoppable.js'
+import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
 import { AmfManager } from '../library/availability/manager/manager.js'
 import { awaitsAbsentNode, groupsOf } from '../library/availability/manager/progress.js'
 import { isNamedBy } from '../library/availability/manager/swap-target.js'
@@ -16,7 +17,7 @@ import { runCheck } from './amf-check.js'
 import { withManager, withStartingManager } from './amf-connection.js'
 import { killLines } from './amf-kills.js'
 import { availabilityLines, localTime } from './amf-lines.js'
-import { cancellationSettled, cancelledGroups, unconfirmedLines } from './amf-maintenance.js'
+import { cancellationSettled, cancelledGroups, endSettled, failedGroups, unconfirmedLines } from './amf-maintenance.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { resultUnlessLate } from './time-limit.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
@@ -192,7 +193,7 @@ async function perform(cluster: Cluster, request: Request, terminal: Terminal): 
     await (await import('./amf-load.js')).loadModelFile(
       cluster,
       availability,
-      { ...request, file: name!, timeoutS },
+      { ...request, file: name!, timeoutS, trialTimeoutS: timeoutS || TIMEOUT_S },
       terminal,
     )
   else if (command !== undefined && command !== 'explain') await give(cluster, availability, request, terminal)
@@ -228,6 +229,8 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
   const began = performance.now()
   // With a timeout of 0, the command does not wait for its completion, but still for its acceptance.
   if (request.timeoutS) availability.moveWaitMs = request.timeoutS * MS_PER_S
+  for (const line of copyWarnings(cluster, request.command!, name)) terminal.err(escapeControls(line))
+  availability.onNotice = line => terminal.out(escapeControls(line))
   const isChanged = await ORDERS[request.command!]!(availability, name, request.target)
   const waitedMs = (request.waitedMs ?? 0) + Math.round(performance.now() - began)
   await awaitResult(cluster, availability, { ...request, name, before, isChanged, waitedMs }, terminal).catch(error => {
@@ -254,7 +257,8 @@ async function awaitResult(
   // The confirmation may complete a load that removes the node.
   const isWholeCluster = command === 'confirm-down' && before.pendingModel !== undefined
   const subject = subjectOf(cluster, command!, isWholeCluster ? before.dn : name)
-  const explain = async () => (await availability.explain(subject)).map(withLocalTimes).map(escapeControls)
+  const explain = async (dn = subject): Promise<readonly string[]> =>
+    (await availability.explain(dn)).map(withLocalTimes).map(escapeControls)
   if (command === 'unlock' && isChanged) {
     const { state, catalog } = await amfServiceOf(cluster).sync()
     const units = groupsOf(catalog!, findName(catalog!, name, 'unlock')).flatMap(group => group.units)
@@ -272,10 +276,11 @@ async function awaitResult(
   if (timeoutS === 0) return
   const service = amfServiceOf(cluster)
   const cancelled = command === 'maintenance on' ? cancelledGroups(service, subject, before) : []
-  const settled = (signal: AbortSignal): Promise<boolean> =>
-    cancelled.length > 0
-      ? cancellationSettled(service, subject, cancelled, signal)
-      : availability.settled(subject, { signal })
+  const settled = (signal: AbortSignal): Promise<boolean> => {
+    if (command === 'maintenance off') return endSettled(service, subject, signal)
+    if (cancelled.length > 0) return cancellationSettled(service, subject, cancelled, signal)
+    return availability.settled(subject, { signal })
+  }
   const signal = AbortSignal.timeout(Math.max(0, timeoutS * MS_PER_S - waitedMs))
   if (command!.startsWith('maintenance ') && !isExplained && timeoutS > SILENT_S) {
     const isPrompt = await settled(AbortSignal.timeout(SILENT_S * MS_PER_S))
@@ -295,6 +300,14 @@ async function awaitResult(
     (command === 'swap' && isChanged && !hasMoved(cluster, request, after))
   if (isDone && hasFailed && (command === 'swap' || command === 'restart')) {
     throw new Failure([`${PROGRAM}: ${command} ${name} has failed`, ...lines].join('\n'))
+  }
+  const failed = command === 'maintenance off' ? failedGroups(service, subject, events) : []
+  if (isDone && failed.length > 0) {
+    const summary = `${PROGRAM}: maintenance mode is off, but ${failed.map(nameInDn).join(', ')} has failed`
+    // The explanation of a whole cluster or application names no cause.
+    const { groups } = service.manager.catalog!
+    const causes = await Promise.all(failed.flatMap(dn => groups.get(dn)!.instances).map(({ dn }) => explain(dn)))
+    throw new Failure([escapeControls(summary), ...causes.flat()].join('\n'))
   }
   if (isDone && kills.length > 0)
     throw new Failure([`${PROGRAM}: ${command} ${name} needed a forced stop`, ...lines].join('\n'))
@@ -336,6 +349,18 @@ function hasMoved(cluster: Cluster, { name, before, target }: AcceptedRequest, a
 function possibleCopies(cluster: Cluster): readonly string[] {
   const context = AmfManager.contextOf(amfServiceOf(cluster).manager)!
   return possibleCopiesOf(context, [...context.catalog.components.values()]).map(({ dn }) => dn)
+}
+
+/** These copies refuse no move, but the service may be about to start beside one. */
+function copyWarnings(cluster: Cluster, command: string, name: string): readonly string[] {
+  const context = AmfManager.contextOf(amfServiceOf(cluster).manager)!
+  return movedGroups(cluster, command, name)
+    .flatMap(dn => context.catalog.groups.get(dn)!.units)
+    .filter(unit => unstoppableCopiesOf(context, unit).length > 0)
+    .map(
+      ({ unit }) =>
+        `${PROGRAM}: warning: node ${unit.node} may have a copy that the manager cannot stop (${PROGRAM} explain ${unit.name})`,
+    )
 }
 
 /** The groups whose components the command may stop. */

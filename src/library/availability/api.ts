@@ -69,6 +69,11 @@ export class Availability {
   #lost: Error | undefined
   /** @internal */
   moveWaitMs = MOVE_WAIT_MS
+  /**
+   * Receives the reason why a command has succeeded without a change.
+   * @internal
+   */
+  onNotice: (line: string) => void
 
   /** If `options.model` is given, resolves only when the manager has a model. */
   static async open(
@@ -118,6 +123,7 @@ export class Availability {
   ) {
     this.#strictness = cluster.context
     this.#warn = warningsTo(cluster)
+    this.onNotice = line => cluster.context.log('notice', line)
     this.#service = amfServiceOf(cluster)
     cluster.context.availabilityReading ??= followReadings(this.#service)
     cluster.once('end', error => {
@@ -229,7 +235,10 @@ export class Availability {
     return this.#administer('restart', name)
   }
 
-  /** Re-enables an entity that was disabled after failures. */
+  /**
+   * Re-enables an entity that was disabled after failures. After a failed cleanup, this confirms that the component has
+   * stopped. For a unit that has recovered by itself, it succeeds, and changes nothing.
+   */
   repair(name: string): Promise<boolean> {
     return this.#administer('repaired', name)
   }
@@ -324,7 +333,9 @@ export class Availability {
     const { catalog } = await this.#managed()
     const name = findName(catalog, typed, operation)
     const answer = await this.#submitAfterProbes({ do: 'administer', operation, name })
-    return resultOf(answer, `${operation === 'repaired' ? 'repair' : operation} ${typed}`)
+    const call = `${operation === 'repaired' ? 'repair' : operation} ${typed}`
+    if (answer.isDone && answer.reason !== undefined) this.onNotice(`${call}: ${answer.reason}.`)
+    return resultOf(answer, call)
   }
 
   /** Repeats a move while the manager refuses it only because a node is probing for a copy, or stopping one. */

@@ -5,6 +5,7 @@ import type { PlannedAssignment } from './assignment.js'
 import type { ManagerContext } from './context.js'
 import { possibleCopiesOf } from './copies/run-state.js'
 import type { Catalog, CatalogComponent, CatalogUnit } from './model/catalog.js'
+import { noteRecovery } from './retries.js'
 import type { AdminState } from './state.js'
 
 export const AMF_OPERATIONS = [
@@ -120,6 +121,7 @@ export class Administration {
   /** Re-enables a unit after `retry_after`. Unlike an administrator, the timer cannot vouch for a copy. */
   retry(unitDn: string): void {
     this.#repaired(unitDn, true)
+    noteRecovery(this.#context, this.#context.catalog.units.get(unitDn)!)
   }
 
   /** Re-enables the entity. Components that may still be running are cleaned up again. */
@@ -135,6 +137,7 @@ export class Administration {
     if (node !== undefined) Object.assign(node, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
     for (const unit of broken) {
       Object.assign(this.#context.unit(unit), { isEnabled: true, isRepairing: false, failovers: 0 })
+      delete this.#context.unit(unit).hasRecovered
       for (const component of unit.components) {
         const state = this.#context.component(component)
         if (state.presence === 'instantiation_failed') state.presence = 'uninstantiated'

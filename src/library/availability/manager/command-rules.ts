@@ -21,6 +21,8 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['resolved', 'monitorNames'],
   ['swap', 'swapTargets'],
   ['idle', 'runStates'],
+  ['try-monitor', 'monitorTrials'],
+  ['monitor-tried', 'monitorTrials'],
 ])
 
 const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCommand, { do: 'answer' }>, FeatureRule>([

@@ -7,7 +7,7 @@ import { hasDependencies } from './dependencies.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
-import { failedCleanupsOf, isRetried, mayRestart, RETRY_PAUSE_MAX_MS } from './retries.js'
+import { failedCleanupsOf, isRetried, mayRestart, noteRecovery, RETRY_PAUSE_MAX_MS } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { CleanupDoubt } from './state.js'
 
@@ -161,6 +161,7 @@ export class Lifecycle {
     Object.assign(context.unit(unit), { isEnabled: true, isRepairing: false })
     // This limits automatic failbacks, each of which would repeat that stop.
     context.unit(unit).failovers++
+    noteRecovery(context, unit)
     const node = context.node(unit)
     if (node.isRepairing) Object.assign(node, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
   }
@@ -246,6 +247,7 @@ export class Lifecycle {
     const { isRepaired } = this.#context.catalog.groups.get(unit.groupDn)!.group
     const hasFailure = unit.components.some(each => this.#context.component(each).presence.endsWith('_failed'))
     this.#context.unit(unit).isRepairing = isRepaired && !hasFailure
+    if (this.#context.unit(unit).isRepairing) noteRecovery(this.#context, unit)
   }
 
   /** Disables the unit until it is repaired. */

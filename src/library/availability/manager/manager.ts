@@ -24,6 +24,7 @@ import { Catalog } from './model/catalog.js'
 import { underChangedModel } from './model/model-change.js'
 import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model/model-copies.js'
 import { problemsAtLevel } from './model/model-level.js'
+import type { TrialReport, TrialRequest } from './model/monitor-trials.js'
 import { catalogOf, type LookupReport, noteLookups } from './model/name-lookups.js'
 import { underNextModel } from './model/replace-model.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
@@ -54,6 +55,9 @@ export type AmfCommand =
   | { readonly do: 'swap'; readonly name: string; readonly to: string }
   /** Replaces the model. What is the same in both keeps running. */
   | ({ readonly do: 'replace'; readonly model: AmfModel } & LookupReport)
+  /** Has the agent of a running component run that monitor once. */
+  | ({ readonly do: 'try-monitor' } & TrialRequest)
+  | ({ readonly do: 'monitor-tried' } & TrialReport)
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
@@ -172,6 +176,8 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'fence',
   'fence-tested',
   'fitness',
+  'try-monitor',
+  'monitor-tried',
 ]
 
 export class AmfManager {
@@ -238,7 +244,7 @@ export class AmfManager {
   featureLevelChanged(level: number): void {
     this.#level = level
     // Clients without these rules cannot compute what follows from the commands.
-    for (const rule of ['absentAgents', 'runStates', 'doubtRetries'] as const)
+    for (const rule of ['absentAgents', 'runStates', 'doubtRetries', 'monitorTrials'] as const)
       if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }

@@ -12,11 +12,12 @@ import { Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
 import { nodeDnOf } from './model/catalog.js'
 import { noteCopy } from './model/model-copies.js'
+import { noteTrial, requestTrial } from './model/monitor-trials.js'
 import { NodeAgents } from './node-agents.js'
 import { addressRefusal, moveRefusal } from './planned-moves.js'
 import { groupsOf } from './progress.js'
 import { ErrorHandling } from './recovery.js'
-import { repairBlocker } from './retries.js'
+import { recoveryText, repairBlocker } from './retries.js'
 import type { AmfOwner } from './state.js'
 import { swapTo } from './swap-target.js'
 
@@ -49,6 +50,10 @@ function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): A
       return DONE
     case 'resolved':
       return DONE
+    case 'try-monitor':
+      return answerOf(requestTrial(context, command))
+    case 'monitor-tried':
+      return answerOf(noteTrial(context, command, owner))
     case 'swap':
       return swapTo(context, lifecycleOf(context), command.name, command.to)
     case 'join':
@@ -103,6 +108,10 @@ function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): A
     }
     case 'administer': {
       const refusal = new Administration(context).perform(command.operation, command.name)
+      const isNeedless = refusal === 'bad_operation' && command.operation === 'repaired'
+      const recovery = isNeedless ? recoveryText(context, unitsOf(context.catalog, command.name)) : undefined
+      // rule: late-repair-succeeds
+      if (recovery !== undefined) return { ...DONE, reason: recovery }
       if (refusal !== undefined) return { ...amfRefused(wordsOf(refusal, command.operation)), refusal }
       if (command.operation === 'unlock' || command.operation === 'repaired')
         context.copies.probeIdle(groupsOf(context.catalog, command.name))

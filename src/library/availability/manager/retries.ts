@@ -128,6 +128,22 @@ function withActiveUnit(
   return [...plan.filter(each => each.instance !== own.instance), own, ...displaced]
 }
 
+/** A retry has ended the unit's failure. An administrator who has seen that failure may be about to repair it. */
+export function noteRecovery(context: ManagerContext, unit: CatalogUnit): void {
+  if (context.has('recoveredUnits')) context.unit(unit).hasRecovered = true
+}
+
+/** What a `repair` that has found nothing disabled reports instead. Undefined if none of the units has recovered. */
+export function recoveryText(context: ManagerContext, units: readonly CatalogUnit[]): string | undefined {
+  const clauses = units
+    .filter(unit => context.unit(unit).hasRecovered)
+    .map(({ unit, components }) => {
+      const runs = components.every(each => context.component(each).presence === 'instantiated')
+      return `${unit.name} has recovered by itself, and ${runs ? 'runs' : 'is enabled'} again`
+    })
+  return clauses.length === 0 ? undefined : `${clauses.join('; ')}. The repair has confirmed no stop`
+}
+
 /** An administrator who has stopped the workload by hand cannot know that a retry has started it again. */
 export function repairBlocker(context: ManagerContext, units: readonly CatalogUnit[]): StartBlocker | undefined {
   for (const unit of units.filter(each => context.isReachable(each))) {

@@ -2,7 +2,7 @@
 // of events. In: a catalog for a new state, or a snapshot from another node. Out: plain data.
 
 import type { EvidenceCode } from '../../../base/wire/released-sentences.js'
-import type { AmfModel } from '../../../engine/config/amf/model.js'
+import type { AmfModel, PeriodicMonitor } from '../../../engine/config/amf/model.js'
 import type { NameLookup } from '../../../engine/config/amf/named-monitors.js'
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog } from './model/catalog.js'
@@ -59,7 +59,7 @@ export type CleanupDoubt =
   | 'no_evidence'
   /** Its plain monitor has an ordinary failure, which proves nothing here. */
   | 'inconclusive'
-  /** The same, and no start has succeeded since it was stopped. A typo must not get every node fenced in turn. */
+  /** The same, and it has not worked since its stop or maintenance mode. A typo must not get every node fenced. */
   | 'never_up'
 
 /** `escaped`: the monitor has succeeded after the tracked processes had exited. */
@@ -170,9 +170,19 @@ export interface UnitState {
   isRestartedWhole: boolean
   /** The number of failovers since the unit's node joined, or since the last `repair` or `adjust`. */
   failovers: number
+  /**
+   * Set if a retry has ended a failure of the unit, and no `repair` has ended a later one (retries.ts).
+   * @internal
+   */
+  hasRecovered?: true
   /** The last report of the unit's current agent (fitness.ts). */
   fitness?: { readonly problem?: string; readonly isTaken?: true; readonly isChecking?: true }
 }
+
+/** `failed`: the new monitor has failed, and the current one has then succeeded. */
+export type TrialResult =
+  | { readonly verdict: 'passed' }
+  | { readonly verdict: 'failed' | 'inconclusive'; readonly reason: string }
 
 export interface ComponentState {
   presence: Presence
@@ -209,6 +219,16 @@ export interface ComponentState {
   isRelaunched?: true
   /** @internal */
   tracking?: WorkloadTracking
+  /**
+   * The last report of its node (copies/unstoppable.ts).
+   * @internal
+   */
+  hasUnstoppableCopy?: true
+  /**
+   * The latest trial of a changed monitor (model/monitor-trials.ts).
+   * @internal
+   */
+  trial?: { readonly id: string } & ({ readonly monitor: PeriodicMonitor } | { readonly result: TrialResult })
   /**
    * Set if the node has joined with a failed cleanup, and it is unknown which work the component may still be doing.
    */

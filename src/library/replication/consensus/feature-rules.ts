@@ -8,7 +8,7 @@ export const BASE_LEVEL = 1
 export const V0_1_LEVEL = 4
 export const V0_2_LEVEL = 5
 export const V0_3_LEVEL = 6
-const V0_4_LEVEL = 7
+export const V0_4_LEVEL = 7
 const V0_5_LEVEL = 8
 /** The highest level that this release supports. */
 export const FEATURE_LEVEL = V0_5_LEVEL
@@ -168,6 +168,12 @@ export const RULE_LEVELS = {
   doubtRetries: V0_4_LEVEL,
   /** Agents report whether a workload is among its tracked processes, and whether a copy is only suspected. */
   reportedCertainty: V0_4_LEVEL,
+  /** An agent runs a changed monitor once, before a load applies it. */
+  monitorTrials: V0_5_LEVEL,
+  /** Agents report the copies of programs without a cleanup command, which block nothing. */
+  copyWarnings: V0_5_LEVEL,
+  /** `repair` succeeds for a unit that has recovered by itself. */
+  recoveredUnits: V0_5_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

@@ -203,7 +203,7 @@ export class ComponentProbes {
     const component = this.#node.runnable(each)
     const monitor = evidenceMonitorOf(this.#host, dn, component)!
     const before = this.#factsBefore(each)
-    const wasShared = this.#isShared(each)
+    const wasShared = isMonitorShared(this.#context, this.#nodeDn, each)
     const { is } = cleanups.states.of(dn)
     const wasCopy = is === 'copy' || (is === 'unprobed' && before.reported !== undefined)
     if (!wasCopy) Object.assign(state, { stops: 0, stopAt: 0 })
@@ -214,7 +214,7 @@ export class ComponentProbes {
       if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return false
       const event: Probed = { on: 'probed', outcome, attempt, ...before, ...this.#factsAfter(each, occasion, hasGap) }
       const isRoutine = !wasCopy && (event.occasion === 'periodic' || event.occasion === 'leave')
-      if (isRoutine && (wasShared || this.#isShared(each))) return false
+      if (isRoutine && (wasShared || isMonitorShared(this.#context, this.#nodeDn, each))) return false
       if (!isRoutine || verdict === 'running') starts.probed(dn, component, outcome)
       const next: Transition = cleanups.states.apply(dn, event, { monitor, command: 'stop' })
       if (next.effect?.do === 'probe') {
@@ -279,19 +279,22 @@ export class ComponentProbes {
       level5: context?.has('runStates') ? undefined : level5,
     }
   }
+}
 
-  /** True if the manager runs another component with the same monitor on this node, which a probe would find. */
-  #isShared({ dn, component }: CatalogComponent): boolean {
-    const context = this.#context
-    const keyOf = ({ monitor, environment }: Component): unknown => [
-      monitor?.path,
-      monitor?.arguments,
-      { ...environment, OCF_RESOURCE_INSTANCE: undefined },
-    ]
-    return (context?.componentsOn(this.#nodeDn) ?? []).some(
-      each => each.dn !== dn && !context!.isIdle(each) && isDeepStrictEqual(keyOf(each.component), keyOf(component)),
-    )
-  }
+/** True if the manager runs another component with the same monitor on this node, which a probe would find. */
+export function isMonitorShared(
+  context: ManagerContext | undefined,
+  nodeDn: string,
+  { dn, component }: CatalogComponent,
+): boolean {
+  const keyOf = ({ monitor, environment }: Component): unknown => [
+    monitor?.path,
+    monitor?.arguments,
+    { ...environment, OCF_RESOURCE_INSTANCE: undefined },
+  ]
+  return (context?.componentsOn(nodeDn) ?? []).some(
+    each => each.dn !== dn && !context!.isIdle(each) && isDeepStrictEqual(keyOf(each.component), keyOf(component)),
+  )
 }
 
 function runsElsewhere(context: ManagerContext | undefined, dn: string): boolean {

@@ -11,6 +11,7 @@ import type { Host } from '../host/host.js'
 import { observationOf, strayCopyOf, trackingOf } from '../state/views.js'
 import type { ComponentStates } from './component-states.js'
 import type { ManagerAccess } from './node-components.js'
+import type { UnstoppableCopies } from './unstoppable-copies.js'
 
 const REPORT_AGAIN_MS = 100
 /** Below feature level 6, the report of a probe is repeated for as long as a copy exists. */
@@ -21,15 +22,24 @@ export class Findings {
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   readonly #states: ComponentStates
+  readonly #unstoppable: UnstoppableCopies
   #isReporting = false
   /** Identifies the last probe, once the stop commands of the components that it has found have run. */
   probeId: string | undefined
 
-  constructor(host: Host, nodeDn: string, access: ManagerAccess, states: ComponentStates) {
+  constructor(
+    host: Host,
+    nodeDn: string,
+    access: ManagerAccess,
+    states: ComponentStates,
+    unstoppable: UnstoppableCopies,
+  ) {
     this.#host = host
     this.#nodeDn = nodeDn
     this.#access = access
     this.#states = states
+    this.#unstoppable = unstoppable
+    unstoppable.onChange = () => this.report()
     // Other changes can wait for the next command, such as the answer to a stop, for which a takeover waits.
     states.onChange = state => {
       if (strayCopyOf(state) !== undefined || trackingOf(state) !== undefined) this.report()
@@ -75,6 +85,7 @@ export class Findings {
     const report = {
       ...fields,
       ...this.#tracking,
+      unstoppable: this.#unstoppable.found,
       ...(probeId === probeIdOf(context.state) && { probed: probeId, lingering }),
     }
     if (!context.copies.isNews(this.#nodeDn, report)) return

@@ -33,7 +33,7 @@ import { evidenceMonitorOf } from './cleanup-settings.js'
 import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { checkUser, graceMsOf } from './component-commands.js'
 import { MonitoredProgram } from './component-monitor.js'
-import { ComponentProbes } from './component-probes.js'
+import { ComponentProbes, type ProbeHost } from './component-probes.js'
 import type { ComponentProgram } from './component-program.js'
 import { ComponentStarts } from './component-starts.js'
 import { ConsecutiveFailures } from './consecutive-failures.js'
@@ -42,6 +42,8 @@ import { HeldComponents } from './held-components.js'
 import { LocalProgram } from './local-program.js'
 import { PolledProgram } from './polled-program.js'
 import { ProxiedProgram } from './proxied-program.js'
+import { TrialRunner } from './trial-runner.js'
+import { UnstoppableCopies } from './unstoppable-copies.js'
 
 export interface ManagerAccess {
   readonly manager: AmfManager
@@ -91,6 +93,8 @@ export class NodeComponents {
   readonly #ends = new Map<string, number>()
   readonly findings: Findings
   readonly probes: ComponentProbes
+  readonly #unstoppable: UnstoppableCopies
+  readonly #trials: TrialRunner
   readonly #cleanups: ComponentCleanups
   readonly #starts: ComponentStarts
   /** The cleanups in progress. Errors of these components are not reported as failures. */
@@ -125,13 +129,18 @@ export class NodeComponents {
     guardOf(host).listeners.add(this.#guardEnded)
     this.#cleanups = new ComponentCleanups(host, words => access.warn(words))
     this.#starts = new ComponentStarts(host, this.#cleanups)
-    this.findings = new Findings(host, this.#nodeDn, access, this.#cleanups.states)
+    const runnable: ProbeHost['runnable'] = ({ dn, component }) => this.#withVariables(dn, component)
+    this.#unstoppable = new UnstoppableCopies(host, this.#nodeDn, { access, runnable })
+    this.#trials = new TrialRunner(host, this.#nodeDn, access, dn =>
+      this.#running.has(dn) ? this.#runnable.get(dn) : undefined,
+    )
+    this.findings = new Findings(host, this.#nodeDn, access, this.#cleanups.states, this.#unstoppable)
     this.probes = new ComponentProbes(host, this.#nodeDn, {
       access,
       cleanups: this.#cleanups,
       starts: this.#starts,
       findings: this.findings,
-      runnable: ({ dn, component }) => this.#withVariables(dn, component),
+      runnable,
       endAll: names => this.endAll(names),
     })
     this.held = new HeldComponents(host, {
@@ -191,6 +200,7 @@ export class NodeComponents {
   async close(): Promise<void> {
     guardOf(this.#host).listeners.delete(this.#guardEnded)
     this.probes.close()
+    this.#unstoppable.close()
     await this.endAll()
     this.addresses.close()
     await Promise.all([this.#server.close(), this.#hostServer.close()])
@@ -205,6 +215,8 @@ export class NodeComponents {
     this.#history.review(state)
     this.#requests.review()
     this.probes.review()
+    this.#unstoppable.review()
+    this.#trials.review()
     this.findings.report()
   }
 

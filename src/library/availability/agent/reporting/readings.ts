@@ -4,6 +4,7 @@
 import type { AvailabilityReading } from '../../../../runtime/observe/availability-reading.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { possibleCopiesOf } from '../../manager/copies/run-state.js'
+import { unstoppableCopiesOf } from '../../manager/copies/unstoppable.js'
 import { nameInDn, unitsWith } from '../../manager/explanations/overview.js'
 import { applicationDnOf, serviceHealthOf } from '../../manager/explanations/problems.js'
 import { fenceTestsOf } from '../../manager/fence-tests.js'
@@ -67,5 +68,6 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
 }
 
 function hasCopy(context: ManagerContext, unit: CatalogUnit): boolean {
-  return possibleCopiesOf(context, unit.components).length > 0 || context.copies.hasForeignAddress(unit)
+  const copies = [...possibleCopiesOf(context, unit.components), ...unstoppableCopiesOf(context, unit)]
+  return copies.length > 0 || context.copies.hasForeignAddress(unit)
 }

@@ -14,6 +14,7 @@ import { hasProbe, isReportable, probeIdOf, startableComponents } from './probe-
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
 import { copyEvidence, FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
 import { noteTracking } from './tracking.js'
+import { changedFindings, noteFindings } from './unstoppable.js'
 
 const NO_ADDRESS: Observation = { state: 'stopped', evidence: 'the host does not have the address' }
 const DOWN: Observation = { state: 'stopped', evidence: EVIDENCE_SENTENCES.node_down, code: 'node_down' }
@@ -61,7 +62,8 @@ export class Observations implements CopyRecords {
     return this.#context.managedUnitsOn(nodeDn).some(unit => this.isInDoubt(unit) && isUrgent(unit))
   }
 
-  isNews(nodeDn: string, { observed = {}, probed, tracking }: CopyReport): boolean {
+  isNews(nodeDn: string, { observed = {}, probed, tracking, unstoppable }: CopyReport): boolean {
+    if (changedFindings(this.#context, nodeDn, unstoppable).length > 0) return true
     if (this.#newTracking(nodeDn, tracking).length > 0) return true
     if (!this.#context.state.nodes.get(nodeDn)!.reportsProbes) return true
     return this.#monitoredOn(nodeDn).some(each => {
@@ -97,6 +99,7 @@ export class Observations implements CopyRecords {
       node.reportsProbes = true
       const components = this.#monitoredOn(nodeDn)
       this.#note(components, report)
+      noteFindings(context, nodeDn, report.unstoppable)
       for (const each of this.#newTracking(nodeDn, report.tracking))
         noteTracking(context, each, report.tracking![each.dn]!)
       for (const each of components) if (this.#isNewFailure(each, report.observed?.[each.dn])) context.failCleanup(each)

@@ -13,6 +13,8 @@ export interface CopyReport {
   readonly observed?: Readonly<Record<string, ReportedObservation>> | undefined
   /** By component that the manager has started with a script. */
   readonly tracking?: Readonly<Record<string, WorkloadTracking>> | undefined
+  /** The idle programs without a cleanup command whose monitor succeeds (unstoppable.ts). */
+  readonly unstoppable?: readonly string[] | undefined
   /** The components of which the node may have a copy. */
   readonly copies?: readonly string[] | undefined
   /** The result of `probeIdOf` before the node's probe, once that has finished. */

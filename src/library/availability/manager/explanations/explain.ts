@@ -21,7 +21,7 @@ import type { AmfState, PartState } from '../state.js'
 import { Blockers, type UnitBlocker } from './blockers.js'
 import { maintenanceLines } from './maintenance-lines.js'
 import { unitsWith, wantedAssignments } from './overview.js'
-import { copyLines } from './run-state-lines.js'
+import { copyLines, unstoppableCopyLines } from './run-state-lines.js'
 import { takeoverLines } from './takeover-time.js'
 import { counted, seconds } from './words.js'
 
@@ -134,7 +134,7 @@ class Explainer {
   }
 
   #copyLines(unit: CatalogUnit): readonly string[] {
-    return copyLines(this.#context, this.#blockers, unit)
+    return [copyLines, unstoppableCopyLines].flatMap(linesFor => linesFor(this.#context, this.#blockers, unit))
   }
 
   #unitState(unit: CatalogUnit): readonly string[] {
@@ -260,7 +260,8 @@ class Explainer {
       ? undefined
       : addressRival(this.#context, groupDn)
     if (rival !== undefined && this.#context.copies.hasForeignAddress(rival)) return this.#blockerLines(rival)
-    if (awaitsCopy(this.#context, groupDn) && units.some(unit => this.#copyLines(unit).length > 0)) return []
+    const hasCopyLines = units.some(unit => copyLines(this.#context, this.#blockers, unit).length > 0)
+    if (awaitsCopy(this.#context, groupDn) && hasCopyLines) return []
     const planned = (this.#context.state.plans.get(groupDn) ?? []).find(
       each => each.role === 'active' && each.instance === instance.instance.name,
     )

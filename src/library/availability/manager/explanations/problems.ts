@@ -3,6 +3,7 @@
 
 import type { ManagerContext } from '../context.js'
 import { possibleCopiesOf } from '../copies/run-state.js'
+import { unstoppableCopiesOf } from '../copies/unstoppable.js'
 import { fenceTestLines } from '../fence-tests.js'
 import { fitnessProblemOf, holdsAddresses } from '../fitness.js'
 import type { CatalogInstance } from '../model/catalog.js'
@@ -86,7 +87,8 @@ export function problemsOf(context: ManagerContext, instanceDn?: string): readon
       problems.push({ kind: 'cleanup_failed', dn })
   }
   for (const unit of units) {
-    if (possibleCopiesOf(context, unit.components).length > 0) problems.push({ kind: 'possible_copy', dn: unit.dn })
+    const copies = [...possibleCopiesOf(context, unit.components), ...unstoppableCopiesOf(context, unit)]
+    if (copies.length > 0) problems.push({ kind: 'possible_copy', dn: unit.dn })
     if (fitnessProblemOf(context, unit) === undefined) continue
     const others = catalog.groups.get(unit.groupDn)!.units.filter(({ nodeDn }) => nodeDn !== unit.nodeDn)
     const isConflict = context.copies.hasForeignAddress(unit) && others.some(each => holdsAddresses(context, each))

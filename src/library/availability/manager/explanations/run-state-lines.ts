@@ -3,12 +3,16 @@
 
 import type { ManagerContext } from '../context.js'
 import { copyEvidence, possibleCopiesOf, runStateOf } from '../copies/run-state.js'
+import { unstoppableCopiesOf } from '../copies/unstoppable.js'
 import type { CatalogUnit } from '../model/catalog.js'
 import { groupsOf } from '../progress.js'
+import type { Observation } from '../state.js'
 import type { Blockers } from './blockers.js'
 
 export const COPY_REMEDY =
   'Stop the copy by hand. If there is none, correct the monitor or set probe = no, then: corosync-amf load FILE'
+
+const UNSTOPPABLE_COPY: Observation = { state: 'unknown', evidence: 'its monitor succeeds' }
 
 export function copyLines(context: ManagerContext, blockers: Blockers, unit: CatalogUnit): readonly string[] {
   const node = blockers.words(unit.nodeDn)
@@ -28,14 +32,28 @@ export function copyLines(context: ManagerContext, blockers: Blockers, unit: Cat
   return [...probes, ...copies]
 }
 
+/** The warnings of copies that block nothing. */
+export function unstoppableCopyLines(
+  context: ManagerContext,
+  blockers: Blockers,
+  unit: CatalogUnit,
+): readonly string[] {
+  return unstoppableCopiesOf(context, unit).flatMap(({ dn }) => [
+    `${blockers.words(unit.nodeDn)} may have a copy of ${blockers.words(dn)}: its monitor succeeds there. Without a cleanup command, the manager cannot stop it, and a start beside it may end in a failed cleanup.`,
+    COPY_REMEDY,
+  ])
+}
+
 /** One line for each pair of node and component in the groups that the name refers to. */
 export function runStateLines(context: ManagerContext, dn: string): readonly string[] {
   return groupsOf(context.catalog, dn).flatMap(({ units }) =>
-    units.flatMap(({ unit, components }) =>
-      components.map(each => {
-        const { state, evidence } = runStateOf(context, each)
+    units.flatMap(known => {
+      const { unit, components } = known
+      const copies = unstoppableCopiesOf(context, known)
+      return components.map(each => {
+        const { state, evidence } = copies.includes(each) ? UNSTOPPABLE_COPY : runStateOf(context, each)
         return `On ${unit.node}, ${each.component.name} of ${unit.name} is ${state} (last evidence: ${evidence}).`
-      }),
-    ),
+      })
+    }),
   )
 }

@@ -16,6 +16,7 @@ import { ComponentProbes } from '../../../../../../src/library/availability/agen
 import { ComponentStarts } from '../../../../../../src/library/availability/agent/components/component-starts.js'
 import { Findings } from '../../../../../../src/library/availability/agent/components/findings.js'
 import { askMonitor } from '../../../../../../src/library/availability/agent/components/monitor-results.js'
+import { UnstoppableCopies } from '../../../../../../src/library/availability/agent/components/unstoppable-copies.js'
 import { GuardCleanups } from '../../../../../../src/library/availability/agent/guard/guard-cleanups.js'
 import type { Cleanup } from '../../../../../../src/library/availability/agent/guard/guard-messages.js'
 import {
@@ -199,7 +200,8 @@ describe('the monitor of an OCF resource agent or a systemd unit', { timeout: 24
 
   function probe(cleanups: ComponentCleanups, component: never, starts = new ComponentStarts(SYSTEM_HOST, cleanups)) {
     const access = { manager: new ManagerSide(fileWith('ocf = a:b')).manager, submit: () => assert.fail(), warn() {} }
-    const findings = new Findings(SYSTEM_HOST, 'safAmfNode=n1', access, cleanups.states)
+    const unstoppable = new UnstoppableCopies(SYSTEM_HOST, 'safAmfNode=n1', { access, runnable: () => component })
+    const findings = new Findings(SYSTEM_HOST, 'safAmfNode=n1', access, cleanups.states, unstoppable)
     const host = { access, cleanups, starts, findings, runnable: () => component, endAll: () => assert.fail() }
     return new ComponentProbes(SYSTEM_HOST, 'safAmfNode=n1', host).probe()
   }
