@@ -189,6 +189,39 @@ describe("with the manual's failover recipes,", { skip: interopSkip() }, () => {
     })
   }
 
+  it('Redis passes its monitor while it cannot save', async () => {
+    const active = await activeNode(RECIPES.cache!)
+    const monitor = /monitor = (.*)/.exec(exampleOf(PAGE, 'cache'))![1]!
+    // The server's user cannot write to its working directory.
+    await site.sh(active, 'redis-cli config set save "3600 1"; redis-cli bgsave')
+    await waitFor('MISCONF', async () => (await exitOf(active, 'redis-cli ping | grep MISCONF')) === 0 || undefined)
+    assert.equal(await exitOf(active, monitor), 0)
+    await site.sh(active, 'redis-cli config set save ""')
+  })
+
+  for (const [service, command] of [
+    ['cache', 'redis-server /etc/redis/redis.conf'],
+    ['web', 'nginx'],
+  ] as const) {
+    it(`the ${WORKLOADS[service]} reports a packaged server on the standby, and replaces it on a swap`, async () => {
+      const standby = 3 - (await activeNode(RECIPES[service]!))
+      await site.sh(standby, `${command} >/dev/null 2>&1`)
+      await waitFor('the warning', async () => (await exitOf(3, 'corosync-amf check | grep copy')) === 0 || undefined)
+      await amf(`swap ${service}`)
+      assert.equal(await activeNode(RECIPES[service]!), standby)
+    })
+  }
+
+  it('PostgreSQL returns on its node once a typo from maintenance mode is corrected', async () => {
+    const active = await activeNode(RECIPES.db!)
+    await amf('maintenance on db')
+    await site.sh(active, `${RECIPES.db!.stop}; echo shared_bufers = 1GB >>/srv/db/data/postgresql.conf`)
+    await assert.rejects(amf('maintenance off db'), /maintenance mode is off, but db has failed/)
+    await site.sh(active, 'sed -i /shared_bufers/d /srv/db/data/postgresql.conf')
+    assert.equal(await activeNode(RECIPES.db!), active)
+    assert.match((await amf(`repair db-n${active}`)).stdout, /has recovered by itself, and runs again/)
+  })
+
   it('a mount moves back to its original node if the standby lacks the mount point', async () => {
     const active = await activeNode(RECIPES.files!)
     await site.sh(3 - active, 'rmdir /srv/files')

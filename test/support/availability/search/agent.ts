@@ -199,7 +199,8 @@ function awaitStart(turn: Turn): void {
   const isUp = works(turn)
   if (isUp) {
     apply(turn, { on: 'started', hasProcesses: turn.hasProcesses })
-    turn.set({ progress: 'up', wasStoppedByHand: false })
+    turn.set({ progress: 'up', wasStoppedByHand: false, isUnproven: false })
+    if (turn.host.job === 'order' && turn.view.presence === 'termination_failed') turn.set({ wasRetried: true })
     const { workload, pastRuns } = turn.host
     if (pastRuns !== 'mixed') turn.setAll({ pastRuns: workload === 'tracked' ? 'tracked' : 'mixed' })
   }
@@ -213,6 +214,7 @@ export function poll(turn: Turn): boolean {
   if (turn.service.monitor !== 'none' || !isHealthy)
     apply(turn, { on: 'checked', isHealthy, hasProcesses: isHealthy && turn.hasProcesses })
   if (isHealthy) checkTracking(turn)
+  if (isHealthy) turn.set({ isUnproven: false })
   const { workload, defect, health } = turn.host
   if (isHealthy && workload === 'tracked' && defect === undefined && health === 'healthy')
     turn.set({ mayLackEvidence: false, byHand: undefined, wasHealthy: false, hasOutlived: false })
@@ -301,6 +303,7 @@ export function adopt(turn: Turn): void {
   const { hasProcesses, setup } = turn
   // Where no restart in place could end a doubt, the exit of its processes in the mode does not weaken row 1.
   if (isHeld && !hasProcesses && !setup.isLevel5) turn.set({ hasOutlived: true })
+  if (isHeld && !setup.isLevel5) turn.set({ isUnproven: true })
   const isReplaced =
     isHeld && apply(turn, { on: 'resume', hasProcesses, cannotRestart: setup.isLevel5 }).effect === 'replace'
   if (isHeld && turn.view.presence === 'instantiated') {

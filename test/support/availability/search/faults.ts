@@ -18,9 +18,9 @@ import {
   setMaintenance,
 } from './moves.js'
 import { classOf } from './promises.js'
-import { addAddress, probeAddress, removeAddress, reportFitness, unitOf } from './reports.js'
+import { addAddress, probeAddress, removeAddress, reportFitness, serverOf, unitOf } from './reports.js'
 import { mayCopyByHand, mayVouch } from './restrictions.js'
-import { hasCodes, hasCommand, isTracked } from './services.js'
+import { hasCodes, hasCommand, isProbed, isTracked } from './services.js'
 import { type Defect, NO_JOB, NO_WORKLOAD, type Turn } from './world.js'
 
 const fault = moveOf('fault')
@@ -38,7 +38,7 @@ function mayBeLost(turn: Turn): boolean {
 function isExitEvidence({ host, service, view }: Turn): boolean {
   return (
     hasCodes(service) ||
-    service.type === 'run' ||
+    (service.type === 'run' && !(view.isHeld && isProbed(service))) ||
     (host.workload === 'tracked' && (host.progress === 'up' || host.task === 'await') && !view.isHeld)
   )
 }
@@ -188,6 +188,14 @@ function failSpawn(turn: Turn): void {
 function writeOldRecord(turn: Turn): void {
   const { state } = decodeCleanup({ cleanup: { component: '', unit: '', isStopCommand: false, state: 'running' } })
   turn.set({ server: turn.setup.servers.intern(state) })
+}
+
+/** An administrator has seen the failed cleanup, but a retry is faster than the repair. */
+function repairLate(turn: Turn): void {
+  const { manager } = turn
+  const isDone = turn.submit({ do: 'administer', operation: 'repaired', name: unitOf(turn) })
+  turn.check(isDone, 'operator: the repair of a unit that has recovered is refused')
+  turn.check(turn.manager === manager, 'operator: the repair of a unit that has recovered has an effect')
 }
 
 /** The faults of `any`. */
@@ -343,6 +351,17 @@ const RARE_FAULTS: readonly Move[] = [
       probePeriodically(turn)
       if (mayProbe(turn)) beginSlowProbe(turn)
     },
+  ),
+  fault(
+    'late repair',
+    ({ host, view }) => host.wasRetried && view.isEnabled && view.presence === 'instantiated',
+    repairLate,
+  ),
+  // Only the report: the manual promises nothing for such a copy itself.
+  fault(
+    'copy warning',
+    turn => !hasCommand(turn.service) && turn.view.isIdle && isReady(turn),
+    turn => turn.submit({ do: 'copies', unstoppable: [serverOf(turn)] }),
   ),
   fault(
     'record of 0.2.0',

@@ -29,6 +29,7 @@ export interface NodeView {
   readonly isLocked: boolean
   readonly isHeld: boolean
   readonly isIdle: boolean
+  readonly isEnabled: boolean
   readonly hasEnded: boolean
   readonly presence: Presence
   readonly order: ComponentState['order']
@@ -186,6 +187,7 @@ export class ManagerStates {
       isLocked: context.adminOf(unit.dn) !== 'unlocked',
       isHeld: context.isHeld(unit),
       isIdle: context.isIdle(server),
+      isEnabled: context.unit(unit).isEnabled,
       hasEnded: this.#manager.hasEnded(ownerOf(node)),
       presence: context.component(server).presence,
       order: orders.find(({ component }) => component === server.dn),

@@ -38,9 +38,10 @@ export function checkStep(turn: Turn, step: Step): void {
   if (event.on === 'stop ended') checkStopResult(turn, step, event)
   if (event.on === 'stop' && effect !== undefined) {
     const mayNeedCheck = host.hasOutlived && !hasCodes(service) && service.monitor !== 'none'
+    // If no monitor has succeeded since maintenance mode, there is no old result on which a retry could rely.
     const isSettled =
       (host.task ?? 'check') === 'check' &&
-      (host.launch === 'succeeded' || from.is === 'doubt') &&
+      (host.launch === 'succeeded' || (from.is === 'doubt' && !host.isUnproven)) &&
       host.progress === 'up' &&
       host.workload === 'outside'
     if (effect === 'check') turn.check(mayNeedCheck, 'needless wait: the monitor runs before an ordinary stop')
@@ -170,7 +171,8 @@ function checkConfirmation(turn: Turn, { next, evidence, effect }: Step, { outco
     (next.state.cause === 'running') === (result === 'success'),
     'report: a failed cleanup misstates whether it runs',
   )
-  if (!isAmbiguous || host.progress === 'up') turn.check(next.needsReset, 'reset: a failed cleanup is not fenced')
+  if (isAmbiguous && host.isUnproven) turn.check(!next.needsReset, 'reset: a typo in maintenance mode resets the host')
+  else if (!isAmbiguous || host.progress === 'up') turn.check(next.needsReset, 'reset: a failed cleanup is not fenced')
   else if (!host.wasSuspected && host.sight === 'none')
     turn.check(!next.needsReset, 'reset: a typo would reset every node in turn')
 }

@@ -95,7 +95,8 @@ function staysAwayInDoubt({ fencing, service }: Setup, host: Host, view: NodeVie
 /** Exception: a reachable node has no evidence for as long as its fault or a lock lasts, and no reset follows. */
 function staysWithoutEvidence({ fencing }: Setup, host: Host): boolean {
   if (host.address === 'foreign' || host.byHand === 'copy' || host.defect?.startsWith('monitor')) return true
-  const isReset = fencing !== 'none' && host.progress === 'up' && (host.defect ?? 'stop fails') === 'stop fails'
+  const isReset =
+    fencing !== 'none' && host.progress === 'up' && !host.isUnproven && (host.defect ?? 'stop fails') === 'stop fails'
   return host.isFenceBroken || (host.mayLackEvidence && !isReset)
 }
 

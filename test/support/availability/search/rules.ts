@@ -1,4 +1,4 @@
-// The switch points of feature level 7, each with a scenario in which the search finds its mutant. A scenario names the
+// The switch points of feature levels 7 and 8, each with a scenario in which the search finds its mutant. A scenario names the
 // faults, but not their timing.
 
 import { type Change, force, set } from '../../mutants/edits.js'
@@ -40,5 +40,17 @@ export const SEARCH_RULES: readonly SearchRule[] = [
     change: force('repair-needs-retries-stopped', false),
     scenario: 'docker/none/crash@n1,stop by hand@n1,misconfigured@n1,repair@n1',
     violation: /^safe/,
+  },
+  {
+    words: 'a host is reset because a service cannot start after a typo in maintenance mode',
+    change: force('maintenance-typo-resets-no-host', true),
+    scenario: 'postgres/fence/maintenance,crash@n1,misconfigured@n1',
+    violation: /^reset/,
+  },
+  {
+    words: 'a manual repair is refused because a retry has already started the service',
+    change: force('late-repair-succeeds', false),
+    scenario: 'docker/none/crash@n1,late repair@n1',
+    violation: /^operator/,
   },
 ]

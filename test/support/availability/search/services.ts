@@ -85,6 +85,7 @@ export const SERVICES = {
   'run-monitor': { ...RUN, monitor: 'plain' },
   'run-no-probe': { ...RUN, isRemote: true, monitor: 'unprobed' },
   'run-cleanup': { ...RUN, hasCleanup: true },
+  'run-probed': { ...RUN, monitor: 'plain', hasCleanup: true },
   // As `run = docker run`.
   client: { ...CONTAINER, type: 'run', hasHelper: true, hasCleanup: true, stoppedCode: 3 },
   ocf: { type: 'ocf', outcomes: idempotent(OCF_NOT_RUNNING, 6, true), monitor: 'agent' },

@@ -88,8 +88,12 @@ interface History {
   /** An administrator has made sure that nothing runs after a failed cleanup, and no start has succeeded since. */
   readonly wasStoppedByHand: boolean
   readonly wasTrackedAtHold: boolean
+  /** Maintenance mode has ended with a restart possible, and neither a start nor the periodic monitor has succeeded. */
+  readonly isUnproven: boolean
   /** A fault has occurred for which the manual promises no evidence of a stop. */
   readonly mayLackEvidence: boolean
+  /** A start has ended a failed cleanup. */
+  readonly wasRetried: boolean
   /** How the workload has come up so far, on any node. A stop does not reset this. */
   readonly pastRuns: 'none' | 'tracked' | 'mixed'
 }
@@ -162,6 +166,8 @@ export const NO_HISTORY = {
   isVouched: false,
   wasStoppedByHand: false,
   wasTrackedAtHold: false,
+  isUnproven: false,
+  wasRetried: false,
   mayLackEvidence: false,
 } as const
 export const NO_PROBE = { attempt: 0, othersBefore: undefined, lateOutcome: undefined } as const

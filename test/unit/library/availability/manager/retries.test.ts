@@ -4,7 +4,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { leavesProcesses } from '../../../../../src/library/availability/manager/copies/tracking.js'
 import { runStateLines } from '../../../../../src/library/availability/manager/explanations/run-state-lines.js'
-import { FEATURE_LEVEL, V0_3_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import {
+  FEATURE_LEVEL,
+  V0_3_LEVEL,
+  V0_4_LEVEL,
+} from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 
@@ -157,6 +161,53 @@ describe('after the cleanup of a component has failed,', () => {
     assert.match(repair().reason!, /may be running again.*lock s-n1/)
     side.submit(1, { do: 'administer', operation: 'lock', name: UNIT })
     assert.ok(repair().isDone)
+  })
+})
+
+describe('the repair command for a unit that has recovered by itself', () => {
+  const repair = (side: ManagerSide, name = UNIT) => side.submit(1, { do: 'administer', operation: 'repaired', name })
+  function recovered(failing: string, level: number = FEATURE_LEVEL) {
+    const side = inDoubt(SERVICE, level)
+    side.fails = order => order === failing
+    retry(side)
+    return side
+  }
+
+  it('succeeds after a retried start, under any name and repeatedly, and orders no cleanup', () => {
+    const side = recovered('n1 cleanup a')
+    for (const name of [UNIT, UNIT, 'safAmfNode=n1', 'safSg=s,safApp=s', side.component('a', 1)]) {
+      const reason = 's-n1 has recovered by itself, and runs again. The repair has confirmed no stop'
+      assert.deepEqual([repair(side, name), side.obey()], [{ isDone: true, reason }, []])
+    }
+  })
+
+  it('succeeds after a retried cleanup with automatic repair, and does not claim that the unit runs', () => {
+    const side = inDoubt()
+    Object.assign(side.context.groupOf(UNIT).group, { isRepaired: true })
+    side.fails = () => false
+    retry(side)
+    assert.match(repair(side).reason!, /^s-n1 has recovered by itself, and is enabled again/)
+  })
+
+  it('succeeds after retry_after', () => {
+    const side = new ManagerSide(SERVICE, {}, FEATURE_LEVEL)
+    side.fails = order => order === 'n1 instantiate a'
+    side.start().expire('retry')
+    assert.ok(repair(side).isDone)
+  })
+
+  it('still confirms a stop if the unit has failed again', () => {
+    const side = recovered('n1 cleanup a')
+    side.fails = order => /^n1 \w+ a$/.test(order)
+    side.crash('a', 1)
+    side.obey()
+    assert.deepEqual(repair(side), { isDone: true })
+    assert.ok(side.context.state.components.get(side.component('a', 1))!.order!.isRepair)
+  })
+
+  it('is refused for a unit that has never failed, and in an older cluster', () => {
+    assert.match(repair(recovered('n1 cleanup a'), UNIT.replace('n1', 'n2')).reason!, /nothing to repair/)
+    assert.match(repair(recovered('n1 cleanup a', V0_4_LEVEL)).reason!, /nothing to repair/)
   })
 })
 
