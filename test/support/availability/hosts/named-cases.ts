@@ -138,10 +138,8 @@ export const NAMED_CASES = {
     STOP,
   ),
   refusedStop: named(
-    'a node is fenced if the stop and the monitor of its running server both fail',
+    'no node is fenced or takes over if the stop and the monitor of a server both fail after maintenance mode',
     'daemon/fence/maintenance-restart/n1:ok,fail,fail',
-    'fenced',
-    UP,
   ),
   movedContainer: named(
     'a container that was moved in maintenance mode counts as stopped only on a "stopped" exit code',
