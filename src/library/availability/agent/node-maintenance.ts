@@ -125,10 +125,9 @@ export class NodeMaintenance {
     const units = context.unitsOn(this.#nodeDn).filter(({ groupDn }) => groupDn === group)
     const isExpected = (dn: string): boolean => context.state.components.get(dn)!.presence === 'instantiated'
     this.#held.restore(context.state.maintenance!.get(group)!.records)
+    const rules = { cannotRestart: !context.has('runStates'), isRetried: context.has('doubtRetries') }
     const findings =
-      phase === 'ending'
-        ? await this.#held.adopt(units, isExpected, context.has('runStates'))
-        : { running: await this.#held.hold(units) }
+      phase === 'ending' ? await this.#held.adopt(units, isExpected, rules) : { running: await this.#held.hold(units) }
     // The active node restores a deleted address as soon as the idle ones have reported.
     const isIdle = units.every(({ components }) => components.every(({ dn }) => !isExpected(dn)))
     for (const unit of phase === 'ending' && isIdle ? units : []) {

@@ -303,9 +303,11 @@ export function adopt(turn: Turn): void {
   const { hasProcesses, setup } = turn
   // Where no restart in place could end a doubt, the exit of its processes in the mode does not weaken row 1.
   if (isHeld && !hasProcesses && !setup.isLevel5) turn.set({ hasOutlived: true })
-  if (isHeld && !setup.isLevel5) turn.set({ isUnproven: true })
+  if (isHeld && setup.hasRetries) turn.set({ isUnproven: true })
   const isReplaced =
-    isHeld && apply(turn, { on: 'resume', hasProcesses, cannotRestart: setup.isLevel5 }).effect === 'replace'
+    isHeld &&
+    apply(turn, { on: 'resume', hasProcesses, cannotRestart: setup.isLevel5, isRetried: setup.hasRetries }).effect ===
+      'replace'
   if (isHeld && turn.view.presence === 'instantiated') {
     const isHealthy = poll(turn)
     if (isHealthy) checkAdoption(turn, isReplaced)

@@ -147,6 +147,7 @@ const SEQUENCES = [
   'docker/none@5/agent dies@n2,monitor hangs@n2/safety',
   'remote/none@5/agent dies@n2,monitor is missing@n2/safety',
   'remote/none@5/agent dies@n2,monitor hangs@n2,agent and guard die@n2/safety',
+  'postgres/fence@6/maintenance,crash@n1',
   'daemon/none@5/maintenance,crash@n1',
 ]
 

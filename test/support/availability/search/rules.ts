@@ -43,7 +43,7 @@ export const SEARCH_RULES: readonly SearchRule[] = [
   },
   {
     words: 'a host is reset because a service cannot start after a typo in maintenance mode',
-    change: force('maintenance-typo-resets-no-host', true),
+    change: force('maintenance-typo-resets-no-host', false),
     scenario: 'postgres/fence/maintenance,crash@n1,misconfigured@n1',
     violation: /^reset/,
   },

@@ -88,7 +88,7 @@ interface History {
   /** An administrator has made sure that nothing runs after a failed cleanup, and no start has succeeded since. */
   readonly wasStoppedByHand: boolean
   readonly wasTrackedAtHold: boolean
-  /** Maintenance mode has ended with a restart possible, and neither a start nor the periodic monitor has succeeded. */
+  /** Maintenance mode has ended where starts are retried, and neither a start nor the periodic monitor has succeeded. */
   readonly isUnproven: boolean
   /** A fault has occurred for which the manual promises no evidence of a stop. */
   readonly mayLackEvidence: boolean
@@ -190,6 +190,8 @@ export class Setup {
   readonly fencing: Fencing
   /** Below level 6, the manager keeps no evidence, and does not restart a component in place after a doubt. */
   readonly isLevel5: boolean
+  /** Starts continue after a failed cleanup. */
+  readonly hasRetries: boolean
   readonly managers: ManagerStates
   readonly servers: ComponentStates
   readonly addresses: ComponentStates
@@ -201,6 +203,7 @@ export class Setup {
     this.service = SERVICES[service]
     this.fencing = fencing
     this.isLevel5 = !hasRule(level, 'runStates')
+    this.hasRetries = hasRule(level, 'doubtRetries')
     const model = models.get(service + fencing) ?? modelOf(this.service, fencing)
     models.set(service + fencing, model)
     const tables = managerTables.get(code.AmfManager) ?? new Map<string, ManagerStates>()

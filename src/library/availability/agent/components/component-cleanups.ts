@@ -19,7 +19,13 @@ import { findRecordFile, runFolder } from '../guard/record-files.js'
 import { type Leftover, openRunFolder, readLeftovers, recordPrefixOf } from '../guard/run-records.js'
 import type { Host } from '../host/host.js'
 import { readProcess, signalGroup } from '../processes/process-table.js'
-import { type ComponentEvent, type StopMode, type Transition, UNPROBED } from '../state/component-state.js'
+import {
+  type ComponentEvent,
+  type RestartRules,
+  type StopMode,
+  type Transition,
+  UNPROBED,
+} from '../state/component-state.js'
 import { isUnstopped } from '../state/views.js'
 import { cleanupSettingsOf, createOcfFolder, hasSameCommand } from './cleanup-settings.js'
 import { awaitCleanup } from './cleanup-wait.js'
@@ -164,12 +170,12 @@ export class ComponentCleanups {
    * Registers the cleanup of a held component again, with the commands of this release. `isReplaced`: the processes of
    * its start are gone, so the guard could not kill whatever its monitor finds.
    */
-  resume(record: Leftover, component: Component, cannotRestart = false): { readonly isReplaced: boolean } {
+  resume(record: Leftover, component: Component, rules: RestartRules = {}): { readonly isReplaced: boolean } {
     const { component: dn, isStopCommand, state, file } = record.cleanup
     this.states.set(dn, state)
     const { effect } = this.states.apply(
       dn,
-      resumption(record, cannotRestart),
+      resumption(record, rules),
       policyOf(cleanupSettingsOf(this.#host, dn, component)),
     )
     this.#add(dn, component, { isStopCommand, file }, record.groups)
@@ -182,7 +188,7 @@ export class ComponentCleanups {
     this.warn(`cleaning up ${cleanup.component}, for which maintenance mode has ended without this node`)
     this.#inherit(
       cleanup.file,
-      afterEvent({ ...cleanup, isAbandoned: true }, resumption(record, true)),
+      afterEvent({ ...cleanup, isAbandoned: true }, resumption(record, { cannotRestart: true })),
       record.groups.length > 0,
     )
     this.#register(cleanup.file, record.groups)
@@ -393,6 +399,6 @@ export class ComponentCleanups {
   }
 }
 
-function resumption({ cleanup: { held }, groups }: Leftover, cannotRestart: boolean): ComponentEvent {
-  return { on: 'resume', hasProcesses: groups.some(({ pid }) => pid === held?.pid), cannotRestart }
+function resumption({ cleanup: { held }, groups }: Leftover, rules: RestartRules): ComponentEvent {
+  return { on: 'resume', hasProcesses: groups.some(({ pid }) => pid === held?.pid), ...rules }
 }

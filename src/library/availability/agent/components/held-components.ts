@@ -9,6 +9,7 @@ import { guardOf } from '../guard/process-guard.js'
 import { removeRecordFile } from '../guard/record-files.js'
 import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from '../guard/run-records.js'
 import type { Host } from '../host/host.js'
+import type { RestartRules } from '../state/component-state.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
@@ -113,7 +114,7 @@ export class HeldComponents {
   async adopt(
     units: readonly CatalogUnit[],
     isExpected: (dn: string) => boolean,
-    restartsInPlace = true,
+    rules: RestartRules = {},
   ): Promise<Readonly<Record<'running' | 'replaced' | 'stuck', readonly string[]>>> {
     const node = this.#node
     const { cleanups, running } = node
@@ -126,7 +127,7 @@ export class HeldComponents {
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
       const { program, component } = node.open(dn)
-      const { isReplaced } = cleanups.resume(record, component, !restartsInPlace)
+      const { isReplaced } = cleanups.resume(record, component, rules)
       if (!isExpected(dn)) return
       running.add(dn)
       try {

@@ -117,6 +117,14 @@ export interface Monitored {
   readonly isLate: boolean
 }
 
+/** What the manager would do after a failed cleanup at the end of maintenance mode. */
+export interface RestartRules {
+  /** No start here could end a doubt, as below level 6, or if the mode has ended without this node. */
+  readonly cannotRestart?: boolean
+  /** Starts continue until one succeeds, as from level 7 on. Otherwise only a reset brings the service back. */
+  readonly isRetried?: boolean
+}
+
 /** `hasProcesses`: the start command or one of its descendants runs. */
 export type ComponentEvent =
   | Probed
@@ -126,8 +134,7 @@ export type ComponentEvent =
   /** `refused`: a resource agent has exited with the code with which it has refused its probe. */
   | { readonly on: 'start exited'; readonly result: 'succeeded' | 'failed' | 'refused'; readonly hasProcesses: boolean }
   | { readonly on: 'started' | 'hold'; readonly hasProcesses: boolean }
-  /** `cannotRestart`: no start here could end a doubt, as below level 6, or if the mode has ended without this node. */
-  | { readonly on: 'resume'; readonly hasProcesses: boolean; readonly cannotRestart?: boolean }
+  | ({ readonly on: 'resume'; readonly hasProcesses: boolean } & RestartRules)
   /** The result of the periodic monitor, or of the effect `check`. An exit of the program counts as a failure. */
   | { readonly on: 'checked'; readonly isHealthy: boolean; readonly hasProcesses: boolean }
   /** A new agent has found its run record, or a new guard takes over its stop. */

@@ -41,7 +41,7 @@ function transition(state: LocalState, event: ComponentEvent, policy: Policy): T
       // An administrator stops PostgreSQL on n1, and makes a typo in its file. Its stop, its start and its monitor then
       // fail, as in a first start. A reset would hit the other services of n1, and the typo would still be there.
       // rule: maintenance-typo-resets-no-host
-      const origin = event.cannotRestart ? 'service' : 'first start'
+      const origin = event.isRetried ? 'first start' : 'service'
       const next: Run = { workload: isVoid ? voided : run.workload, last: 'unverified', origin }
       return { state: { is: 'running', run: next }, effect: isReplaced ? { do: 'replace' } : undefined }
     }
