@@ -206,7 +206,7 @@ describe("with the manual's failover recipes,", { skip: interopSkip() }, () => {
     it(`the ${WORKLOADS[service]} reports a packaged server on the standby, and replaces it on a swap`, async () => {
       const standby = 3 - (await activeNode(RECIPES[service]!))
       await site.sh(standby, `${command} >/dev/null 2>&1`)
-      await waitFor('the warning', async () => (await exitOf(3, 'corosync-amf check | grep copy')) === 0 || undefined)
+      await waitFor('the warning', () => amf('check | grep copy').catch(() => undefined))
       await amf(`swap ${service}`)
       assert.equal(await activeNode(RECIPES[service]!), standby)
     })
