@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../base/log-types.js'
-import { type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.js'
+import { type AgentInput, type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.js'
 import { amfFilePath } from '../engine/config/index.js'
 import { ComponentCleanups } from '../library/availability/agent/components/component-cleanups.js'
 import { cleanUpLeftovers, cleanUpUnknownHolds } from '../library/availability/agent/guard/leftovers.js'
@@ -54,9 +54,11 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   const service = amfServiceOf(cluster)
   const reading = followReadings(service)
   cluster.context.availabilityReading = reading
-  process.on('message', message => {
+  process.on('message', (message: AgentInput) => {
     if (message === REPORT_REQUEST)
       process.send?.({ report: { ...availabilityReport(service), metrics: reading() } } satisfies AgentNotice)
+    else if ('routes' in message) service.stopNotices.setRoutes(message.routes)
+    else if ('stopNotice' in message) service.stopNotices.received(Buffer.from(message.stopNotice, 'hex'))
   })
   const times = new RingChangeTime(cluster)
   // Send periodic heartbeats, so that a hung agent is killed and the daemon starts a new one.

@@ -8,6 +8,7 @@ import { inheritedNodeFlags } from '../base/sys/jit.js'
 import { packageFile } from '../base/sys/package-files.js'
 import { startProcess } from '../base/sys/start-process.js'
 import { AGENT_CLOSE_MS } from '../library/availability/manager/times.js'
+import type { NoticeRoute } from '../runtime/executive/death-notice.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { PROGRAM_STOP_MS } from './service-programs.js'
 
@@ -18,10 +19,20 @@ const REPORT_MS = 2000
 /** The guard process kills a hung agent. If the guard hangs too, the daemon kills the agent this much later. */
 const WATCH_MS = 500
 const PAUSE_MAX_MS = 60_000
+/** Any host can send stop notices, so further ones are dropped while the agent does not read them. */
+const QUEUED_NOTICES_MAX = 256
 /** The time that the agent gets to stop all components, plus a margin to exit. */
 export const AGENT_STOP_MS = AGENT_CLOSE_MS + 10_000
 
 export const REPORT_REQUEST = 'report'
+
+/** A message from the daemon to the agent. */
+export type AgentInput =
+  | typeof REPORT_REQUEST
+  /** Where the guard sends this node's stop notice. */
+  | { readonly routes: readonly NoticeRoute[] }
+  /** A stop notice that this node has received, in hexadecimal. */
+  | { readonly stopNotice: string }
 
 /** A message from the agent to the daemon. */
 export type AgentNotice =
@@ -53,6 +64,9 @@ export class AvailabilityAgent {
    */
   #leftMs = Number.POSITIVE_INFINITY
   #stopMs = 0
+  #routes: readonly NoticeRoute[] = []
+  /** The stop notices that are not yet in the agent's pipe. */
+  #queuedNotices = 0
   #isStarted = false
   #isStopping = false
   #ended: () => void = () => {}
@@ -102,8 +116,24 @@ export class AvailabilityAgent {
         clearTimeout(timer)
         resolve(report)
       })
-      this.#child.send(REPORT_REQUEST, () => {})
+      this.#send(REPORT_REQUEST)
     })
+  }
+
+  setNoticeRoutes(routes: readonly NoticeRoute[]): void {
+    this.#routes = routes
+    this.#send({ routes })
+  }
+
+  passStopNotice(datagram: Uint8Array): void {
+    if (this.#queuedNotices >= QUEUED_NOTICES_MAX) return
+    this.#queuedNotices++
+    this.#send({ stopNotice: Buffer.from(datagram).toString('hex') }, () => this.#queuedNotices--)
+  }
+
+  #send(message: AgentInput, done: () => void = () => {}): void {
+    if (this.#child?.connected) this.#child.send(message, done)
+    else done()
   }
 
   #received(message: AgentNotice): void {
@@ -132,6 +162,7 @@ export class AvailabilityAgent {
     this.#child = child
     this.#log('notice', `Started the agent of the availability manager. pid=${child.pid}`)
     child.on('message', message => this.#received(message as AgentNotice))
+    this.#send({ routes: this.#routes })
     this.#leftMs = Number.POSITIVE_INFINITY
     const watching = setInterval(() => {
       this.#leftMs -= WATCH_MS

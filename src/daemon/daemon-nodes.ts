@@ -72,6 +72,8 @@ export class DaemonNodes {
             addresses.poll()
             follower.addressTaken(by)
           },
+          noticeRoutes: routes => this.#agent?.setNoticeRoutes(routes),
+          stopNotice: datagram => this.#agent?.passStopNotice(datagram),
           ended: end => {
             clearInterval(timer)
             stopWatching()

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { type Activity, TickingSite } from '../support/availability/ticking-site.js'
+import { eventually } from '../support/processes/eventually.js'
 import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
@@ -51,7 +52,18 @@ for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
 
     it('fails over when the daemon of its node is killed', async () => {
       const { node } = active
+      const peers = others()
+      const notices = () =>
+        peers.flatMap(
+          each =>
+            cluster
+              .host(each)
+              .log()
+              .match(/guard of node .* reports/g) ?? [],
+        ).length
+      const before = notices()
       await elsewhere(() => cluster.stop(node, 'SIGKILL'))
+      if (isOwn) await eventually(() => notices() > before)
       cluster.start(node)
       await cluster.settled()
     })

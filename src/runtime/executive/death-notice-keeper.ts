@@ -13,7 +13,7 @@ import { hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { isShortage } from '../../base/sys/shortage.js'
 import { isLinkLocal, parseIp, sameIp } from '../../engine/config/ip.js'
 import { knownAddresses } from '../net/host-addresses.js'
-import type { PreparedNotice } from './death-notice.js'
+import type { NoticeRoute, PreparedNotice } from './death-notice.js'
 
 /**
  * The companion's shell script. It uses the last complete input line as the notice, and an empty line cancels it. Paths
@@ -43,8 +43,7 @@ export class DeathNoticeKeeper {
 
   /** Replaces the stored notice; undefined withdraws it. Never throws: without a notice, the timeouts apply. */
   keep(notice: PreparedNotice | undefined): void {
-    const routes = notice?.routes.map(route => ({ ...route, from: withZone(route.from) }))
-    const text = notice === undefined ? '' : JSON.stringify({ ...notice, routes })
+    const text = notice === undefined ? '' : JSON.stringify({ ...notice, routes: routesOf(notice) })
     if (text === this.#text) return
     this.#text = text
     this.#store()
@@ -126,6 +125,11 @@ export class DeathNoticeKeeper {
     const effect = 'If this process dies, the other nodes wait for the timeouts.'
     this.#log('warning', 'TOTEM', `Cannot prepare the death notice: ${error.message}. ${effect}`)
   }
+}
+
+/** The routes as another process of this host can use them. */
+export function routesOf(notice: PreparedNotice | undefined): readonly NoticeRoute[] {
+  return notice?.routes.map(route => ({ ...route, from: withZone(route.from) })) ?? []
 }
 
 /** A link-local address needs the name of its interface. */

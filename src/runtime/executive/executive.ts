@@ -167,6 +167,7 @@ export class Executive {
     if (this.#programs !== undefined) prepareQuickCompiler()
     // A daemon without live names has fixed addresses and no side datagrams, as the C daemon has.
     if (setup.ipc === undefined || setup.hasLiveNames) this.#peers.start()
+    else this.#peers.watchNotices()
   }
 
   /** Runs until the node leaves the ring or is killed, and returns which happened. Rejects on a fatal error. */

@@ -10,9 +10,10 @@ import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
 import { BUNDLE_ADVICE, hasPackageFile, packageFile } from '../../base/sys/package-files.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import { openWakeUpPipe, type WakeUpPipe } from '../../base/sys/wake-up-pipe.js'
+import { isStopNotice } from '../../base/wire/stop-notice.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { EngineRecording } from '../recorder/engine-recording.js'
-import { DeathNoticeKeeper } from './death-notice-keeper.js'
+import { DeathNoticeKeeper, routesOf } from './death-notice-keeper.js'
 import type { LostHost } from './explanations.js'
 import { answeringNodes } from './host-answers.js'
 import type { FromService, ToService } from './local-programs.js'
@@ -211,7 +212,9 @@ export class ExecutiveThread implements ExecutiveHandle {
         break
       case 'peers':
         if (message.message.kind === 'datagram') Atomics.sub(this.#words, SharedWord.SIDE_WAITING, 1)
-        this.#listener.peers?.(message.message)
+        if (message.message.kind === 'datagram' && isStopNotice(message.message.bytes))
+          this.#listener.stopNotice?.(message.message.bytes)
+        else this.#listener.peers?.(message.message)
         break
       case 'ringIdUsed':
         this.ringId?.refill()
@@ -221,6 +224,7 @@ export class ExecutiveThread implements ExecutiveHandle {
         break
       case 'deathNotice':
         this.#deathNotice.keep(message.notice)
+        this.#listener.noticeRoutes?.(routesOf(message.notice))
         break
       case 'listening':
         this.#listener.listening?.()

@@ -123,6 +123,16 @@ export class Peers implements PeerListener {
     if (setup.hasLiveNames || fixedListReason(setup) === undefined) this.setMembers(setup.transport.members)
   }
 
+  /** Replaces `start` for a daemon whose peers have fixed addresses. */
+  watchNotices(): void {
+    this.#options.transport?.watchPeers({
+      checksSenders: false,
+      takesOnlyNotices: true,
+      sideDatagram: (...datagram) => this.sideDatagram(...datagram),
+      unknownSender() {},
+    })
+  }
+
   /**
    * Takes the members of a configuration that is in the map, with the addresses that their names had when it was read.
    */

@@ -8,6 +8,7 @@ import type { LogFilterState } from '../log/filter.js'
 import type { LogRecord } from '../log/record.js'
 import type { MembershipRecord } from '../observe/membership-record.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
+import type { NoticeRoute } from './death-notice.js'
 
 /** How the executive exited. Reported once, as the last message. */
 export type ExecutiveEnd =
@@ -56,6 +57,10 @@ export interface ExecutiveListener {
   listening?(): void
   /** Called when ring 0 is down, and a host joins with this node's address there. `by`: its address on ring 1. */
   addressTaken?(by: string): void
+  /** Called when the routes of this node's death notice may have changed. Empty if it sends none. */
+  noticeRoutes?(routes: readonly NoticeRoute[]): void
+  /** Called with a stop notice from any host, at a limited rate. */
+  stopNotice?(datagram: Uint8Array): void
   ended(end: ExecutiveEnd): void
 }
 

@@ -2,7 +2,7 @@
 
 import { NAMED_CASES as CASES, type NamedCase } from '../availability/hosts/named-cases.js'
 import type { BrokenRule } from './broken-rules.js'
-import { type Change, force, rewrite, set, skip } from './edits.js'
+import { type Change, force, rewrite, set, skip, unfiltered } from './edits.js'
 
 export interface GateRule extends BrokenRule {
   readonly caughtBy: NamedCase
@@ -270,5 +270,55 @@ export const GATE_RULES: readonly GateRule[] = [
     force('remote-reply-proves-nothing', true),
     CASES.hungCopy,
     /^needless fence/,
+  ),
+  rule(
+    'a guard sends its stop notice before it has stopped the components',
+    rewrite('notice-follows-cleanups', 'await this.#sendNotice(this.#notice); $it'),
+    CASES.slowNotice,
+    TWICE,
+  ),
+  rule(
+    'a guard sends its stop notice while a start is still in flight',
+    rewrite('notice-follows-cleanups', 'await this.#sendNotice(this.#notice); $it'),
+    CASES.noticeAtStart,
+    TWICE,
+  ),
+  rule(
+    'a guard sends its stop notice after a failed cleanup',
+    skip('notice-needs-evidence'),
+    CASES.noticeWithoutEvidence,
+    OTHER_RESULT,
+  ),
+  rule(
+    'a late stop notice counts for the next agent of its node',
+    set('notice-names-one-run', 'this.#host.identity.machine'),
+    CASES.lateNotice,
+    TWICE,
+  ),
+  rule('a node that has rejoined still counts as stopped', skip('join-voids-notice'), CASES.replayedNotice, TWICE),
+  rule('a stop notice replaces a fence', skip('early-release-leaves-fencing'), CASES.noticeWithFence, OTHER_RESULT),
+  rule(
+    'SIGKILL follows the deadline of the slowest unit of the node',
+    set('guard-enforces-unit-deadline', 'undefined'),
+    CASES.ownDeadline,
+    TWICE,
+  ),
+  rule(
+    'a start in flight is killed at the deadline of the slowest unit of the node',
+    set('guard-enforces-unit-deadline', 'undefined'),
+    CASES.deadlineAtStart,
+    TWICE,
+  ),
+  rule(
+    'a slow service fails over after the wait of a faster one',
+    unfiltered('unit-keeps-its-wait'),
+    CASES.ownWait,
+    TWICE,
+  ),
+  rule(
+    'a longer stop timeout applies before the other nodes wait longer for its unit',
+    skip('unit-wait-grows-first'),
+    CASES.longerStop,
+    TWICE,
   ),
 ]

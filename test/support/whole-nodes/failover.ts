@@ -102,10 +102,10 @@ export class FailoverWorkload implements Workload {
       if (process.argv[0] === NODE_PATH) new Guard(createHost(process)).run()
       else this.#run(client, process, agentSocket()).catch(this.#stage.scheduler.fail)
     }
-    const unused = (): never => assert.fail('the model has no address or watchdog')
+    const unused = (): never => assert.fail('these hosts have no address, watchdog or stop notice')
     return {
       ...{ name, execute, hasProgram: () => true, spawnFailed: unused, hasAddress: false },
-      ...{ setAddress: unused, deleteAddress: unused, powerOff: unused },
+      ...{ setAddress: unused, deleteAddress: unused, powerOff: unused, sendNotice: unused },
       tell: line => this.#stage.tell(`${name} ${line}`),
     }
   }

@@ -11,6 +11,7 @@ import { encodeObservation } from '../manager/copies/evidence-codec.js'
 import { probeIdOf } from '../manager/copies/probe-rounds.js'
 import type { EarlyReport } from '../manager/copies/records.js'
 import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
+import { waitOf } from '../manager/early-release.js'
 import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
@@ -92,8 +93,8 @@ export class AmfAgent {
   #isProbing = false
   /** The last catalog for whose stop timeouts the other nodes are known to wait. */
   #coveredCatalog: Catalog | undefined
-  /** The `endsWithinMs` of the latest heartbeat, which may still be in flight. */
-  #announcedMs = Number.POSITIVE_INFINITY
+  /** The waits of the latest heartbeat, which may still be in flight. */
+  #announced: Pick<LeaseTimes, 'endsWithinMs' | 'unitWaits'> = { endsWithinMs: Number.POSITIVE_INFINITY }
   #hasWarnedOfLevel = false
 
   /** `path`: the socket on which `listen` accepts clients that this agent did not start. */
@@ -107,7 +108,7 @@ export class AmfAgent {
       extended: (since, { leaseMs, endsWithinMs }) =>
         this.#components.addresses.extend(addressLeaseOf(since, leaseMs, endsWithinMs)),
       times: () => this.#times,
-      renew: endsWithinMs => this.#renew(endsWithinMs),
+      renew: times => this.#renew(times),
       mayRenewInMemory: () => this.#mayRenewInMemory,
       renewInMemory: () => this.#service.replica.heartbeat(),
       stalled: isStalled => (isStalled ? this.warn(STALLED) : this.#log('notice', 'heartbeats are committed again')),
@@ -122,7 +123,7 @@ export class AmfAgent {
     this.#cluster = cluster
     this.#node = node
     this.#ringChange = new RingChangeTime(cluster, () => this.#service.replica.level, service.replication.serviceVoters)
-    this.#nodeTimes = new NodeTimes(node, this.#ringChange)
+    this.#nodeTimes = new NodeTimes(node, this.#ringChange, guardOf(host))
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(host, cluster, openService)
     this.#components = new NodeComponents(host, node, this, path, sharing)
     this.#orders = new OrderRunner(host, this, this.#components)
@@ -207,11 +208,15 @@ export class AmfAgent {
     this.#stopRetries()
     const hasEnded = await this.#endAll()
     if (hasEnded) await this.#watchdog.use(undefined)
-    if (hasEnded && this.#hasJoined)
-      await this.#commit({ do: 'leave', ...this.#components.findings.fields }).catch(() => {})
+    if (hasEnded && this.#hasJoined) await this.#leave().catch(() => {})
     else if (this.#hasJoined && this.#service.isActive) await this.#reportFailures()
     this.#hasJoined = false
     await this.#components.close()
+  }
+
+  async #leave(): Promise<void> {
+    await this.#commit({ do: 'leave', ...this.#components.findings.fields })
+    this.#service.stopNotices.withdraw()
   }
 
   /** Without this last report, the end of the lease would count as a stop. */
@@ -316,22 +321,28 @@ export class AmfAgent {
 
   readonly #reviewFences = (): void => this.#fencer.review()
 
-  get #facts(): AgentFacts {
+  /** `times`: those from which the guard gets its deadlines. */
+  #factsOf({ endsWithinMs, unitWaits, leaseMs, stopMs }: LeaseTimes): AgentFacts {
     const hasWatchdog = this.#watchdog.timeoutMs !== undefined
-    const { endsWithinMs, leaseMs, stopMs } = this.#times
     const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
     const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
     const place = { bootId: this.#host.bootId, host: this.#host.identity, recordPath: this.#components.held.recordPath }
     const { isFull, lacksInodes } = this.#service.replication.spaceOf(this.#cluster).volume
     const disk = (isFull || lacksInodes) && ({ isDiskFull: true } as const)
-    return { endsWithinMs, quorum, hasWatchdog, ...place, ...disk, ...lease, ...(removesSlowNodes && { leaseMs }) }
+    const stopHash = hasRule(this.#service.replica.level, 'earlyRelease') && this.#service.stopNotices.announce()
+    const optional = {
+      ...(removesSlowNodes && { leaseMs }),
+      ...(unitWaits && { unitWaits }),
+      ...(stopHash && { stopHash }),
+    }
+    return { endsWithinMs, quorum, hasWatchdog, ...place, ...disk, ...lease, ...optional }
   }
 
-  async #renew(endsWithinMs: number): Promise<boolean> {
+  async #renew(times: LeaseTimes): Promise<boolean> {
     const context = AmfManager.contextOf(this.manager)
     const isBusy = this.#units.some(({ dn }) => context!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
-    this.#announcedMs = endsWithinMs
-    const answer = this.submit({ do: 'alive', ...this.#facts, endsWithinMs, isBusy })
+    this.#announced = times
+    const answer = this.submit({ do: 'alive', ...this.#factsOf(times), isBusy })
     // The model may have changed, or a cleanup that had failed at the join may have succeeded.
     // Without a state, the model is unknown, not empty.
     if (!this.#components.hasFailure && context !== undefined) this.#useWatchdog()
@@ -447,9 +458,12 @@ export class AmfAgent {
     if (catalog === this.#coveredCatalog) return true
     // After a merge, the components stop with the timeouts under which they have run.
     if (!this.manager.hasJoined(this.#service.self) && this.#failures.length === 0) return false
-    const waitMs = Math.min(state?.nodes.get(nodeDnOf(this.#node))?.endsWithinMs ?? 0, this.#announcedMs)
+    const known = [state?.nodes.get(nodeDnOf(this.#node)) ?? { endsWithinMs: 0 }, this.#announced]
+    const needed = this.#times
     // rule: takeover-wait-grows-first
-    if (waitMs < this.#times.endsWithinMs) return false
+    if (known.some(({ endsWithinMs }) => endsWithinMs < needed.endsWithinMs)) return false
+    // rule: unit-wait-grows-first
+    if (this.#units.some(({ dn }) => known.some(each => waitOf(each, dn) < waitOf(needed, dn)))) return false
     if (this.#components.updateSettings()) this.#coveredCatalog = catalog
     return true
   }
@@ -543,7 +557,7 @@ export class AmfAgent {
     const otherVoters = this.#ringChange.otherVoters(this.#service.replica.clients.replica?.configured)
     const request = {
       node: this.#node,
-      ...this.#facts,
+      ...this.#factsOf(start.times),
       isUnsure,
       guard: guardOf(this.#host).name,
       failed,

@@ -26,6 +26,7 @@ import type { Host } from './host/host.js'
 import { SYSTEM_HOST } from './host/system-host.js'
 import { IdleReporter } from './idle-reporter.js'
 import { LeaseExpiries } from './leases/lease-expiries.js'
+import { StopNotices } from './leases/stop-notices.js'
 import { lookUpMonitorNames, START_LOOKUP_WAIT_MS } from './monitor-names.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
@@ -55,6 +56,7 @@ export class AmfService {
   readonly replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly host: Host
   readonly replication: AmfReplication
+  readonly stopNotices: StopNotices
   readonly #listeners = new Set<AmfListener>()
   readonly #expiries: LeaseExpiries
   readonly #idle: IdleReporter
@@ -67,8 +69,10 @@ export class AmfService {
     this.host = host
     this.replication = replication
     this.#expiries = new LeaseExpiries(host, command => this.submit(command))
+    this.stopNotices = new StopNotices(host, this, (level, line) => cluster.context.log(level, line))
     cluster.once('end', () => {
       this.#isOver = true
+      this.stopNotices.close()
       this.#expiries.clear()
     })
     const changed = () => {

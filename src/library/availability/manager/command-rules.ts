@@ -23,6 +23,7 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['idle', 'runStates'],
   ['try-monitor', 'monitorTrials'],
   ['monitor-tried', 'monitorTrials'],
+  ['stop-notice', 'earlyRelease'],
 ])
 
 const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCommand, { do: 'answer' }>, FeatureRule>([
@@ -43,6 +44,8 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCom
   ['doubt', 'doubtRetries'],
   ['isLaunched', 'doubtRetries'],
   ['tracking', 'reportedCertainty'],
+  ['unitWaits', 'earlyRelease'],
+  ['stopHash', 'earlyRelease'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

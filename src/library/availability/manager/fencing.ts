@@ -71,7 +71,7 @@ function mayHaveUnits(context: ManagerContext, nodeDn: string): boolean {
   return context.has('runStates') || context.unitsOn(nodeDn).length > 0
 }
 
-function hasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
+export function nodeHasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
   return context.componentsOn(nodeDn).some(component => context.component(component).presence === 'termination_failed')
 }
 
@@ -115,7 +115,7 @@ export function needsConfirmation(context: ManagerContext, nodeDn: string): bool
   if (context.state.nodes.get(nodeDn)!.hasWatchdog) return false
   const hasFence = context.catalog.nodes.get(nodeDn)!.fence !== undefined
   // rule: fenced-node-needs-confirmation
-  return hasFailedCleanup(context, nodeDn) || (hasFence && mayRunSomething(context, nodeDn))
+  return nodeHasFailedCleanup(context, nodeDn) || (hasFence && mayRunSomething(context, nodeDn))
 }
 
 /** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
@@ -150,7 +150,7 @@ export function unnamedVotersText(ids: readonly number[]): string {
 export function fenceCause(context: ManagerContext, nodeDn: string): string {
   if (missesProbe(context, nodeDn)) return 'it could not be probed at the end of maintenance mode'
   const hasCopy = context.state.observations !== undefined && context.copies.needsFence(nodeDn)
-  if (!hasFailedCleanup(context, nodeDn)) return hasCopy ? 'it is absent, and may have a copy' : 'it was lost'
+  if (!nodeHasFailedCleanup(context, nodeDn)) return hasCopy ? 'it is absent, and may have a copy' : 'it was lost'
   const isOwn = (dn: string): boolean => context.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
   const reason = context.state.events.findLast(({ what, name }) => what === 'refused' && isOwn(name))?.reason
   return `a cleanup has failed${reason === undefined ? '' : ` (${reason})`}`

@@ -69,6 +69,8 @@ export type AmfCommand =
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
   /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */
   | { readonly do: 'absent' }
+  /** The sender has received the stop notice of that node's guard, which has this hash. */
+  | { readonly do: 'stop-notice'; readonly node: string; readonly hash: string }
   /** Claims the right to run the fence agent for that node. The result has the claim's number. */
   | { readonly do: 'fence'; readonly node: string; readonly startedAt?: number }
   | { readonly do: 'fenced'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
@@ -173,6 +175,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'withdraw',
   'leave',
   'time',
+  'stop-notice',
   'fence',
   'fence-tested',
   'fitness',
@@ -244,7 +247,7 @@ export class AmfManager {
   featureLevelChanged(level: number): void {
     this.#level = level
     // Clients without these rules cannot compute what follows from the commands.
-    for (const rule of ['absentAgents', 'runStates', 'doubtRetries', 'monitorTrials'] as const)
+    for (const rule of ['absentAgents', 'runStates', 'doubtRetries', 'monitorTrials', 'earlyRelease'] as const)
       if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }

@@ -3,9 +3,10 @@
 
 import type { ManagerContext } from './context.js'
 import type { CopyReport } from './copies/records.js'
+import { awaitsStopNotice, mayReleaseEarly, startUnitTimers, stopUnitTimers, waitOf } from './early-release.js'
 import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf, unnamedVotersText } from './fencing.js'
 import { Maintenance } from './maintenance.js'
-import { nodeDnOf } from './model/catalog.js'
+import { type CatalogUnit, nodeDnOf } from './model/catalog.js'
 import {
   type AmfNodeState,
   type AmfOwner,
@@ -14,6 +15,7 @@ import {
   isSameOwner,
   type QuorumRule,
   type TakeoverParts,
+  type UnitWaits,
 } from './state.js'
 
 /** The facts that an agent reports when it joins, and with each heartbeat. */
@@ -23,6 +25,10 @@ export interface AgentFacts {
    * agent that omits this sends no heartbeats.
    */
   readonly endsWithinMs?: number
+  /** The guard stops these units earlier. */
+  readonly unitWaits?: UnitWaits
+  /** The hash of the stop notice that the guard sends after the exit of this agent. */
+  readonly stopHash?: string
   readonly quorum?: QuorumRule
   /** A watchdog resets the node within `endsWithinMs` if a cleanup fails. */
   readonly hasWatchdog?: boolean
@@ -108,6 +114,8 @@ export class NodeAgents {
       new Maintenance(context).joined(nodeDn, request.held ?? [])
       const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
       Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
+      // rule: join-voids-notice
+      delete node.hasStopNotice
       this.#note(node, request)
     })
     for (const each of context.has('doubtRetries') ? context.componentsOn(nodeDn) : []) {
@@ -117,6 +125,7 @@ export class NodeAgents {
     // rule: reboot-voids-confirmations
     if ((hasRebooted || (isNewAgent && isAlone)) && mayBeSplit(context)) this.#doubtAbsentNodes()
     if (request.endsWithinMs !== undefined) context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    startUnitTimers(context, nodeDn)
     return undefined
   }
 
@@ -174,6 +183,8 @@ export class NodeAgents {
       recordPath,
       host,
       isDiskFull: facts.isDiskFull,
+      unitWaits: facts.unitWaits,
+      stopHash: facts.stopHash,
     }
     for (const [key, value] of Object.entries(optional)) {
       if (value === undefined) Reflect.deleteProperty(node, key)
@@ -189,7 +200,9 @@ export class NodeAgents {
     const context = this.#context
     const own = this.#nodesOf(owner)
     for (const [nodeDn, node] of own) {
+      stopUnitTimers(context, nodeDn)
       this.#note(node, facts)
+      startUnitTimers(context, nodeDn)
       // rule: heartbeat-stops-timer
       context.stopTimer(lostTimer(nodeDn))
       // rule: heartbeat-starts-timer
@@ -218,6 +231,7 @@ export class NodeAgents {
   absent(owner: AmfOwner): void {
     for (const [nodeDn, node] of this.#nodesOf(owner)) {
       node.isAbsent = true
+      stopUnitTimers(this.#context, nodeDn)
       // rule: follower-counts-from-absence
       this.#context.stopTimer(lostTimer(nodeDn))
       this.#context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
@@ -237,12 +251,42 @@ export class NodeAgents {
       // If the timer is already running, it keeps counting from the node's last heartbeat.
       // rule: wait-for-lost-node
       context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+      if (quorumRuleOf(context) !== 'majority') stopUnitTimers(context, nodeDn)
+      if (node.hasStopNotice) this.#releaseEarly(nodeDn, context.unitsOn(nodeDn))
     }
+  }
+
+  /** The guard of the node's last agent has stopped everything. Returns the reason if its notice is refused. */
+  stopNoticed(nodeDn: string, hash: string): string | undefined {
+    const context = this.#context
+    if (!awaitsStopNotice(context, nodeDn, hash)) return 'no node waits for that notice'
+    const node = context.state.nodes.get(nodeDn)!
+    node.hasStopNotice = true
+    // Until the agent has left the group, its last reports may still follow.
+    if (node.owner === undefined) this.#releaseEarly(nodeDn, context.unitsOn(nodeDn))
+    return undefined
+  }
+
+  /** The node has renewed no lease for `ms`, which is longer than the lease. */
+  unitWaitPassed(nodeDn: string, ms: number): void {
+    const node = this.#context.state.nodes.get(nodeDn)!
+    // rule: unit-keeps-its-wait
+    const units = this.#context.unitsOn(nodeDn).filter(({ dn }) => waitOf(node, dn) <= ms)
+    this.#releaseEarly(nodeDn, units)
+  }
+
+  /** The node stays lost until its own timer expires, which alone ends the wait for a missing probe. */
+  #releaseEarly(nodeDn: string, units: readonly CatalogUnit[]): void {
+    if (!mayReleaseEarly(this.#context, nodeDn)) return
+    this.#dropOwner(nodeDn)
+    this.#context.copies.releasing(nodeDn, units)
+    this.#releaseUnits(units)
   }
 
   leaseExpired(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
+    stopUnitTimers(this.#context, nodeDn)
     this.#context.copies.leaseExpired(nodeDn)
     if (needsConfirmation(this.#context, nodeDn)) node.isUnconfirmed = true
     else this.#release(nodeDn)
@@ -284,7 +328,13 @@ export class NodeAgents {
     context.copies.releasing(nodeDn)
     dropClaim(context, nodeDn)
     context.stopTimer(lostTimer(nodeDn))
-    for (const unit of context.unitsOn(nodeDn)) {
+    stopUnitTimers(context, nodeDn)
+    this.#releaseUnits(context.unitsOn(nodeDn), failed, keepsPrecedence)
+  }
+
+  #releaseUnits(units: readonly CatalogUnit[], failed: readonly string[] = [], keepsPrecedence = false): void {
+    const context = this.#context
+    for (const unit of units) {
       // rule: held-unit-is-not-released
       if (context.isHeld(unit)) continue
       for (const component of unit.components) {

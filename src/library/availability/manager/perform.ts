@@ -5,6 +5,7 @@ import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS,
 import type { ManagerContext } from './context.js'
 import { decodeDoubt } from './copies/evidence-codec.js'
 import { lifecycleOf, STARTUP } from './decide.js'
+import { nodeOfUnitTimer } from './early-release.js'
 import { noteFenceTest } from './fence-tests.js'
 import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fencing.js'
 import { applyFitness } from './fitness.js'
@@ -78,6 +79,8 @@ function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): A
     case 'leave':
       new NodeAgents(context).leave(owner, command)
       return DONE
+    case 'stop-notice':
+      return answerOf(new NodeAgents(context).stopNoticed(nodeDnOf(command.node), command.hash))
     case 'fence': {
       const nodeDn = nodeDnOf(command.node)
       const refusal = claimFence(context, nodeDn, owner, command.startedAt)
@@ -170,18 +173,20 @@ function answered(
 }
 
 function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & { do: 'time' }): AmfAnswer {
-  const [purpose] = [...context.state.timers].find(([, timer]) => timer.number === number) ?? []
+  const [purpose, timer] = [...context.state.timers].find(([, each]) => each.number === number) ?? []
   if (purpose === undefined) return amfRefused('the timer is out of date')
   const space = purpose.indexOf(' saf')
   const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
   const { nodes, units, components, instances } = context.state
+  const isOfUnits = nodeOfUnitTimer(purpose) !== undefined
   // rule: memory-lease-needs-silence
-  if (what === 'lost' && nodes.get(dn)!.renewsInMemory && !isSilent) {
+  if ((what === 'lost' || isOfUnits) && nodes.get(dn)!.renewsInMemory && !isSilent) {
     return amfRefused('the lease may have been renewed in memory')
   }
   context.stopTimer(purpose)
   if (what === STARTUP) context.state.isStarted = true
   else if (what === 'lost') new NodeAgents(context).leaseExpired(dn)
+  else if (isOfUnits) new NodeAgents(context).unitWaitPassed(dn, timer!.ms)
   else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(context, dn, 'the agent that ran it has not reported')
   else if (what === 'strays') context.copies.timedOut(dn)
   else if (what === 'cleanup') lifecycleOf(context).retryCleanup(context.catalog.components.get(dn)!)

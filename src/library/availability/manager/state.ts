@@ -49,6 +49,9 @@ export interface TakeoverParts {
   readonly stopMs: number
 }
 
+/** By distinguished name: the time after a heartbeat by which a unit has stopped, if that is before `endsWithinMs`. */
+export type UnitWaits = Readonly<Record<string, number>>
+
 export type RunState = 'stopped' | 'running' | 'unknown'
 
 /** Why a cleanup has failed. */
@@ -129,6 +132,18 @@ export interface AmfNodeState extends Level5NodeFields {
   takeover?: TakeoverParts
   /** @internal */
   isDiskFull?: true
+  /** @internal */
+  unitWaits?: UnitWaits
+  /**
+   * The hash of the stop notice of the most recent agent.
+   * @internal
+   */
+  stopHash?: string
+  /**
+   * Set once that notice has arrived.
+   * @internal
+   */
+  hasStopNotice?: true
   /** Set while an agent with `leaseMs` is away, if the manager follows the quorum. */
   isAbsent?: true
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */

@@ -1,7 +1,7 @@
 // Timeouts for the lease and the graceful shutdown of an availability manager agent.
 
 import type { Component } from '../../../engine/config/amf/model.js'
-import { type Catalog, cleanupCommandName } from './model/catalog.js'
+import { type Catalog, type CatalogUnit, cleanupCommandName } from './model/catalog.js'
 
 /** The shortest lease if the manager follows the cluster's quorum. */
 export const FOLLOWER_LEASE_MIN_MS = 7500
@@ -10,6 +10,11 @@ export const FOLLOWER_LEASE_MIN_MS = 7500
 export function cleanupTimeOf(component: Component): number {
   const name = cleanupCommandName(component)
   return name === undefined ? 0 : component.commands[name]!.timeoutMs
+}
+
+/** The cleanups of one unit run one after another. */
+export function unitCleanupTimeOf({ unit }: CatalogUnit): number {
+  return unit.components.reduce((sum, each) => sum + cleanupTimeOf(each), 0)
 }
 
 /**

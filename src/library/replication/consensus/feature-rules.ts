@@ -174,6 +174,8 @@ export const RULE_LEVELS = {
   copyWarnings: V0_5_LEVEL,
   /** `repair` succeeds for a unit that has recovered by itself. */
   recoveredUnits: V0_5_LEVEL,
+  /** The units of a lost node are released after its guard's stop notice, or each after its own wait. */
+  earlyRelease: V0_5_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

@@ -6,9 +6,8 @@ import { Epoll } from '../../../base/sys/layout.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { sockaddrPort } from '../../../base/sys/sockaddr.js'
 import { isDeathNotice } from '../../../base/wire/death-notice.js'
-import { isSideDatagram } from '../../../base/wire/side-datagram.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
-import type { PeerListener } from '../../net/peer-transport.js'
+import { isForListener, type PeerListener } from '../../net/peer-transport.js'
 import type { Batch } from '../../net/socket-types.js'
 import { SourceTexts } from '../../net/source-texts.js'
 import type { TransportStats } from '../../net/stats.js'
@@ -94,9 +93,9 @@ export class KnetReceiver {
         stats.receivedDatagrams++
         stats.receivedBytes += size
         if (isDeathNotice(bytes, start + at, size)) deathNotice(now, bytes, start + at)
-        else if (isSideDatagram(bytes, start + at, size) && this.peers !== undefined) {
+        else if (isForListener(this.peers, bytes, start + at, size)) {
           const port = sockaddrPort(batch.sources.bytes, batch.sourceOffset(i))
-          this.peers.sideDatagram(now, bytes.subarray(start + at, start + at + size), from, port)
+          this.peers!.sideDatagram(now, bytes.subarray(start + at, start + at + size), from, port)
         } else endpoint.receive(now, bytes, start + at, size, from)
       }
     }

@@ -9,11 +9,10 @@ import { Epoll } from '../../../base/sys/layout.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { sockaddrAddressOffset, sockaddrPort } from '../../../base/sys/sockaddr.js'
 import { announcerOf } from '../../../base/wire/generation3.js'
-import { isSideDatagram } from '../../../base/wire/side-datagram.js'
 import type { Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
 import { ADDRESS_PLACES, type AddressBook, type MemberAddress } from '../../net/members.js'
-import type { PeerListener } from '../../net/peer-transport.js'
+import { isForListener, type PeerListener } from '../../net/peer-transport.js'
 import type { Batch } from '../../net/socket-types.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainErrors } from './plain-errors.js'
@@ -272,7 +271,7 @@ export class Receiver {
       this.#message = i
       for (let at = 0; at < length; at += segment) {
         const size = Math.min(length - at, segment)
-        if (isSideDatagram(bytes, start + at, size) && this.peers !== undefined) {
+        if (isForListener(this.peers, bytes, start + at, size)) {
           if (member !== undefined) this.#takeSide(batch, i, start + at, size, now)
           continue
         }
@@ -307,7 +306,7 @@ export class Receiver {
     for (let at = 0; at < length; at += segment) {
       const off = batch.offset(index) + at
       const size = Math.min(length - at, segment)
-      if (isSideDatagram(batch.slab.bytes, off, size)) this.#takeSide(batch, index, off, size, now)
+      if (isForListener(this.peers, batch.slab.bytes, off, size)) this.#takeSide(batch, index, off, size, now)
       else isAll = false
     }
     return isAll

@@ -27,6 +27,17 @@ describe('in a simulation of service failover,', () => {
     it(title, async () => assert.deepEqual(new Set((await runCase(name)).keys()), new Set(notes)))
   }
 
+  it('a takeover follows a stop notice at once, and otherwise takes no longer beside a slow service', async () => {
+    const takeoverSeconds = async (name: string): Promise<number> => {
+      const lines = await linesBetween(name, '== ', 'n2 the server RUNS')
+      return Math.round(Number.parseFloat(lines.at(-1)!) - Number.parseFloat(lines[0]!))
+    }
+    assert.equal(await takeoverSeconds(NAMED_CASES.stopNotice.name), 0)
+    const alone = await takeoverSeconds('address-daemon/none/partition-n1')
+    assert.equal(await takeoverSeconds(NAMED_CASES.ownWait.name), alone)
+    assert.equal(await takeoverSeconds(NAMED_CASES.lostNotice.name), alone)
+  })
+
   it('start retries after a failed cleanup are at most 30 s apart, even after a restart of the agent', async () => {
     for (const { name } of [NAMED_CASES.lateDisk, NAMED_CASES.inheritedDoubt]) {
       const lines = await linesBetween(name, '== wait')

@@ -3,12 +3,16 @@
 
 import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Restriction } from './assumptions.js'
+import { LONG_TIMEOUT_MS } from './component-types.js'
 import type { Exception } from './exceptions.js'
 import type { Host } from './host.js'
 import type { Copy, Resource } from './workload.js'
 import type { World } from './world.js'
 
 export const GATE_LEVEL = 6
+/** A wait for an exit may end this much before its deadline. */
+const POLL_MS = 20
+const REJOIN_MS = 1000
 
 export type Note =
   | Restriction
@@ -17,6 +21,7 @@ export type Note =
   | 'up during the faults'
   | `advised ${string}`
   | 'fenced'
+  | 'stop notice'
   | 'start over a local copy'
   | 'reported copy'
   | 'stop on a standby'
@@ -56,13 +61,21 @@ export class Checker {
   terminating(host: Host, copy: Copy): void {
     if (copy.hasSigterm) this.#world.fail(`abrupt stop: a second SIGTERM on ${host.name}`)
     copy.hasSigterm = true
+    copy.sigtermAt = this.#world.scheduler.now
   }
 
   /** A copy that would obey must be asked to exit first. Only a possible takeover may cut its time short. */
   killed(host: Host, copy: Copy): void {
     const isLate = !this.isAnswering(host) && (copy.hasSigterm || this.#world.site.fencing === 'watchdog')
     if (copy.health !== 'ok' || copy.hasSurvivedStop || copy.hasUnknownLease || isLate) return
+    if (this.#world.type.ignoresSigterm && copy.hasSigterm && this.#hasHadItsTime(copy)) return
     this.#world.fail(`abrupt stop: SIGKILL on ${host.name} ${copy.hasSigterm ? 'right after' : 'without'} SIGTERM`)
+  }
+
+  /** A node that has just returned may still be past its lease. */
+  #hasHadItsTime({ sigtermAt }: Copy): boolean {
+    const { scheduler, log } = this.#world
+    return scheduler.now >= sigtermAt + LONG_TIMEOUT_MS - POLL_MS || scheduler.now < log.regroupedAt + REJOIN_MS
   }
 
   isAnswering(host: Host): boolean {

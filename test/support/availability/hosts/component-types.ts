@@ -12,8 +12,10 @@ export interface ComponentType {
   readonly hasEngine?: true
   /** The engine is an earlier component of the unit. Its containers outlive it. */
   readonly managesEngine?: true
-  /** The nodes also run the service `db`, a foreground program. */
-  readonly hasNeighbour?: true
+  /** The nodes also run the service `db`: a foreground program, or a daemon that is `slow` to stop. */
+  readonly hasNeighbour?: true | 'slow'
+  /** Only SIGKILL ends the server. Its start and its stop have LONG_TIMEOUT_MS. */
+  readonly ignoresSigterm?: true
   /** The start command leaves a process that is not the workload. */
   readonly hasHelper?: true
   /** The monitor's exit code for a failure, if that is not 1. */
@@ -31,6 +33,8 @@ export interface ComponentType {
 export const MONITOR_INTERVAL_MS = 2000
 export const MONITOR_TIMEOUT_MS = 400
 export const COMMAND_TIMEOUT_MS = 800
+/** Longer than a lease. */
+export const LONG_TIMEOUT_MS = 20_000
 
 const RUN = 'run = /app/run'
 const MONITOR = 'monitor = /app/monitor'
@@ -83,6 +87,14 @@ export const TYPES = {
   'engine-container': { keys: SCRIPTS, monitor: 'local', hasEngine: true, managesEngine: true },
   'engine-codes': { keys: [...SCRIPTS, CODES], monitor: 'local', hasEngine: true, managesEngine: true, stoppedCode: 3 },
   'two-services': { keys: SCRIPTS, monitor: 'local', hasEngine: true, hasNeighbour: true },
+  'daemon-slow-db': { keys: SCRIPTS, monitor: 'local', isStopStrict: true, hasAddress: true, hasNeighbour: 'slow' },
+  'stubborn-slow-db': {
+    keys: [RUN, MONITOR],
+    monitor: 'local',
+    isUnprobed: true,
+    ignoresSigterm: true,
+    hasNeighbour: 'slow',
+  },
 } as const satisfies Record<string, ComponentType>
 
 export type TypeName = keyof typeof TYPES
@@ -105,20 +117,23 @@ export interface Revision {
   /** Each node has a block, even without fencing and services. */
   readonly namesAll?: boolean
   readonly hasAddress?: true
+  /** The `stop_timeout` of the server. */
+  readonly stopMs?: number
 }
 
 export function modelOf(
   type: ComponentType,
   { nodes, fencing }: Site,
-  { edition, suffix = '', hasAddress, onlyNode, namesAll }: Revision,
+  { edition, suffix = '', hasAddress, onlyNode, namesAll, stopMs }: Revision,
   read: (text: string) => AmfModel,
 ): AmfModel {
   const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
+  const timeoutMs = type.ignoresSigterm ? LONG_TIMEOUT_MS : COMMAND_TIMEOUT_MS
   const polling = [`monitor_interval = ${MONITOR_INTERVAL_MS}`, `monitor_timeout = ${MONITOR_TIMEOUT_MS}`]
   const server = [
     ...type.keys.filter(line => !(line in NEWER_KEYS)),
-    stop,
-    `start_timeout = ${COMMAND_TIMEOUT_MS}`,
+    `stop_timeout = ${stopMs ?? timeoutMs}`,
+    `start_timeout = ${timeoutMs}`,
     `env = EDITION=${edition}`,
     ...(type.monitor === 'none' ? [] : polling),
   ]
@@ -132,7 +147,9 @@ export function modelOf(
     type.managesEngine ? block('component', 'engine', ['run = /app/engine', stop]) : '',
     type.keys.length > 0 ? block('component', `server${suffix}`, server) : '',
   ])
-  const neighbour = block('service', 'db', [...placement(), block('component', 'db', ['run = /app/db', stop])])
+  const scripts = ['start', 'stop', 'monitor'].map(action => `${action} = /app/slow-db ${action}`)
+  const db = type.hasNeighbour === 'slow' ? [...scripts, `stop_timeout = ${LONG_TIMEOUT_MS}`] : ['run = /app/db', stop]
+  const neighbour = block('service', 'db', [...placement(), block('component', 'db', db)])
   const hosts = (fencing === 'none' && !namesAll ? [] : nodes).map(node => block('node', node, FENCING_KEYS[fencing]))
   const model = read([...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000'].join('\n'))
   for (const { components } of model.applications[0]!.groups[0]!.units) {

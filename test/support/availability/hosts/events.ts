@@ -1,7 +1,7 @@
 // The faults and administrative commands of the campaign. At first, n1 is active, n2 its standby and n3 a spare.
 
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
-import { type ComponentType, hasKey, TYPES } from './component-types.js'
+import { type ComponentType, hasKey, LONG_TIMEOUT_MS, TYPES } from './component-types.js'
 import type { Host } from './host.js'
 import { confirmDown, followAdvice, repair } from './operator.js'
 import { RING_CHANGE_MS } from './ordered-log.js'
@@ -187,6 +187,18 @@ function administerOnly(host: Host): void {
   host.world.onlyAdministered = host
 }
 
+function replayNotices({ hosts, notices }: World): void {
+  for (const host of hosts) for (const datagram of notices) host.receiveNotice(datagram)
+}
+
+/** Restarts nothing in the first edition. Returns when the agents have the model, and before their next heartbeat. */
+async function lengthenStop(world: World): Promise<void> {
+  const { model } = world.state
+  world.administer((_, service) => service.replace(world.nextModel({ edition: 0, stopMs: LONG_TIMEOUT_MS / 2 })))
+  await world.until(() => world.state.model !== model, COMMAND_MS, 1)
+  await world.scheduler.sleep(1)
+}
+
 const COMPOUND = { isCompound: true } as const
 const LATE = { isLate: true } as const
 const SCRIPTED = { ...LATE, isScripted: true } as const
@@ -292,6 +304,9 @@ export const EVENTS = {
   'administer-n2': on(2, administerOnly, LATE_SPLIT),
   'win-merge-n1': on(1, winMerge, LATE_SPLIT),
   'win-merge-n2': on(2, winMerge, LATE_SPLIT),
+  'lose-notices': { ...LATE, act: world => Object.assign(world, { losesNotices: true }) },
+  'replay-notices': { ...LATE, act: replayNotices },
+  'longer-stop': { ...SCRIPTED, act: lengthenStop },
   wait: { ...SCRIPTED, act: ({ scheduler }) => scheduler.sleep(WAIT_MS) },
   'follow-advice': { ...SCRIPTED, act: followAdvice },
   'slow-repair-n2': on(2, repairSlowly, SCRIPTED),

@@ -18,6 +18,8 @@ const FENCE_AGENT = '/app/fence'
 const FENCE_MS = 200
 /** Shorter than a lease. */
 const PAUSE_MS = 8000
+/** A notice goes to all hosts, whatever its routes. */
+const ROUTE = { from: '192.0.2.1', port: 5405, to: [] }
 
 function noService(): never {
   throw new Error('the coordination services are not simulated')
@@ -38,6 +40,7 @@ export class Host implements Machine {
   #pause: object | undefined
   #handle: NodeHandle | undefined
   #agent: AmfAgent | undefined
+  #service: AmfService | undefined
   #availability: Promise<Availability> | undefined
 
   constructor(world: World, nodeId: number) {
@@ -82,6 +85,8 @@ export class Host implements Machine {
     this.#handle = new NodeHandle(log, this.nodeId, daemon)
     daemon.after(0, () => {
       const service = amfServiceOf(this.#cluster, createHost(daemon), LOG_REPLICATION)
+      service.stopNotices.setRoutes([ROUTE])
+      this.#service = service
       this.#agent = new AmfAgent(service, this.name, noService)
     })
   }
@@ -153,6 +158,17 @@ export class Host implements Machine {
     this.world.log.setLink(this.nodeId, 'down')
     this.kernel.halt()
     Object.assign(this.workload, { isEngineBroken: false, wasStarted: false })
+  }
+
+  sendNotice(datagram: Uint8Array): void {
+    const { world } = this
+    world.progress(`${this.name} sends its stop notice`)
+    world.notices.push(datagram)
+    if (!this.isPartitioned && !world.losesNotices) for (const host of world.hosts) host.receiveNotice(datagram)
+  }
+
+  receiveNotice(datagram: Uint8Array): void {
+    if (!this.isPartitioned) this.daemon?.after(1, () => this.#service!.stopNotices.received(datagram))
   }
 
   hasProgram(path: string): boolean {

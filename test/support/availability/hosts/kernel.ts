@@ -88,6 +88,7 @@ export interface Machine {
   readonly hasAddress: boolean
   setAddress(lifetimeSeconds: number): void
   deleteAddress(): void
+  sendNotice(datagram: Uint8Array): void
   powerOff(cause: string): void
   tell(line: string): void
 }

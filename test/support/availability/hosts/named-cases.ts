@@ -12,6 +12,7 @@ export interface NamedCase {
 const UP = 'up during the faults'
 const ADDRESS = 'exception: foreign address'
 const STOP = 'stop on a standby'
+const NOTICE = 'stop notice'
 
 function named(title: string, name: string, ...notes: readonly Note[]): NamedCase {
   return { title, name, notes }
@@ -222,11 +223,13 @@ export const NAMED_CASES = {
   frozenGuard: named(
     'stopping a component does not wait for a frozen guard process',
     'run-monitor/none/freeze-guard-n1,before,kill-agent-n2',
+    NOTICE,
     UP,
   ),
   interruptedStop: named(
     'a component gets only one SIGTERM if its agent is killed while stopping it',
     'run/none/swap-n2,during,kill-agent-n1',
+    NOTICE,
     UP,
   ),
   unguarded: named(
@@ -482,6 +485,82 @@ export const NAMED_CASES = {
     'following the advice of corosync-amf explain removes a floating address from the wrong node',
     'address/none/lock-copy,after,resume,after,follow-advice',
     'advised a stop by hand',
+    UP,
+  ),
+  stopNotice: named(
+    'a service fails over once the guard of a dead agent reports that it has stopped everything',
+    'address-daemon/none/kill-agent-n1',
+    NOTICE,
+    UP,
+  ),
+  slowNotice: named(
+    'a guard sends its stop notice only after a program that ignores SIGTERM and a slow service have stopped',
+    'stubborn-slow-db/none/kill-agent-n1',
+    NOTICE,
+    UP,
+  ),
+  noticeAtStart: named(
+    'a guard ends a start in flight before it sends its stop notice',
+    'daemon-slow-db/none/crash-n1,at-start,kill-agent-n1/n1:hang,ok,ok',
+    NOTICE,
+    UP,
+  ),
+  noticeWithoutEvidence: named(
+    'a guard sends no stop notice without evidence of the stop',
+    'daemon/none/kill-agent-n1/n1:ok,fail,hang',
+    UP,
+  ),
+  lostNotice: named(
+    'a service fails over after the lease if the stop notice is lost',
+    'daemon-slow-db/none/lose-notices,before,kill-agent-n1',
+    UP,
+  ),
+  lateNotice: named(
+    'a stop notice that arrives after a restart of the daemon does not count for the new agent',
+    'run/none/lose-notices,before,kill-agent-n1,after,rejoin,after,only-n1,after,all-nodes,after,replay-notices,after,partition-n1',
+    UP,
+  ),
+  replayedNotice: named(
+    'a stop notice that has been accepted does not count again after a restart of the daemon',
+    'run/none/kill-agent-n1,after,rejoin,after,only-n1,after,all-nodes,after,replay-notices,after,partition-n1',
+    NOTICE,
+    UP,
+  ),
+  noticeBesideCopy: named(
+    'a stop notice does not clear a stray copy',
+    'daemon/none/copy-n2,after,kill-agent-n2,after,power-n1',
+    NOTICE,
+  ),
+  noticeInMaintenance: named(
+    'a stop notice does not clear a component in maintenance mode',
+    'address-daemon/none/maintenance,after,kill-agent-n1',
+    NOTICE,
+  ),
+  noticeWithFence: named('a stop notice does not replace a fence', 'daemon/fence/kill-agent-n1/fence:fail', NOTICE),
+  ownWait: named(
+    'a service with a floating address fails over before a slow service of the same node has stopped',
+    'daemon-slow-db/none/partition-n1',
+    UP,
+  ),
+  ownDeadline: named(
+    'a program that ignores SIGTERM is killed before its own takeover, although another service may stop later',
+    'stubborn-slow-db/none/freeze-n1',
+    UP,
+  ),
+  deadlineAtStart: named(
+    'a start in flight that ignores SIGTERM is killed before its own takeover',
+    'stubborn-slow-db/none/crash-n1,at-start,freeze-n1/n1:hang,ok,ok',
+    UP,
+  ),
+  deadlineOfNextGuard: named(
+    'a new guard enforces the deadline of each unit',
+    'stubborn-slow-db/none/kill-guard-n1,after,freeze-n1',
+    UP,
+  ),
+  longerStop: named(
+    'a longer stop timeout applies only after a heartbeat has committed the longer wait for its unit',
+    'daemon-slow-db/none/longer-stop,before,freeze-n1/n1:ok,hang,ok',
+    STOP,
     UP,
   ),
   adviceForAbsence: named(

@@ -184,6 +184,8 @@ export class OrderedLog {
   readonly voters: readonly number[]
   level: number
   isChanging = false
+  /** When the members were last reviewed, as after a partition. */
+  regroupedAt = 0
   /** The senders and kinds of the commands whose first attempt has failed. */
   readonly #refused = new Set<string>()
   readonly #environment: LogEnvironment
@@ -340,6 +342,7 @@ export class OrderedLog {
   }
 
   #regroup(): void {
+    this.regroupedAt = this.#environment.process.kernel.scheduler.now
     this.ring = [...this.#links].flatMap(([nodeId, link]) => (link === 'ring' ? nodeId : [])).sort()
     const linked = (link: Link): Replica[] => this.#replicas.filter(({ self }) => this.#links.get(self.nodeId) === link)
     const apart = this.quorum === 'split' ? linked('alone').map(each => [each]) : []

@@ -240,6 +240,7 @@ export function createHost(owner: HostProcess): Host {
     createServer: () => createServer(owner),
     connect: path => connect(owner, path),
     isServed: unsupported,
+    sendNotice: async datagram => kernel.machine.sendNotice(datagram),
     lookUp: async () => [],
   }
 }

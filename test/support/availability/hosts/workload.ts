@@ -5,7 +5,7 @@ import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/fea
 import type { Task } from '../../simulation/scheduler.js'
 import { REPORT_MS } from './assumptions.js'
 import { GATE_LEVEL } from './checker.js'
-import { type ComponentType, hasKey } from './component-types.js'
+import { type ComponentType, hasKey, LONG_TIMEOUT_MS } from './component-types.js'
 import type { Host } from './host.js'
 import { HostProcess } from './kernel.js'
 import type { Action, Outcome } from './outcomes.js'
@@ -20,6 +20,7 @@ const LINGER_MS = 2500
 const NOT_FOUND = 127
 const ENGINE = '/app/engine'
 const NEIGHBOUR = '/app/db'
+const SLOW_NEIGHBOUR = '/app/slow-db'
 
 /** A running instance of a resource, with the facts on which the assumptions depend. */
 export class Copy {
@@ -46,6 +47,7 @@ export class Copy {
   stoppedBy: HostProcess | undefined
   hasStopLied = false
   hasSigterm = false
+  sigtermAt = 0
   /** Its guard was killed, and has no successor. */
   isUnguarded = false
   /** Its agent and its guard were both dead or frozen. */
@@ -193,6 +195,7 @@ export class Workload {
     process.signalHandlers.set('SIGTERM', () => {
       world.reacted()
       world.checker.terminating(this.#host, copy)
+      if (resource === 'server' && this.#type.ignoresSigterm) return
       if (copy.health === 'ok' && !copy.hasStopLied) process.after(EXIT_MS, () => process.exit(0))
     })
     process.exitListeners.push(() => {
@@ -235,10 +238,26 @@ export class Workload {
 
   execute(command: HostProcess): void {
     if (command.argv[0] === ENGINE) this.#runEngine(command)
+    else if (command.argv[0] === SLOW_NEIGHBOUR) this.#runSlowNeighbour(command)
     else if (command.argv[0] === NEIGHBOUR) {
       this.#starting('db')
       this.#launch('db', 'manager', command)
     } else this.#runCommand(command)
+  }
+
+  /** Its stop command takes most of its timeout, and the server runs until then. */
+  #runSlowNeighbour(command: HostProcess): void {
+    const action = actionOf(command.argv)
+    const copy = this.copies.get('db')
+    if (action === 'start' && copy === undefined) {
+      this.#starting('db')
+      this.#launch('db', 'manager', new HostProcess(command.kernel, ['db'], command))
+    }
+    const isSlow = action === 'stop' && copy !== undefined
+    command.after(isSlow ? LONG_TIMEOUT_MS - 1000 : MONITOR_MS, () => {
+      if (isSlow) copy.process.exit(0)
+      command.exit(action === 'monitor' && !this.copies.has('db') ? 1 : 0)
+    })
   }
 
   #runEngine(engine: HostProcess): void {

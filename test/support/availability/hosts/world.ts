@@ -51,6 +51,9 @@ export class World {
   wasRestricted = false
   /** The workload has failed or left its node in maintenance mode. */
   mayHaveMoved = false
+  /** Every stop notice that a guard has sent. */
+  readonly notices: Uint8Array[] = []
+  losesNotices = false
   #progressAt = 0
   #revision: Revision = { edition: -1 }
   #commits = 0
@@ -103,13 +106,14 @@ export class World {
     }
     if (!isDone) return
     this.progress()
+    if (text.startsWith('{"do":"stop-notice"')) this.checker.note('stop notice')
     this.assumptions.committed(host, JSON.parse(text).isInconclusive === true)
     for (const each of this.hosts) each.workload.wasStarted ||= this.presenceOn(each) === 'instantiating'
     if (this.maintenance === 'ending') this.mayHaveMoved ||= this.active?.workload.copy?.wasHealthy !== true
   }
 
   nextModel(change: Partial<Revision> = {}): AmfModel {
-    this.#revision = { ...this.#revision, ...change, edition: this.#revision.edition + 1 }
+    this.#revision = { ...this.#revision, edition: this.#revision.edition + 1, ...change }
     this.wasRestricted ||= change.onlyNode !== undefined
     return modelOf(this.type, this.site, this.#revision, loadAmfModel)
   }

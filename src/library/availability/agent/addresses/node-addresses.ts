@@ -7,7 +7,10 @@ import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { reportsTaken } from '../../../../base/wire/released-sentences.js'
 import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
+import { guardOf } from '../guard/process-guard.js'
 import type { Host, HostTimer } from '../host/host.js'
+import type { ProcessIdentity } from '../processes/process-family.js'
+import { readProcess } from '../processes/process-table.js'
 import { ADDRESS_TICK_MS, type AddressLease, KERNEL_LATE_MS } from './address-lifetime.js'
 import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
 
@@ -49,6 +52,11 @@ export class NodeAddresses {
   #goneAt = 0
   #lastId = 0
   #keeper: ChildProcess | undefined
+  #keeperIdentity: ProcessIdentity | undefined
+  /** The addresses that a keeper may have added, and has not removed or made permanent since. */
+  readonly #leased = new Map<string, FloatingAddress>()
+  /** True if the keeper lacks the latest request. */
+  #isUnsent = false
   #timer: HostTimer | undefined
   #silentTicks = 0
 
@@ -101,13 +109,17 @@ export class NodeAddresses {
     const task: OpenTask = { ...wanted, id: ++this.#lastId, outcome: false }
     const deadline = this.#host.uptimeMs() + timeoutMs
     this.#tasks.set(dn, task)
+    if (task.goal !== 'removed') this.#leased.set(keyOf(task.address), task.address)
     this.#send()
     const isCurrent = (): boolean => this.#tasks.get(dn) === task
     while (isCurrent() && task.outcome === false && this.#host.uptimeMs() < deadline) await this.#host.pause(POLL_MS)
     if (!isCurrent()) throw new Error(failureText(task, 'a later order has cancelled that'))
     if (task.outcome !== true) throw new Error(failureText(task, task.outcome || `no result within ${timeoutMs} ms`))
     if (task.goal === 'leased') task.failed = failed
-    else this.#tasks.delete(dn)
+    else {
+      this.#tasks.delete(dn)
+      this.#leased.delete(keyOf(task.address))
+    }
     this.#send()
   }
 
@@ -122,6 +134,7 @@ export class NodeAddresses {
       this.#host.clearTimer(this.#timer)
       this.#timer = undefined
       this.#keeper?.kill('SIGKILL')
+      this.#tellGuard()
       return
     }
     if (this.#timer === undefined) {
@@ -129,13 +142,24 @@ export class NodeAddresses {
       this.#keeper ??= this.#startKeeper()
     }
     this.#goneAt = Math.max(this.#goneAt, this.#lease.expiresBy + KERNEL_LATE_MS)
+    // The guard's stop notice must cover all that the keeper may do.
+    this.#isUnsent = !this.#tellGuard()
+    if (this.#isUnsent) return
     const request: KeeperRequest = { lease: this.#lease, watched: this.#watched, tasks: [...this.#tasks.values()] }
     this.#keeper?.stdin?.write(`${JSON.stringify(request)}\n`)
+  }
+
+  #tellGuard(): boolean {
+    return guardOf(this.#host).noteKeeper(this, {
+      process: this.#keeperIdentity,
+      addresses: [...this.#leased.values()],
+    })
   }
 
   /** A new keeper starts only when the last one has exited, so that changes reach the kernel in order. */
   #tick(): void {
     if (++this.#silentTicks > SILENT_TICKS) this.#keeper?.kill('SIGKILL')
+    if (this.#isUnsent) this.#send()
     if (this.#keeper !== undefined || this.#silentTicks < 0) return
     this.#keeper = this.#startKeeper()
     this.#send()
@@ -153,6 +177,8 @@ export class NodeAddresses {
     } catch (error) {
       return void this.#exited((error as Error).message)
     }
+    const { pid } = child
+    this.#keeperIdentity = pid === undefined ? undefined : { pid, startTime: readProcess(this.#host, pid)?.startTime }
     let output = ''
     child.on('error', ({ message }) => {
       output = message
@@ -176,6 +202,8 @@ export class NodeAddresses {
 
   #exited(reason: string): void {
     this.#keeper = undefined
+    this.#keeperIdentity = undefined
+    this.#tellGuard()
     if (this.#timer === undefined) return
     if (this.#silentTicks >= 0) this.#warn(`restarting the address keeper, which exited or was too slow: ${reason}`)
     else {

@@ -53,6 +53,11 @@ export class GuardCleanups {
     return this.#kept.size === 0
   }
 
+  /** True while a process runs that belongs to no component, or to one that has stopped. */
+  get hasOtherProcesses(): boolean {
+    return [...this.#others].some(({ isAlive }) => isAlive)
+  }
+
   /** True if a failed cleanup calls for a reset of this host, even under a valid lease. */
   get hasFailure(): boolean {
     return [...this.#kept.values()].some(({ cleanup }) => needsReset(cleanup.state))
@@ -220,7 +225,6 @@ export class GuardCleanups {
 
   async runAll(): Promise<void> {
     const killing = killFamilies(this.#others)
-    this.#others.clear()
     await Promise.all([killing, ...[...this.#kept.keys()].map(key => this.run(key, true))])
   }
 

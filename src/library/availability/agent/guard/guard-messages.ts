@@ -1,7 +1,9 @@
 // The messages between an agent and its guard (guard.ts): one JSON text per line.
 
 import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
-import type { FamilyIdentity } from '../processes/process-family.js'
+import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
+import type { NoticeRoute } from '../../../../runtime/executive/death-notice.js'
+import type { FamilyIdentity, ProcessIdentity } from '../processes/process-family.js'
 import { exitInWords, type ProcessOutcome } from '../processes/process-table.js'
 import type { ComponentEvent, LocalState, Policy, StopMode } from '../state/component-state.js'
 import { step } from '../state/step.js'
@@ -99,6 +101,25 @@ export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
   return isStopCommand && !isStartUnfinished(state)
 }
 
+/** The times on the host's clock by which the cleanups must have finished. */
+export interface StopDeadlines {
+  readonly node: number
+  /** By distinguished name, for the units that another node may take over earlier. */
+  readonly units: Readonly<Record<string, number>>
+}
+
+/** An address keeper, and the addresses that it may have put under the lease. */
+export interface KeeperFacts {
+  readonly process: ProcessIdentity | undefined
+  readonly addresses: readonly FloatingAddress[]
+}
+
+export interface StopNotice {
+  /** In hexadecimal. */
+  readonly datagram: string
+  readonly routes: readonly NoticeRoute[]
+}
+
 /**
  * A message from the agent to its guard. Times use the host's clock (host-clock.ts). A `key` identifies one component
  * of one agent.
@@ -143,8 +164,20 @@ export type GuardMessage =
       readonly isInOrder: boolean
       readonly mode: StopMode
     }
-  /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
-  | { readonly do: 'lease'; readonly key: string; readonly until: number | null; readonly stopBy?: number | undefined }
+  /**
+   * Sets the lease deadline, after which the guard stops all components. Null removes the deadline. Up to version
+   * 0.4.0, agents send and guards read only `stopBy`, so it is the earliest of `deadlines`.
+   */
+  | {
+      readonly do: 'lease'
+      readonly key: string
+      readonly until: number | null
+      readonly stopBy?: number | undefined
+      readonly deadlines?: StopDeadlines | undefined
+    }
+  | { readonly do: 'keepers'; readonly keepers: readonly KeeperFacts[] }
+  /** The notice to send when the agent has exited and everything has stopped. Without one, nothing is sent. */
+  | { readonly do: 'notice'; readonly notice?: StopNotice | undefined }
   /** Arms the watchdog device, or disarms the current one. The outcome is the timeout in ms, or an error text. */
   | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
   /** A liveness check, which the guard answers with `pong`. */
@@ -174,6 +207,7 @@ export type GuardReport =
     } & CleanupReport)
   /** The guard has changed the state of the component with this key. Its successor would need that. */
   | { readonly changed: string; readonly state: LocalState }
-  | { readonly pong: true }
+  /** Guards up to version 0.4.0 do not send `hasUnitDeadlines`. */
+  | { readonly pong: true; readonly hasUnitDeadlines?: true }
   /** The guard stops all components, because one of these leases has expired. */
   | { readonly expired: readonly string[] }

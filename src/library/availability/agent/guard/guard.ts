@@ -1,17 +1,18 @@
 // The guard: a helper process that starts an agent's components, and stops them when the agent exits or its lease
 // expires, even if the agent hangs. In: messages on standard input; as arguments, the agent's process id and the name
-// of its systemd scope, if any. Out: reports on descriptor 3. It listens on a named socket until all components have
-// stopped, so other agents can detect it.
+// of its systemd scope, if any. Out: reports on descriptor 3, and a stop notice after the agent's exit. It listens on a
+// named socket until all components have stopped, so other agents can detect it.
 
 import type { Server } from 'node:net'
 import type { Host, HostTimer, LineWriter } from '../host/host.js'
 import { delegatedCgroup } from '../processes/process-cgroups.js'
 import { GuardCleanups } from './guard-cleanups.js'
-import type { GuardMessage, GuardReport } from './guard-messages.js'
+import type { GuardMessage, GuardReport, KeeperFacts, StopNotice } from './guard-messages.js'
 import { flushOutput, logFromGuard } from './guard-output.js'
 import { guardProcessesOf } from './guard-processes.js'
 import { GuardWatchdog } from './guard-watchdog.js'
 import { killDeadline, type LeaseDeadlines } from './stop-deadlines.js'
+import { doubtAboutStop } from './stop-proof.js'
 import { openWatchdog } from './watchdog-feeder.js'
 
 /** The clock is read at least this often: timers stall while the host is suspended. */
@@ -48,6 +49,8 @@ export class Guard {
   #isOver = false
   /** The deadline for the parent's next heartbeat. The guard kills the parent if it is missed. */
   #awakeUntil = Number.POSITIVE_INFINITY
+  #keepers: readonly KeeperFacts[] = []
+  #notice: StopNotice | undefined
   #timer: HostTimer | undefined
   #isTurnScheduled = false
 
@@ -70,7 +73,8 @@ export class Guard {
     else if (message.do !== 'lease') this.#inbox.push(message)
     else if (message.until === null) for (const map of [this.#leases, this.#deadlines]) map.delete(message.key)
     else {
-      this.#deadlines.set(message.key, { until: message.until, stopBy: message.stopBy })
+      const stopBy = message.deadlines ?? { node: message.stopBy ?? 0, units: {} }
+      this.#deadlines.set(message.key, { until: message.until, stopBy })
       this.#leases.set(message.key, message.until)
       if (message.until > this.#host.uptimeMs()) this.#isOver = false
     }
@@ -139,7 +143,13 @@ export class Guard {
         break
       }
       case 'ping':
-        this.#report({ pong: true })
+        this.#report({ pong: true, hasUnitDeadlines: true })
+        break
+      case 'keepers':
+        this.#keepers = message.keepers
+        break
+      case 'notice':
+        this.#notice = message.notice
         break
       case 'folder':
         this.#folders.add(message.path)
@@ -212,11 +222,18 @@ export class Guard {
       .on('close', () => this.#shutDown())
   }
 
+  async #sendNotice({ datagram, routes }: StopNotice): Promise<void> {
+    await this.#host
+      .sendNotice(Buffer.from(datagram, 'hex'), routes)
+      .catch(({ message }: Error) => logFromGuard(this.#host, `cannot send the stop notice: ${message}`))
+  }
+
   async #shutDown(): Promise<void> {
     for (const message of this.#inbox.splice(0)) if (message.do !== 'start') this.#perform(message)
     this.#awakeUntil = Number.POSITIVE_INFINITY
     // Keep the event loop alive, because the cleanup timers are unreferenced.
     this.#host.setInterval(() => {}, CHECK_MS)
+    // rule: notice-follows-cleanups
     await this.#cleanups.runAll()
     // Until here, the rest of the lease has kept the watchdog fed, so that components had time to exit.
     this.#leases.clear()
@@ -226,8 +243,11 @@ export class Guard {
       await this.#host.pause(FLUSH_MS)
       await this.#cleanups.runAll()
     }
+    const doubt = this.#notice && (await doubtAboutStop(this.#host, this.#owner, this.#cleanups, this.#keepers))
     this.#cleanups.disown()
     this.#server.close()
+    if (doubt !== undefined) logFromGuard(this.#host, `sending no stop notice, because ${doubt}`)
+    else if (this.#notice !== undefined) await this.#sendNotice(this.#notice)
     await this.#cleanups.relay.finished()
     // If the output cannot be flushed, use SIGKILL, because process.exit() would wait for the blocked write.
     if (!(await flushOutput(this.#host, FLUSH_MS))) this.#host.kill(this.#host.pid, 'SIGKILL')

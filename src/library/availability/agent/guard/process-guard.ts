@@ -4,7 +4,9 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { BUNDLE_ADVICE, hasPackageFile } from '../../../../base/sys/package-files.js'
+import { unitDnOf } from '../../manager/model/catalog.js'
 import { type Host, type HostTimer, perHost } from '../host/host.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from '../processes/process-family.js'
 import { readProcess, readProcessFile, signalGroup } from '../processes/process-table.js'
@@ -16,7 +18,10 @@ import type {
   GuardedCommand,
   GuardMessage,
   GuardReport,
+  KeeperFacts,
   LaunchedCommand,
+  StopDeadlines,
+  StopNotice,
   WatchdogSetting,
 } from './guard-messages.js'
 import { afterEvent } from './guard-messages.js'
@@ -105,6 +110,13 @@ export class ProcessGuard {
   /** Each is called with a line for the log when the guard has exited. */
   readonly listeners = new Set<(line: string) => void>()
   readonly #folders = new Set<string>()
+  /** By the object that runs the keeper. */
+  readonly #keepers = new Map<object, KeeperFacts>()
+  /** True while the latest change of `#keepers` may not be in the guard's pipe yet. */
+  #areKeepersQueued = false
+  #notice: StopNotice | undefined
+  /** False until the guard has replied, and for one of an earlier release, which a rollback may have installed. */
+  hasUnitDeadlines = false
   #lastId = 0
   #child: ChildProcess | undefined
   /**
@@ -161,10 +173,18 @@ export class ProcessGuard {
         groups: [...recordedGroups(this.#host, cleanup), ...groups],
       })
     }
-    for (const [key, { until, stopBy }] of this.#leases) this.#tell({ do: 'lease', key, until, stopBy })
+    for (const [key, lease] of this.#leases) this.#tellLease(key, lease)
     for (const path of this.#folders) this.#tell({ do: 'folder', path })
     if (this.#watchdog !== undefined) this.#tell({ do: 'watchdog', id: 0, setting: this.#watchdog })
+    this.#tell({ do: 'keepers', keepers: [...this.#keepers.values()] })
+    // The notice comes last, so that a guard which has received only a part of the state sends none.
+    this.#tell({ do: 'notice', notice: this.#notice })
     this.#tell({ do: 'ping' })
+  }
+
+  #tellLease(key: string, { until, stopBy: deadlines }: LeaseDeadlines): void {
+    const stopBy = deadlines && Math.min(deadlines.node, ...Object.values(deadlines.units))
+    this.#tell({ do: 'lease', key, until, stopBy, deadlines })
   }
 
   #ping(): void {
@@ -231,6 +251,7 @@ export class ProcessGuard {
   #take(report: GuardReport): void {
     if ('pong' in report) {
       this.#silentSeconds = 0
+      this.hasUnitDeadlines = report.hasUnitDeadlines === true
       return
     }
     if ('changed' in report) {
@@ -422,12 +443,44 @@ export class ProcessGuard {
    * Sets the lease deadline for `key` on the host's clock; undefined removes it. The guard stops everything at the
    * earliest deadline of all keys, and `expired` is called when it starts to do so.
    */
-  guardUntil(key: string, until: number | undefined, expired?: () => void, stopBy?: number): void {
+  guardUntil(key: string, until: number | undefined, expired?: () => void, stopBy?: StopDeadlines): void {
     if (until !== undefined) {
       this.#startGuard()
       this.#leases.set(key, { until, stopBy, expired })
-      this.#tell({ do: 'lease', key, until, stopBy })
+      this.#tellLease(key, { until, stopBy })
     } else if (this.#leases.delete(key)) this.#tell({ do: 'lease', key, until: null })
+  }
+
+  /** Replaces the notice that the guard sends once this process has exited and everything has stopped. */
+  keepNotice(notice: StopNotice | undefined): void {
+    this.#notice = notice
+    this.#tell({ do: 'notice', notice })
+  }
+
+  /**
+   * Names an address keeper and its addresses, which the guard checks before it sends the notice. Returns false while
+   * the guard would not learn of them if this process died.
+   */
+  noteKeeper(owner: object, facts: KeeperFacts): boolean {
+    const next = facts.process === undefined && facts.addresses.length === 0 ? undefined : facts
+    if (!isDeepStrictEqual(next, this.#keepers.get(owner))) {
+      if (next === undefined) this.#keepers.delete(owner)
+      else this.#keepers.set(owner, next)
+      this.#tell({ do: 'keepers', keepers: [...this.#keepers.values()] })
+      this.#areKeepersQueued = true
+    }
+    this.#areKeepersQueued &&= Boolean(this.#child?.stdin?.writableLength)
+    return !this.#areKeepersQueued
+  }
+
+  /** The sum of the timeouts of the registered cleanup commands, by unit. Those of addresses do not count. */
+  commandTimes(): ReadonlyMap<string, number> {
+    const sums = new Map<string, number>()
+    for (const { component, command, expires } of this.#cleanups.values()) {
+      const unitDn = unitDnOf(component)
+      if (!expires) sums.set(unitDn, (sums.get(unitDn) ?? 0) + (command?.timeoutMs ?? 0))
+    }
+    return sums
   }
 
   /** Has the guard kill this process at `until` on the host's clock, unless a later call extends the deadline. */

@@ -1,16 +1,16 @@
 // How long a component may take to exit after SIGTERM, before another node may take over. In: the leases, and the
 // cleanups of the node. Out: the time for SIGKILL. Both the guard and its agent apply it, because either may hang.
 
+import { unitDnOf } from '../../manager/model/catalog.js'
 import type { Host } from '../host/host.js'
 import type { LeaseTimes } from '../leases/lease-times.js'
-import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
+import { type Cleanup, type StopDeadlines, stopsBeforeKill } from './guard-messages.js'
 
 /** Times on the host's clock. */
 export interface LeaseDeadlines {
   /** The guard starts the cleanups at this time. */
   readonly until: number
-  /** All cleanups must have finished by this time. */
-  readonly stopBy?: number | undefined
+  readonly stopBy?: StopDeadlines | undefined
 }
 
 const POLL_MS = 10
@@ -21,9 +21,23 @@ const MARGIN_PART = 1 / 50
 /** The `stopBy` of a heartbeat that was submitted at `since`. */
 export function stopByOf(
   since: number,
-  { leaseMs, endsWithinMs, graceMs = 0 }: Pick<LeaseTimes, 'leaseMs' | 'endsWithinMs' | 'graceMs'>,
-): number {
-  return since + endsWithinMs + graceMs - MARGIN_MS - leaseMs * MARGIN_PART
+  {
+    leaseMs,
+    endsWithinMs,
+    unitWaits = {},
+    graceMs = 0,
+  }: Pick<LeaseTimes, 'leaseMs' | 'endsWithinMs' | 'unitWaits' | 'graceMs'>,
+): StopDeadlines {
+  const after = (waitMs: number): number => since + waitMs + graceMs - MARGIN_MS - leaseMs * MARGIN_PART
+  const units = Object.entries(unitWaits).map(([dn, waitMs]) => [dn, after(waitMs)])
+  return { node: after(endsWithinMs), units: Object.fromEntries(units) }
+}
+
+/** The earlier of two deadlines, or the shorter of two waits, for the node and for each unit. */
+export function earliestOf(a: StopDeadlines, b: StopDeadlines): StopDeadlines {
+  const names = Object.keys({ ...a.units, ...b.units })
+  const units = names.map(dn => [dn, Math.min(a.units[dn] ?? a.node, b.units[dn] ?? b.node)])
+  return { node: Math.min(a.node, b.node), units: Object.fromEntries(units) }
 }
 
 /**
@@ -42,8 +56,12 @@ export function killDeadline(
   const remaining = [...earlier.filter(({ unit }) => unit === own.unit), ...(stopsBeforeKill(own) ? [] : [own])]
   // rule: grace-leaves-time-for-commands
   const commandMs = remaining.reduce((sum, { command, expires }) => sum + (expires ? 0 : (command?.timeoutMs ?? 0)), 0)
-  // After the lease, a watchdog counts down to a reset.
-  const ends = [...leases].map(({ until, stopBy = 0 }) => (hasWatchdog ? until : Math.max(until, stopBy - commandMs)))
+  const ends = [...leases].map(({ until, stopBy }) => {
+    // rule: guard-enforces-unit-deadline
+    const unitStopBy = stopBy?.units[unitDnOf(own.component)]
+    // After the lease, a watchdog counts down to a reset.
+    return hasWatchdog ? until : Math.max(until, (unitStopBy ?? stopBy?.node ?? 0) - commandMs)
+  })
   return ends.length === 0 && !own.isAbandoned ? 0 : Math.min(...ends)
 }
 

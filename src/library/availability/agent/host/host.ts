@@ -9,6 +9,7 @@ import type { Server, Socket } from 'node:net'
 import type { deleteAddress, readInterfaces, replaceAddress } from '../../../../base/sys/netlink.js'
 import type { sendEthernet } from '../../../../base/sys/packet-socket.js'
 import type { armWatchdog, openWatchdogFile } from '../../../../base/sys/watchdog-device.js'
+import type { sendNotice } from '../../../../runtime/executive/notice-sender.js'
 import type { HostIdentity } from '../../manager/state.js'
 
 export interface HostTimer {
@@ -129,6 +130,7 @@ export interface Host extends HostTime {
   createServer(accept: (socket: Socket) => void): Server
   connect(path: string): Socket
   isServed(path: string): Promise<boolean>
+  readonly sendNotice: typeof sendNotice
   /** The addresses of a host name, or none if the lookup fails. It may take minutes. */
   lookUp(name: string): Promise<readonly string[]>
 }

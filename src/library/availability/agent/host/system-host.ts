@@ -23,6 +23,7 @@ import {
   swapFileLockLimit,
 } from '../../../../base/sys/subreaper.js'
 import { armWatchdog, openWatchdogFile } from '../../../../base/sys/watchdog-device.js'
+import { sendNotice } from '../../../../runtime/executive/notice-sender.js'
 import { queryResolver } from '../../../../runtime/executive/resolver-process.js'
 import { SYSTEM_CLOCK } from '../processes/host-clock.js'
 import type { Host } from './host.js'
@@ -95,6 +96,7 @@ export const SYSTEM_HOST: Host = {
   createServer,
   connect: path => connect(path),
   isServed,
+  sendNotice,
   lookUp: async text => (await queryResolver({ kind: 'addresses', text })).found,
 }
 

@@ -3,6 +3,7 @@
 // first command wins. In: the manager's state after each change. Out: polls, and `time` commands.
 
 import type { MemoryLeases } from '../../../coordination/replica/memory-leases.js'
+import { nodeOfUnitTimer } from '../../manager/early-release.js'
 import { lostTimer } from '../../manager/fencing.js'
 import type { AmfCommand } from '../../manager/manager.js'
 import type { AmfState, TimerState } from '../../manager/state.js'
@@ -19,6 +20,10 @@ export function memoryLeaseTimers({ nodes, timers }: AmfState): ReadonlyMap<Time
   for (const [dn, { renewsInMemory, lastNodeId }] of nodes) {
     const timer = timers.get(lostTimer(dn))
     if (renewsInMemory && timer !== undefined) found.set(timer, lastNodeId!)
+  }
+  for (const [purpose, timer] of timers) {
+    const node = nodes.get(nodeOfUnitTimer(purpose) ?? '')
+    if (node?.renewsInMemory) found.set(timer, node.lastNodeId!)
   }
   return found
 }

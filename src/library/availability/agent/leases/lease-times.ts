@@ -16,7 +16,7 @@ import {
   SLOW_NODES_KEY,
 } from '../../../core/ring-change-time.js'
 import { BASE_LEVEL, hasRule } from '../../../replication/consensus/feature-rules.js'
-import type { QuorumRule } from '../../manager/state.js'
+import type { QuorumRule, UnitWaits } from '../../manager/state.js'
 import { FOLLOWER_LEASE_MIN_MS } from '../../manager/times.js'
 
 export interface LeaseTimes {
@@ -26,6 +26,8 @@ export interface LeaseTimes {
   readonly leaseMs: number
   /** The time after the last heartbeat by which all components have stopped and other nodes may take over. */
   readonly endsWithinMs: number
+  /** The same for the units that stop earlier. */
+  readonly unitWaits?: UnitWaits | undefined
   /** The part of `endsWithinMs` that is for the cleanups or the watchdog. */
   readonly stopMs: number
   /** The time that components get beyond `endsWithinMs`, where a takeover needs a fence or a confirmation. */

@@ -7,8 +7,10 @@
 // always expires here first, however slow the ring is. While a heartbeat waits for the disks, the replicas renew the
 // lease in memory (docs/internals/replication/leases.md, "Leases in memory").
 
+import { isDeepStrictEqual } from 'node:util'
+import type { StopDeadlines } from '../guard/guard-messages.js'
 import { guardOf } from '../guard/process-guard.js'
-import { stopByOf } from '../guard/stop-deadlines.js'
+import { earliestOf, stopByOf } from '../guard/stop-deadlines.js'
 import type { Host, HostTimer } from '../host/host.js'
 import { GUARD_LATE_MS, type LeaseTimes } from './lease-times.js'
 
@@ -22,7 +24,7 @@ export interface LeaseOwner {
   /**
    * Submits a heartbeat. Resolves with false if the cluster considers this node lost. Rejects if it was not committed.
    */
-  renew(endsWithinMs: number): Promise<boolean>
+  renew(times: LeaseTimes): Promise<boolean>
   /** True if the other nodes respect this agent's renewals in memory. */
   mayRenewInMemory(): boolean
   /** Resolves when enough replicas have acknowledged a renewal. */
@@ -41,8 +43,7 @@ export class NodeLease {
   readonly #owner: LeaseOwner
   /** The lease deadline on the host's clock. Undefined while there is no lease. */
   #until: number | undefined
-  /** See LeaseDeadlines. */
-  #stopBy = 0
+  #stopBy: StopDeadlines = { node: 0, units: {} }
   /** Incremented whenever a lease starts or ends, so that stale renewals are ignored. */
   #term = 0
   #renewal: HostTimer | undefined
@@ -95,7 +96,7 @@ export class NodeLease {
     this.#owner.extended?.(since, times)
   }
 
-  #setDeadlines(until: number, stopBy: number): void {
+  #setDeadlines(until: number, stopBy: StopDeadlines): void {
     this.#stopBy = stopBy
     this.#until = until
     guardOf(this.#host).guardUntil(this.#key, until + GUARD_LATE_MS, () => this.#expire(), stopBy)
@@ -136,10 +137,10 @@ export class NodeLease {
     const term = this.#term
     // This heartbeat may shorten the time that other nodes wait, so shorten the local lease first.
     const until = Math.min(this.#until!, since + times.leaseMs)
-    const stopBy = Math.min(this.#stopBy, stopByOf(since, times))
-    if (until < this.#until! || stopBy < this.#stopBy) this.#setDeadlines(until, stopBy)
+    const stopBy = earliestOf(this.#stopBy, stopByOf(since, times))
+    if (until < this.#until! || !isDeepStrictEqual(stopBy, this.#stopBy)) this.#setDeadlines(until, stopBy)
     this.#known = shortest(this.#known!, times)
-    const isOurs = await this.#owner.renew(times.endsWithinMs).catch(() => undefined)
+    const isOurs = await this.#owner.renew(times).catch(() => undefined)
     if (this.#term !== term) return
     if (isOurs === false) this.#expire()
     else if (isOurs) this.#committed(since, times)
@@ -169,9 +170,15 @@ export class NodeLease {
 }
 
 function shortest(a: LeaseTimes, b: LeaseTimes): LeaseTimes {
+  const waitsOf = ({ endsWithinMs, unitWaits = {} }: LeaseTimes): StopDeadlines => ({
+    node: endsWithinMs,
+    units: unitWaits,
+  })
+  const { node, units } = earliestOf(waitsOf(a), waitsOf(b))
   return {
     ...(a.leaseMs < b.leaseMs ? a : b),
-    endsWithinMs: Math.min(a.endsWithinMs, b.endsWithinMs),
+    endsWithinMs: node,
+    unitWaits: units,
     graceMs: Math.min(a.graceMs ?? 0, b.graceMs ?? 0),
   }
 }

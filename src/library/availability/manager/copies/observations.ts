@@ -19,6 +19,7 @@ import { changedFindings, noteFindings } from './unstoppable.js'
 const NO_ADDRESS: Observation = { state: 'stopped', evidence: 'the host does not have the address' }
 const DOWN: Observation = { state: 'stopped', evidence: EVIDENCE_SENTENCES.node_down, code: 'node_down' }
 const PAST_LEASE: Observation = { state: 'stopped', evidence: 'its guard has had the time to stop it' }
+const NOTICED: Observation = { state: 'stopped', evidence: 'its guard has reported the stop' }
 
 export class Observations implements CopyRecords {
   readonly #context: ManagerContext
@@ -164,8 +165,9 @@ export class Observations implements CopyRecords {
     this.#context.stopTimer(straysTimer(nodeDn))
   }
 
-  releasing(nodeDn: string): void {
-    for (const each of this.#on(nodeDn)) {
+  releasing(nodeDn: string, units = this.#context.unitsOn(nodeDn)): void {
+    const stopped = this.#context.state.nodes.get(nodeDn)!.hasStopNotice ? NOTICED : PAST_LEASE
+    for (const each of units.flatMap(({ components }) => components)) {
       const known = this.of(each)
       if (this.#context.isIdle(each) || this.#context.isComponentHeld(each.dn)) continue
       if (known?.code === 'node_down') continue
@@ -175,7 +177,7 @@ export class Observations implements CopyRecords {
         known.stop === 'stuck' ||
         this.#context.component(each).presence === 'termination_failed'
       )
-        this.#all.set(each.dn, PAST_LEASE)
+        this.#all.set(each.dn, stopped)
     }
   }
 

@@ -63,8 +63,8 @@ export interface CopyRecords {
   timedOut(nodeDn: string): void
   /** The node was fenced or confirmed down. */
   down(nodeDn: string): void
-  /** Called before the manager releases the work of a node. */
-  releasing(nodeDn: string): void
+  /** Called before the manager releases the work of a node, or only that of these units. */
+  releasing(nodeDn: string, units?: readonly CatalogUnit[]): void
   /** Requires probes of the components of these groups that run on no node. */
   probeIdle(groups: readonly CatalogGroup[]): void
   /** Called on the records of the new model. `isNew`: the component was added or changed. */

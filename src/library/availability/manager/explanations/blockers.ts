@@ -3,6 +3,7 @@
 
 import type { ManagerContext } from '../context.js'
 import { isAmbiguous } from '../copies/run-state.js'
+import { mayReleaseEarly } from '../early-release.js'
 import {
   configuredDelayMs,
   isLost,
@@ -75,7 +76,7 @@ export class Blockers {
   /** The first reason why the unit is blocked, or undefined if it can take work. */
   ofUnit(unit: CatalogUnit): UnitBlocker | undefined {
     return (
-      this.ofNode(unit.nodeDn) ??
+      this.ofNode(unit.nodeDn, unit) ??
       this.#ofModel(unit) ??
       this.ofLocks(unit.around) ??
       this.#ofFailure(unit) ??
@@ -85,7 +86,7 @@ export class Blockers {
   }
 
   /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
-  ofNode(nodeDn: string): UnitBlocker | undefined {
+  ofNode(nodeDn: string, unit?: CatalogUnit): UnitBlocker | undefined {
     const awaitedVoters = this.#context.state.nodes.get(nodeDn)!.awaitedVoters?.ids ?? []
     if (awaitedVoters.length > 0) {
       const step =
@@ -108,15 +109,14 @@ export class Blockers {
         ({ name, what }) => name === nodeDn && (what === 'fenced' || what === 'joined'),
       )
       const fenced = last?.what === 'fenced' ? `. It was fenced ${last.reason}` : ''
-      const isHolding = this.#context.unitsOn(nodeDn).some(unit => this.#context.isHeld(unit))
+      const isHolding = this.#context.unitsOn(nodeDn).some(each => this.#context.isHeld(each))
       if (timer === undefined || isHolding) return { cause: `${node} has no agent${this.since(nodeDn)}${fenced}`, step }
-      const within = `within ${seconds(timer.ms)} of the loss`
-      return { cause: `${node} is lost${this.since(nodeDn)}, and its components stop ${within}`, step }
+      return { cause: `${node} is lost${this.since(nodeDn)}, and ${this.#stopOf(nodeDn, timer.ms, unit)}`, step }
     }
     if (isLeaving) {
       const failure = this.#context
         .unitsOn(nodeDn)
-        .map(unit => this.#ofFailure(unit))
+        .map(each => this.#ofFailure(each))
         .find(Boolean)
       const cause = `${node} is shutting down, and waits for its components to stop`
       return failure === undefined ? { cause } : { ...failure, cause: `${cause}: ${failure.cause}` }
@@ -125,6 +125,17 @@ export class Blockers {
     const cause = `${node} is disabled after failures${this.since(nodeDn)}`
     if (isRepairing) return { cause: `${cause}, until all its components have stopped` }
     return { cause, step: `Once the cause is fixed: ${this.command('repair', nodeDn)}` }
+  }
+
+  /** When the components of a lost node stop, or those of one of its units. `nodeMs`: the wait for the node. */
+  #stopOf(nodeDn: string, nodeMs: number, unit: CatalogUnit | undefined): string {
+    const state = this.#context.state.nodes.get(nodeDn)!
+    const isEarly = mayReleaseEarly(this.#context, nodeDn)
+    if (isEarly && state.hasStopNotice) return 'its guard has reported that its components have stopped'
+    const unitMs = isEarly && unit !== undefined ? state.unitWaits?.[unit.dn] : undefined
+    if (unitMs !== undefined && this.#context.hasEnded(unit!)) return 'the components of this unit have stopped'
+    const subject = unitMs === undefined ? 'its components' : `the components of ${this.words(unit!.dn)}`
+    return `${subject} stop within ${seconds(unitMs ?? nodeMs)} of the loss`
   }
 
   #awaitsConfirmation(nodeDn: string): boolean {

@@ -110,7 +110,7 @@ class Explainer {
     const { dn, unitDn } = component
     const unit = this.#context.catalog.units.get(unitDn)!
     const { presence } = this.#context.component(component)
-    const blocker = this.#blockers.ofNode(unit.nodeDn) ?? this.#blockers.ofComponent(component)
+    const blocker = this.#blockers.ofNode(unit.nodeDn, unit) ?? this.#blockers.ofComponent(component)
     if (presence === 'instantiated' && blocker === undefined) {
       const where = `${this.#words(dn)} runs on ${this.#words(unit.nodeDn)}${this.#blockers.since(dn)}.`
       const work = this.#context.partsOf({ component: dn }).map(part => this.#partLine(part))

@@ -21,7 +21,7 @@ export function copyLines(context: ManagerContext, blockers: Blockers, unit: Cat
     .map(({ dn }) => `${node} must probe ${blockers.words(dn)}, and stop any copy, before another node starts it.`)
   const repair = `If it has stopped, and its stop command still fails: ${blockers.command('repair', unit.dn)}`
   const hung = `If its commands hang, stop corosync and any copy on ${node}, then: ${blockers.command('confirm-down', unit.nodeDn)}`
-  const absence = context.isReachable(unit) ? undefined : blockers.ofNode(unit.nodeDn)!
+  const absence = context.isReachable(unit) ? undefined : blockers.ofNode(unit.nodeDn, unit)!
   const remedies = absence
     ? [`${absence.cause}.`, absence.step!]
     : [COPY_REMEDY, ...(context.state.observations === undefined ? [] : [repair, hung])]

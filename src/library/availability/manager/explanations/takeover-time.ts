@@ -2,22 +2,29 @@
 // a node or a service instance. Out: lines for `explain`. The times are those that the node's agent has reported.
 
 import type { ManagerContext } from '../context.js'
+import { mayReleaseEarly, waitOf, withDependents } from '../early-release.js'
 import { mayBeSplit, quorumRuleOf } from '../fencing.js'
 import { addressesOfUnit } from '../fitness.js'
+import type { CatalogUnit } from '../model/catalog.js'
 import type { TakeoverParts } from '../state.js'
-import { cleanupTimeOf, FOLLOWER_LEASE_MIN_MS } from '../times.js'
+import { cleanupTimeOf, FOLLOWER_LEASE_MIN_MS, unitCleanupTimeOf } from '../times.js'
 import { unitsWith } from './overview.js'
 import { seconds } from './words.js'
 
+const NOTICE_LINE = 'If only its daemon or agent dies, a takeover starts as soon as all its components have stopped.'
+
 export function takeoverLines(context: ManagerContext, dn: string): readonly string[] {
-  const nodes = context.catalog.instances.has(dn) ? unitsWith(context, dn, 'active').map(({ nodeDn }) => nodeDn) : [dn]
-  return [...new Set(nodes)].flatMap(nodeDn => linesOfNode(context, nodeDn))
+  if (!context.catalog.instances.has(dn)) return linesOfNode(context, dn, context.unitsOn(dn))
+  const active = unitsWith(context, dn, 'active')
+  const on = (nodeDn: string): readonly CatalogUnit[] => active.filter(unit => unit.nodeDn === nodeDn)
+  return [...new Set(active.map(({ nodeDn }) => nodeDn))].flatMap(nodeDn => linesOfNode(context, nodeDn, on(nodeDn)))
 }
 
-function linesOfNode(context: ManagerContext, dn: string): readonly string[] {
+/** The wait for those of the node's units. */
+function linesOfNode(context: ManagerContext, dn: string, units: readonly CatalogUnit[]): readonly string[] {
   const node = context.state.nodes.get(dn)
   if (node?.takeover === undefined || node.owner === undefined || context.unitsOn(dn).length === 0) return []
-  const { takeover, endsWithinMs, hasWatchdog } = node
+  const { takeover, hasWatchdog } = node
   const { name, fence } = context.catalog.nodes.get(dn)!
   const start = `If node ${name} is lost, a takeover starts`
   const needsProof = mayBeSplit(context) || (fence !== undefined && !hasWatchdog)
@@ -33,7 +40,12 @@ function linesOfNode(context: ManagerContext, dn: string): readonly string[] {
   }
   // If the manager follows the quorum, the wait counts from the node's departure, not from its last heartbeat.
   const follows = quorumRuleOf(context) !== 'majority'
-  const hasAddress = context.unitsOn(dn).flatMap(addressesOfUnit).length > 0
+  const isEarly = mayReleaseEarly(context, dn)
+  const endsWithinMs = isEarly ? Math.max(...units.map(unit => waitOf(node, unit.dn))) : node.endsWithinMs
+  const isOwnWait = endsWithinMs < node.endsWithinMs
+  const awaited = isOwnWait ? units.flatMap(unit => withDependents(context, unit)) : context.unitsOn(dn)
+  const stopMs = isOwnWait ? Math.max(...awaited.map(unitCleanupTimeOf)) : takeover.stopMs
+  const hasAddress = (isEarly && node.unitWaits ? units : awaited).flatMap(addressesOfUnit).length > 0
   const margin = `as a safety margin${hasAddress ? ', in which the kernel removes its addresses at the latest' : ''}`
   const totalMs = endsWithinMs + (follows ? takeover.ringChangeMs + takeover.deviceMs : 0)
   return [
@@ -42,8 +54,9 @@ function linesOfNode(context: ManagerContext, dn: string): readonly string[] {
     ...leaseParts(takeover, follows),
     ...(hasWatchdog
       ? [part(takeover.stopMs, 'for its watchdog, twice the timeout', 'watchdog_timeout')]
-      : stopParts(context, dn, takeover)),
-    `  ${seconds(endsWithinMs - takeover.leaseMs - takeover.stopMs)} ${margin}`,
+      : stopParts(awaited, stopMs)),
+    `  ${seconds(Math.max(endsWithinMs - takeover.leaseMs - stopMs, 0))} ${margin}`,
+    ...(isEarly && node.stopHash !== undefined ? [NOTICE_LINE] : []),
   ]
 }
 
@@ -63,11 +76,10 @@ function leaseParts(takeover: TakeoverParts, follows = false): readonly string[]
   return [ring, ...devicePart(takeover, 'more of its lease')]
 }
 
-/** Units stop in parallel, so only the slowest one counts, even if it belongs to another service. */
-function stopParts(context: ManagerContext, dn: string, { stopMs }: TakeoverParts): readonly string[] {
+/** Units stop in parallel, so only the slowest one counts. */
+function stopParts(units: readonly CatalogUnit[], stopMs: number): readonly string[] {
   if (stopMs === 0) return []
-  const units = context.unitsOn(dn).map(({ unit }) => unit)
-  const slowest = units.find(unit => unit.components.reduce((sum, each) => sum + cleanupTimeOf(each), 0) === stopMs)
+  const slowest = units.find(unit => unitCleanupTimeOf(unit) === stopMs)?.unit
   // The agent reports the times of a new model with its next heartbeat.
   if (slowest === undefined) return [part(stopMs, 'to stop its components', 'stop_timeout')]
   return slowest.components

@@ -192,7 +192,11 @@ describe('failover between two nodes that can both be quorate', () => {
 
   it('gives components their full stop timeout, unless lease expiry can lead to a takeover', () => {
     const graceOf = (text: string, quorum: 'split' | 'follow') => {
-      const node = new NodeTimes('n1', { ms: 1000, decisionMs: 0, quorum })
+      const node = new NodeTimes(
+        'n1',
+        { ms: 1000, decisionMs: 0, quorum },
+        { hasUnitDeadlines: true, commandTimes: () => new Map() },
+      )
       const local = { stopMs: 0, addresses: { goneWithinMs: 0 } }
       const times = node.read(
         new ManagerSide(text, { quorum: 'split' }, FEATURE_LEVEL).start().context,

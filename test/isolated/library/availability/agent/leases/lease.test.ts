@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { guardOf } from '../../../../../../src/library/availability/agent/guard/process-guard.js'
 import { SYSTEM_HOST } from '../../../../../../src/library/availability/agent/host/system-host.js'
 import { NodeLease } from '../../../../../../src/library/availability/agent/leases/lease.js'
 import { LeaseExpiries } from '../../../../../../src/library/availability/agent/leases/lease-expiries.js'
@@ -56,6 +57,21 @@ describe('a node lease whose heartbeats are blocked by stalled disks', () => {
     assert.equal(await run(20), 'stalled')
     owner.renewInMemory = never
     assert.equal(await run(14), 'stalled,expired')
+  })
+
+  it('gives a unit the earlier deadline as soon as a heartbeat with a shorter wait is in flight', async t => {
+    const guardUntil = t.mock.method(guardOf(SYSTEM_HOST), 'guardUntil')
+    const headStartMs = () => {
+      const { node, units } = guardUntil.mock.calls.at(-1)!.arguments[3]!
+      return node - units.web!
+    }
+    const { owner, run } = stalledLease(t)
+    owner.times = () => ({ ...TIMES, unitWaits: { web: TIMES.endsWithinMs - 5000 } })
+    await run(1)
+    assert.equal(headStartMs(), 4000, 'it counts from this heartbeat, and that of the node from the last')
+    owner.times = () => TIMES
+    await run(20)
+    assert.equal(headStartMs(), 5000, 'renewals in memory keep the shorter wait')
   })
 
   it('expires if other nodes do not honour in-memory renewals', async t => {

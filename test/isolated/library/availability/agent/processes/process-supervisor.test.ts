@@ -24,6 +24,7 @@ import {
   scanProcesses,
 } from '../../../../../../src/library/availability/agent/processes/process-family.js'
 import { readProcess } from '../../../../../../src/library/availability/agent/processes/process-table.js'
+import { unitDnOf } from '../../../../../../src/library/availability/manager/model/catalog.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { STATES } from '../../../../../support/availability/component-states.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -156,7 +157,9 @@ describe('the grace period between SIGTERM and SIGKILL', { timeout: 240_000 }, (
       command: shell('', ms),
     })
     const all = new Map(Object.entries({ other: script(900, 'v'), disk: script(300), db: PROGRAM, ip: script(200) }))
-    const lease = { until: 1000, stopBy: 1900 }
+    const lease = { until: 1000, stopBy: { node: 1900, units: {} } }
+    const early = { until: 1000, stopBy: { node: 1900, units: { [unitDnOf(PROGRAM.component)]: 1500 } } }
+    assert.equal(killDeadline('db', all, [early], false), 1200)
     assert.equal(killDeadline('db', all, [lease], false), 1600)
     assert.equal(killDeadline('db', all, [lease], true), 1000)
     assert.equal(killDeadline('db', all, [lease, { until: 700 }], false), 700)
