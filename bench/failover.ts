@@ -18,6 +18,7 @@ import {
   startUnfencedEarlier,
   startWithDefaultTimers,
 } from './failover/managers.js'
+import { startBesideSlowService, WAIT_RUNS, waitTable } from './failover/waits.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { machine } from './provenance.js'
@@ -46,6 +47,11 @@ const FAULTS = {
     await site.power.off(node)
     return faultMs
   },
+  'the host is partitioned': async (site, node) => {
+    const faultMs = Date.now()
+    for (const link of [0, 1]) site.host(node).cut(link)
+    return faultMs
+  },
   'the public cable is pulled': async (site, node) => {
     const faultMs = Date.now()
     site.host(node).cut()
@@ -57,6 +63,7 @@ const MANAGERS = {
   Pacemaker: startPacemaker,
   unfenced: startUnfenced,
   'unfenced, defaults': startWithDefaultTimers,
+  'beside a slow service': startBesideSlowService,
   keepalived: startKeepalived,
   'keepalived, tuned': startTunedKeepalived,
   earlier: startOurs,
@@ -130,12 +137,13 @@ function timesOf(
   return samples.filter(each => each.side === side && each.fault === fault).map(each => each[key])
 }
 
+function cell(times: number[]): string {
+  const seconds = (ms: number): string => (ms / 1000).toFixed(2)
+  if (times.length === 1) return seconds(times[0]!)
+  return `${seconds(median(times))} (${seconds(Math.min(...times))} to ${seconds(Math.max(...times))})`
+}
+
 function row(title: string, ours: number[], theirs: number[]): string[] {
-  const seconds = (ms: number) => (ms / 1000).toFixed(2)
-  const cell = (times: number[]) =>
-    times.length === 1
-      ? seconds(times[0]!)
-      : `${seconds(median(times))} (${seconds(Math.min(...times))} to ${seconds(Math.max(...times))})`
   return [title, cell(ours), cell(theirs), (median(ours) / median(theirs)).toFixed(2)]
 }
 
@@ -144,6 +152,8 @@ interface Comparison {
   readonly place?: string
   readonly sides: readonly Side[]
   readonly faults: readonly Fault[]
+  /** Replaces the combinations of all sides and faults. */
+  readonly runs?: readonly (readonly [Side, Fault])[]
   readonly needed: readonly string[]
   table(samples: readonly Sample[]): string
 }
@@ -166,6 +176,14 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
         ],
       )
     },
+  },
+  waits: {
+    place: 'waits',
+    sides: [],
+    faults: [],
+    runs: WAIT_RUNS,
+    needed: [],
+    table: samples => waitTable((side, fault) => cell(timesOf(samples, side, fault, 'outageMs'))),
   },
   keepalived: {
     place: 'keepalived',
@@ -235,9 +253,9 @@ if (blocker !== undefined) {
 
 for (const comparison of chosen) {
   const samples: Sample[] = []
+  const { sides, faults, runs = faults.flatMap(fault => sides.map(side => [side, fault] as const)) } = comparison
   for (let round = 0; round < rounds; round++)
-    for (const fault of comparison.faults)
-      for (const side of comparison.sides) samples.push(...(await measure(side, fault)))
+    for (const [side, fault] of runs) samples.push(...(await measure(side, fault)))
   const how = rounds === 1 ? 'one round' : `medians and ranges of ${rounds} rounds in turns`
   const table = comparison.table(samples)
   console.log(`${how}; ${machine()}\n\n${table}`)

@@ -174,6 +174,14 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['Pacemaker', 'corosync'],
   },
   {
+    name: 'waits',
+    what: 'the gaps that a client sees in a failover without fencing',
+    program: 'failover',
+    options: ['--only', 'waits'],
+    quick: [],
+    places: ['waits'],
+  },
+  {
     name: 'keepalived',
     what: 'the failover of an address, beside keepalived',
     program: 'failover',
