@@ -95,7 +95,9 @@ export class Checker {
   /** A fence agent starts, or a watchdog fires. Where both sides can be quorate, any lost node may be active. */
   resetting(host: Host): void {
     const { type, site, log, state, active, isLocked, maintenance } = this.#world
-    if (!hasRule(log.level, 'doubtRetries') || site.quorum === 'split' || maintenance !== undefined) return
+    // At level 5, the nodes of a primary component report that rule too, and a lost one keeps it after an upgrade.
+    const isSplit = site.quorum === 'split' || [...state.nodes.values()].some(({ quorum }) => quorum === 'split')
+    if (!hasRule(log.level, 'doubtRetries') || isSplit || maintenance !== undefined) return
     const isStandby = [...state.components].every(
       ([dn, { presence }]) =>
         !dn.includes(`-${host.name},`) || /^(uninstantiated|instantiation_failed)$/.test(presence),
