@@ -529,7 +529,7 @@ bool has_disconnected_holder(void)
 
 	lock_state();
 	for (struct session *session = sessions; session != NULL && !is_found; session = session->next)
-		is_found = (session->locks > 0 || session->has_assignment) && !session->is_finalized &&
+		is_found = (session->locks > 0 || session->was_active) && !session->is_finalized &&
 			   connection_is_closed(session->connection);
 	unlock_state();
 	return is_found;

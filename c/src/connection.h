@@ -38,8 +38,8 @@ struct session {
 	int64_t lease_end_ms;
 	/* The number of its locks in fencing.c. */
 	size_t locks;
-	/* The availability manager has assigned work to its component. */
-	_Atomic bool has_assignment;
+	/* The availability manager has made its component active at some time. */
+	_Atomic bool was_active;
 	unsigned references;
 	struct session *next;
 };
@@ -69,7 +69,7 @@ struct batch *session_take(struct session *session, const struct value **callbac
 /* Invalidates the handle, and wakes the threads that wait for callbacks. False if another thread has done so. */
 bool session_end(struct session *session);
 void session_release(struct session *session);
-/* True if a session that is not finalized had a lock or an assignment when its connection was lost. */
+/* True if a session that is not finalized had a lock when its connection was lost, or was ever active. */
 bool has_disconnected_holder(void);
 /* True if a session that is not finalized may have lost pipelined writes with its connection. */
 bool has_disconnected_writes(void);

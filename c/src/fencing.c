@@ -8,8 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "service.h"
+
 /* With all 65 536 locks of a cluster, a bucket has 64. */
 #define BUCKETS 1024
+/* The same in AMF B.01.01 and A.01.01. */
+#define HA_ACTIVE 1
 
 /* A lock that was granted, and is neither released nor regained. */
 struct lock {
@@ -122,6 +126,15 @@ void fencing_forget(struct session *session)
 				drop(link);
 			else
 				link = &(*link)->next;
+}
+
+void fencing_record_callback(struct session *session, struct call *call)
+{
+	const struct value *name = call_result(call, "callback");
+
+	if ((is_text(name, "saAmfCSISetCallback") && integer_argument(call, 2) == HA_ACTIVE) ||
+	    (is_text(name, "csiSet") && integer_argument(call, 4) == HA_ACTIVE))
+		session->was_active = true;
 }
 
 /* A library that is loaded later cannot have lost anything with an earlier server. */

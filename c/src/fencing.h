@@ -10,6 +10,9 @@
 void fencing_record(struct session *session, const struct value *event);
 void fencing_forget(struct session *session);
 
+/* Call this with the result of a dispatch, before its callback runs. */
+void fencing_record_callback(struct session *session, struct call *call);
+
 /* Call this before the initialization of a service, whose call has its connection. */
 void fencing_prepare(struct call *call, const char *name);
 bool is_checkpoint_change(const char *name);

@@ -212,8 +212,7 @@ static void run_callback(struct dispatch *dispatch, struct call *call)
 	const struct callback *known = session->service->callbacks;
 	const struct value *name = call_result(call, "callback");
 
-	if (is_text(name, "saAmfCSISetCallback") || is_text(name, "csiSet"))
-		session->has_assignment = true;
+	fencing_record_callback(session, call);
 	for (size_t i = 0; i < CALLBACKS_MAX && !session->is_finalized; i++)
 		if (session->callbacks[i] != NULL && is_text(name, known[i].name))
 			known[i].run(call, session->callbacks[i]);

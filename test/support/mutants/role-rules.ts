@@ -10,7 +10,12 @@ export const ROLE_MUTATIONS: readonly TestedMutation[] = [
       ['a former role is claimed again', set('older-role-is-refused', "'current'")],
       ['a conflict needs no challenge', force('conflict-needs-challenge', false)],
     ],
-    'is not replaced with a challenge from before': [['an old challenge counts', skip('activation-ends-challenge')]],
+    'is not replaced with a challenge from before': [
+      ['an old challenge counts', set('new-role-drops-challenges', 'known?.challenges ?? []')],
+    ],
+  }),
+  ...caughtIn('unit/library/availability/manager/recovered', {
+    'numbers its activations above': [['a recovery repeats numbers', skip('recovery-skips-numbers')]],
   }),
   ...caughtIn('integration/library/coordination/lifecycle/role-calls', {
     'commit their writes before a handover': [

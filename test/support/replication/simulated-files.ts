@@ -37,13 +37,14 @@ function sectorsOf(from: number, to: number): readonly number[] {
   return offsets
 }
 
-/** Its arrays are never changed in place, so copies of a directory share them. */
+/** Copies of a directory and readers share its arrays, so it changes one in place only until it has handed it out. */
 class Inode {
   /** The content that reads return. */
   bytes: Uint8Array
   synced: Uint8Array
   /** The sectors that the next sync writes. */
   readonly dirty: Set<number>
+  readonly #unshared = new WeakSet<Uint8Array>()
 
   constructor(bytes: Uint8Array, synced = bytes, dirty: Iterable<number> = []) {
     this.bytes = bytes
@@ -52,9 +53,26 @@ class Inode {
   }
 
   write(data: Uint8Array, at: number): void {
-    this.bytes = resized(this.bytes, Math.max(at + data.length, this.bytes.length))
+    this.bytes = this.#writable(this.bytes, Math.max(at + data.length, this.bytes.length))
     this.bytes.set(data, at)
     for (const sector of sectorsOf(at, at + data.length)) this.dirty.add(sector)
+  }
+
+  sync(sectors: readonly number[], length: number): void {
+    this.synced = this.#copySectors(sectors, this.#writable(this.synced, length))
+  }
+
+  /** To be called before its arrays are handed out. */
+  shared(): this {
+    for (const bytes of [this.bytes, this.synced]) this.#unshared.delete(bytes)
+    return this
+  }
+
+  #writable(bytes: Uint8Array, length: number): Uint8Array {
+    if (bytes.length === length && this.#unshared.has(bytes)) return bytes
+    const copy = resized(bytes, length)
+    this.#unshared.add(copy)
+    return copy
   }
 
   truncate(length: number): void {
@@ -64,7 +82,11 @@ class Inode {
 
   /** The file on disk, once these sectors have been written. */
   withSectors(sectors: readonly number[], length = this.bytes.length): Uint8Array {
-    const result = resized(this.synced, length)
+    return this.#copySectors(sectors, resized(this.synced, length))
+  }
+
+  #copySectors(sectors: readonly number[], result: Uint8Array): Uint8Array {
+    const { length } = result
     for (const at of sectors)
       if (at < length) result.set(this.bytes.subarray(at, Math.min(at + SECTOR_BYTES, length)), at)
     return result
@@ -77,7 +99,7 @@ class Inode {
 
   /** Any dirty sectors may survive a power cut, and the old or the new length. */
   randomlyTorn(prng: Prng): Uint8Array {
-    const { bytes, synced } = this
+    const { bytes, synced } = this.shared()
     if (this.dirty.size === 0 && bytes.length === synced.length) return synced
     const keptShare = prng.pick([0, 0.5, 0.9, 1])
     const kept = sectorsOf(0, bytes.length).filter(() => prng.chance(keptShare))
@@ -143,7 +165,7 @@ export class SimulatedFiles implements StorageFiles {
 
   async read(name: string): Promise<Uint8Array> {
     this.#call()
-    return this.#files.get(name)!.bytes
+    return this.#files.get(name)!.shared().bytes
   }
 
   async openReader(name: string): Promise<StorageReader> {
@@ -184,7 +206,7 @@ export class SimulatedFiles implements StorageFiles {
     this.syncs++
     try {
       this.#call()
-      file.synced = file.withSectors(sectors, length)
+      file.sync(sectors, length)
     } finally {
       // Linux marks the pages clean even if the disk has failed.
       if (!this.#isDead) for (const sector of sectors) file.dirty.delete(sector)
@@ -224,13 +246,13 @@ export class SimulatedFiles implements StorageFiles {
 
   /** The current file contents. Copy them before modifying them. */
   get contents(): Map<string, Uint8Array> {
-    return mapValues(this.#files, ({ bytes }) => bytes)
+    return mapValues(this.#files, file => file.shared().bytes)
   }
 
   /** The directory as a restarted process finds it, with the same page cache. */
   restarted(): SimulatedFiles {
     const files = this.#versions.flatMap(names => [...names.values()])
-    const copies = new Map(files.map(file => [file, new Inode(file.bytes, file.synced, file.dirty)]))
+    const copies = new Map(files.map(file => [file, new Inode(file.shared().bytes, file.synced, file.dirty)]))
     const next = new SimulatedFiles()
     next.#versions = this.#versions.map(names => mapValues(names, file => copies.get(file)!))
     next.#files = new Map(next.#versions.at(-1))
@@ -250,7 +272,7 @@ export class SimulatedFiles implements StorageFiles {
     }
     if (nameSets.length > 2) nameSets.push(this.#files)
     for (const names of nameSets) {
-      yield new SimulatedFiles(mapValues(names, ({ synced }) => synced))
+      yield new SimulatedFiles(mapValues(names, file => file.shared().synced))
       if ([...names.values()].every(({ dirty }) => dirty.size === 0)) continue
       for (const isWritten of TEARS) yield new SimulatedFiles(mapValues(names, file => file.torn(isWritten)))
     }

@@ -1,5 +1,5 @@
 // Failover with state. Each node runs the shipped agent and guard, and a hot standby. The active one reads a list, and
-// writes it back with one more number. At most one is active, unless its host was paused. No acknowledged number is
+// saves it with one more number at each step. At most one is active, unless its host was paused. No acknowledged number is
 // lost, and none of a former active process appears after its successor's first read.
 
 import assert from 'node:assert/strict'
@@ -22,7 +22,7 @@ import { type Standby, startStandby } from './standbys.js'
 const SERVICE = 'sessions'
 const PROGRAM = '/app/server'
 const LOOK_MS = 100
-const WRITE_PAUSE_MS = 1500
+const WRITE_PAUSE_MS = 2500
 const SWAP_CHANCE = 0.1
 
 // The simulated socket listens from its creation.
@@ -33,6 +33,8 @@ interface Activation {
   readonly process: HostProcess
   /** The numbers that it has seen in its first read. */
   first?: ReadonlySet<number>
+  /** The state in its memory. */
+  numbers?: number[] | undefined
   isOver: boolean
 }
 
@@ -154,22 +156,34 @@ export class FailoverWorkload implements Workload {
     return activation
   }
 
+  /** Only the first write waits for a read that stalls, so that a fault often finds one in flight. */
   async #append(standby: Standby, activation: Activation): Promise<void> {
+    const reading = this.#read(standby, activation)
+    if (activation.numbers === undefined) activation.numbers = (await reading)?.slice()
+    else await Promise.race([reading, this.#stage.scheduler.sleep(LOOK_MS)])
+    if (activation.numbers === undefined || activation.isOver) return
     const acknowledged = this.#acknowledged
-    const known = acknowledged.length
-    const numbers = await standby.read()
-    if (numbers === undefined || activation.isOver) return
-    const lost = acknowledged.slice(0, known).find(number => !numbers.includes(number))
-    const { pid } = activation.process
-    assert.ok(lost === undefined || acknowledged !== this.#acknowledged, `the acknowledged step ${lost} is lost`)
-    activation.first ??= new Set(numbers)
-    const late = numbers.find(number => this.#writers[number]! < activation.number && !activation.first!.has(number))
-    assert.ok(late === undefined, `the step ${late} of a former active process follows the first read of ${pid}`)
     const number = this.#writers.push(activation.number) - 1
-    const isApplied = await standby.write([...numbers, number])
+    activation.numbers.push(number)
+    const [isApplied] = await Promise.all([standby.write(activation.numbers), reading])
     if (isApplied) acknowledged.push(number)
-    const name = isApplied ? 'acknowledged steps' : 'failed steps'
-    this.#stage.report(name, `process ${pid} writes ${number}: ${isApplied ? 'acknowledged' : 'failed'}`)
+    const outcome = isApplied ? 'acknowledged' : 'failed'
+    this.#stage.report(`${outcome} steps`, `process ${activation.process.pid} writes ${number}: ${outcome}`)
+  }
+
+  async #read(standby: Standby, activation: Activation): Promise<readonly number[] | undefined> {
+    const acknowledged = this.#acknowledged
+    const expected = acknowledged.slice()
+    const numbers = await standby.read()
+    if (numbers === undefined || activation.isOver) return undefined
+    const present = new Set(numbers)
+    const lost = expected.find(number => !present.has(number))
+    assert.ok(lost === undefined || acknowledged !== this.#acknowledged, `the acknowledged step ${lost} is lost`)
+    activation.first ??= present
+    const late = numbers.find(number => this.#writers[number]! < activation.number && !activation.first!.has(number))
+    const { pid } = activation.process
+    assert.ok(late === undefined, `the step ${late} of a former active process follows the first read of ${pid}`)
+    return numbers
   }
 
   async #swap(client: Client): Promise<void> {

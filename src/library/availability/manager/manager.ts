@@ -164,6 +164,8 @@ export interface AmfWork {
 const RETRY = { isRetry: true } as const
 /** A timer whose only purpose is to trigger a command with a timestamp for the history. */
 const CLOCK = 'clock'
+/** More orders, timers and events than a cluster numbers in years. */
+const LOST_NUMBERS_MAX = 2 ** 32
 const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'load',
   'file',
@@ -296,6 +298,17 @@ export class AmfManager {
     noteDepartures(context.state)
     context.stopTimer(STARTUP)
     context.startTimer(STARTUP, context.state.model.startupTimeoutMs)
+    return true
+  }
+
+  /**
+   * The lost part of the log may have activated a process, whose successor needs a higher number.
+   * @internal
+   */
+  recovered(): boolean {
+    if (!this.#context?.has('roleMarks')) return false
+    // rule: recovery-skips-numbers
+    this.#context.state.lastNumber += LOST_NUMBERS_MAX
     return true
   }
 

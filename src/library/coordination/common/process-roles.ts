@@ -30,7 +30,7 @@ export function tenureOf(roles: readonly ActiveRole[], confirm: ConfirmRole): Te
   return { roles, mark: `${ROLE_MARK_PREFIX}${markDigestOf(names.join())}`.slice(0, MARK_LENGTH), confirm }
 }
 
-/** What the services need to know of a process. */
+/** The roles of a process, as its services see them. */
 export interface RoleSource {
   /** Undefined while the process is active for nothing. */
   readonly tenure: Tenure | undefined

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { conditionOf } from '../../core/errors.js'
 import { markDigestOf, type RoleSource, type Tenure } from '../common/process-roles.js'
-import { challengeCommand, claimRolesCommand } from '../state/holder-marks.js'
+import { roleCommand } from '../state/holder-marks.js'
 import { roleLostError } from '../state/role-marks.js'
 import { failureOfMark, MarkedCalls, type MarkSource } from './marked-calls.js'
 
@@ -18,6 +18,7 @@ export interface RoleService {
 }
 
 type Mark = string | undefined
+export type LateWrite = <Result>(send: (mark: Mark) => Promise<Result>) => Promise<Result>
 
 const UNMARKED: MarkSource<Mark> = { place: async () => undefined }
 
@@ -50,21 +51,25 @@ class TenureMark implements MarkSource<Mark> {
 
   async #claimAfterChallenge(): Promise<boolean> {
     const id = markDigestOf(randomUUID())
-    await this.#service.commit(command => challengeCommand(id, command))
+    await this.#commit('challenge', id)
     // rule: manager-confirms-conflicting-role
     if (!(await this.tenure.confirm())) throw roleLostError()
     return this.#claim(id)
   }
 
   async #claim(challenge: string): Promise<boolean> {
-    const { mark, roles } = this.tenure
     try {
-      await this.#service.commit(command => claimRolesCommand({ mark, roles, challenge }, command))
+      await this.#commit('claim', challenge)
       return true
     } catch (error) {
       if (conditionOf(error) === 'role_lost') return false
       throw error
     }
+  }
+
+  #commit(kind: 'claim' | 'challenge', challenge: string): Promise<unknown> {
+    const { mark, roles } = this.tenure
+    return this.#service.commit(command => roleCommand(kind, { mark, roles, challenge }, command))
   }
 }
 
@@ -80,14 +85,15 @@ export class RoleCalls {
     this.#service = service
   }
 
-  /** True if calls need no mark, and cannot overtake one that has. The caller may then skip this class. */
-  get isUnused(): boolean {
-    return this.#roles.tenure === undefined && this.#calls.isIdle
+  /** True if a call needs no mark, and cannot overtake one that has. */
+  #isPlain(source: MarkSource<Mark>): boolean {
+    return source === UNMARKED && this.#calls.isIdle
   }
 
   /** True if a call would be sent at once. */
   get isReady(): boolean {
-    return this.isUnused || this.#calls.isReadyFor(this.#source)
+    const source = this.#source
+    return this.#isPlain(source) || this.#calls.isReadyFor(source)
   }
 
   /** The mark of a write that is sent while `isReady` holds. */
@@ -118,7 +124,20 @@ export class RoleCalls {
   }
 
   write<Result>(send: (mark: Mark) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
-    if (this.isUnused) return send(undefined)
-    return this.#roles.track(this.#calls.add(this.#source, true, signal, send))
+    return this.#roles.track(this.#write(this.#source, send, signal))
+  }
+
+  /** For a write that first waits in another queue. `enqueue` gets a function that sends it with the present roles. */
+  writeLater<Result>(enqueue: (write: LateWrite) => Promise<Result>): Promise<Result> {
+    const source = this.#source
+    return this.#roles.track(enqueue(send => this.#write(source, send, undefined)))
+  }
+
+  #write<Result>(
+    source: MarkSource<Mark>,
+    send: (mark: Mark) => Promise<Result>,
+    signal: AbortSignal | undefined,
+  ): Promise<Result> {
+    return this.#isPlain(source) ? send(undefined) : this.#calls.add(source, true, signal, send)
   }
 }

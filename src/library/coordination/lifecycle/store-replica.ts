@@ -10,7 +10,7 @@ import type { SubmittingConnection } from '../compat/submitting-connection.js'
 import type { ThinConnection } from '../server-connection/connection.js'
 import type { OwnedMachine } from '../state/owned-machine.js'
 import { addMark } from './mark-sets.js'
-import { withMark } from './mark-writes.js'
+import { placeMark, withMark } from './mark-writes.js'
 import { RoleCalls } from './role-calls.js'
 import type { ServerChoiceOptions } from './server-choice.js'
 import { ServiceReplica } from './service-replica.js'
@@ -24,7 +24,7 @@ export interface StoreReplicaOptions<Machine, Result, Store, Local, Writes> {
   readonly remote: (connection: ThinConnection) => Store
   readonly listener: StateListener
   /** A command without effect. Present if the service refuses the writes of a former active process. */
-  readonly roleCommand?: Uint8Array
+  readonly emptyCommand?: Uint8Array
 }
 
 const WITHOUT_ROLES: RoleSource = { tenure: undefined, track: write => write }
@@ -48,11 +48,11 @@ export class StoreReplica<
   constructor(cluster: ClusterHandle, options: StoreReplicaOptions<Machine, Result, Store, Local, Writes>) {
     super(cluster, options.service, options.createMachine, options.listener)
     this.#options = options
-    this.#roles = options.roleCommand ? processRolesOf(cluster) : WITHOUT_ROLES
+    this.#roles = options.emptyCommand ? processRolesOf(cluster) : WITHOUT_ROLES
     this.#calls = new RoleCalls(this.#roles, {
       supportsRoles: () => this.supports('roleMarks'),
       open: () => this.lifecycle.read(async () => this.hasState && this.copy.open()),
-      commit: wrap => this.submit(wrap(options.roleCommand!)),
+      commit: wrap => this.submit(wrap(options.emptyCommand!)),
     })
   }
 
@@ -91,7 +91,7 @@ export class StoreReplica<
     terms?: WriteTerms,
   ): ReturnType<Writes[Name]> {
     const signal = terms?.signal
-    return this.#withRoles(args, signal, marked =>
+    return this.#withRoles(name, args, signal, marked =>
       signal === undefined
         ? this.lifecycle.write(() => this.#send(name, marked))
         : abortableWrite(signal, sending => this.lifecycle.write(() => this.#sendUnlessAborted(name, marked, sending))),
@@ -103,11 +103,14 @@ export class StoreReplica<
   }
 
   #withRoles(
+    name: string,
     args: { readonly mark?: string },
     signal: AbortSignal | undefined,
     send: (args: { readonly mark?: string }) => Promise<unknown>,
   ): Promise<unknown> {
-    return this.#calls.write(mark => send(mark === undefined ? args : addMark(args, mark)), signal)
+    // The mark of a lock changes no data, and cannot carry another one.
+    const isData = this.#options.writes[name] !== placeMark
+    return this.#calls.write(mark => send(isData && mark !== undefined ? addMark(args, mark) : args), signal)
   }
 
   async writeIfOpen<Name extends keyof Writes & string>(
@@ -116,7 +119,7 @@ export class StoreReplica<
     placed: () => void,
   ): Promise<void> {
     if (!this.lifecycle.isOpen) return
-    await this.#withRoles(args, undefined, async marked => {
+    await this.#withRoles(name, args, undefined, async marked => {
       if (this.lifecycle.isOpen) await this.lifecycle.write(() => this.#send(name, marked, placed))
     })
   }

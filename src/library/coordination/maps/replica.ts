@@ -39,7 +39,7 @@ export class MapReplica implements StateListener {
       local: (copy): LocalMapStore => new LocalMapStore(copy, this, this.service.watchers),
       remote: ({ server }): MapStore => new RemoteMapStore(server, this.service.watchers),
       listener: this,
-      roleCommand: expireEntriesCommand([]),
+      emptyCommand: expireEntriesCommand([]),
     })
     this.expiry = new EntryExpiry(this.replica)
     this.service = new MapService(this.replica)

@@ -52,7 +52,7 @@ export class QueueReplica extends TicketReplica<JobTicket> {
       remote: (connection): QueueStore =>
         new RemoteQueueStore(connection, number => this.service.ticketChanged(number)),
       listener: this,
-      roleCommand: renewJobCommand(NO_REQUEST),
+      emptyCommand: renewJobCommand(NO_REQUEST),
     })
     this.service = new Jobs(this.replica, () => mapsOf(cluster).service)
     this.#wakeTimers = new WakeTimers(this.replica, queues =>

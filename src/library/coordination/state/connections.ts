@@ -15,7 +15,7 @@ import { concernsMark, HolderMarks, MARKS_STATE, withoutMark } from './holder-ma
 import { Invariants, type ViolationListener } from './invariants.js'
 import type { OwnedMachine } from './owned-machine.js'
 import { RetentionStarts } from './retention-starts.js'
-import { NO_ROLES, ROLES_STATE } from './role-marks.js'
+import { ROLES_STATE } from './role-marks.js'
 import { NO_TIME, stampedTime, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { SESSION_COMMAND } from './session-commands.js'
 import { NO_SESSIONS, SESSIONS_STATE, type SessionOutput, SessionTable } from './sessions.js'
@@ -449,6 +449,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     // Otherwise a worker could confirm a job that a lost part of the log has delivered to another.
     if (hasRule(this.#level, 'holderMarks') && this.#machine.workers !== undefined) this.#left(this.#machine.workers())
     this.#doubtHolders()
+    if (this.#machine.recovered?.()) this.#onReplaced()
   }
 
   #doubtHolders(): void {
@@ -468,7 +469,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
     this.#marks.state = []
-    this.#marks.roles.state = NO_ROLES
+    this.#marks.roles.state = []
     this.credentials = NO_CREDENTIAL_COPY
     this.absences.state = NO_ABSENCES
     this.sessions.clear()
@@ -497,9 +498,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
         head.u32(WITH_MARKS)
         MARKS_STATE.write(head, marks)
       }
-      if (!this.#marks.roles.isEmpty) {
+      const roles = this.#marks.roles.state
+      if (roles.length > 0) {
         head.u32(WITH_ROLES)
-        ROLES_STATE.write(head, this.#marks.roles.state)
+        ROLES_STATE.write(head, roles)
       }
       if (this.sessions.wasUsed) head.u32(revoked.length > 0 ? REVOKED_EXTENDED : SESSIONS_EXTENDED)
       else head.u32(hasRule(this.#level, 'clockOffsets') ? CLOCKS_EXTENDED : EXTENDED)
@@ -530,7 +532,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const first = prefix === CREDENTIAL_COPY_PREFIX ? yield* input.one(U32.read) : prefix
     const marks = first === WITH_MARKS ? yield* input.one(MARKS_STATE.read) : []
     const second = first === WITH_MARKS ? yield* input.one(U32.read) : first
-    const roles = second === WITH_ROLES ? yield* input.one(ROLES_STATE.read) : NO_ROLES
+    const roles = second === WITH_ROLES ? yield* input.one(ROLES_STATE.read) : []
     const layout = second === WITH_ROLES ? yield* input.one(U32.read) : second
     const hasSessions = layout === SESSIONS_EXTENDED || layout === REVOKED_EXTENDED
     const hasClocks = layout === CLOCKS_EXTENDED || hasSessions

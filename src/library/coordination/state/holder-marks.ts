@@ -38,7 +38,7 @@ const COMMAND = variantOf({
   markedBySet: [0x1_0003, recordOf({ ids: listOf(TEXT), command: REST })],
   /** From feature level 8 on. A client with a copy of the state gets its result by applying `command`. */
   claim: [0x1_0004, recordOf({ ...ROLE_CLAIM_FIELDS, command: REST })],
-  challenge: [0x1_0005, recordOf({ id: TEXT, command: REST })],
+  challenge: [0x1_0005, recordOf({ ...ROLE_CLAIM_FIELDS, command: REST })],
 })
 const wrapsCommand = COMMAND.hasKind('marked', 'markedBySet', 'claim', 'challenge')
 const isPlacement = COMMAND.hasKind('place')
@@ -61,12 +61,8 @@ export function placeMarkCommand(mark: HolderMark): Uint8Array {
   return encodeWith(COMMAND, { kind: 'place', ...mark })
 }
 
-export function claimRolesCommand(claim: RoleClaim, command: Uint8Array): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'claim', ...claim, command })
-}
-
-export function challengeCommand(id: string, command: Uint8Array): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'challenge', id, command })
+export function roleCommand(kind: 'claim' | 'challenge', claim: RoleClaim, command: Uint8Array): Uint8Array {
+  return encodeWith(COMMAND, { kind, ...claim, command })
 }
 
 export function markedCommand(ids: readonly string[], command: Uint8Array): Uint8Array {
@@ -84,18 +80,13 @@ export function growthWithMark(size: StateSize, command: Uint8Array): number {
   return isPlacement(command) ? 0 : size.growthOf(withoutMark(command))
 }
 
-function checkRoleCommand(command: Extract<Decoded<typeof COMMAND>, { readonly kind: 'claim' | 'challenge' }>): void {
-  if (command.kind === 'challenge' ? isShort(command.id) : isValidClaim(command)) return
-  throw new RangeError(`the ${command.kind} is invalid`)
-}
-
-function isValidClaim({ mark, roles }: RoleClaim): boolean {
+function isValidClaim({ mark, roles, challenge }: RoleClaim): boolean {
   const names = roles.flatMap(({ work, holder, origin, peers }) => [work, holder, origin, ...peers])
-  return roles.length > 0 && mark.startsWith(ROLE_MARK_PREFIX) && [mark, ...names].every(isShort)
-}
-
-function isShort(name: string): boolean {
-  return name.length <= MARK_LENGTH
+  return (
+    roles.length > 0 &&
+    mark.startsWith(ROLE_MARK_PREFIX) &&
+    [mark, challenge, ...names].every(({ length }) => length <= MARK_LENGTH)
+  )
 }
 
 export class HolderMarks {
@@ -118,9 +109,9 @@ export class HolderMarks {
     const command = decodeWith(COMMAND, bytes)
     if (command.kind === 'place') return { mark: this.#place(command) }
     if (command.kind === 'claim' || command.kind === 'challenge') {
-      checkRoleCommand(command)
-      if (command.kind === 'claim') this.roles.claim(command)
-      else this.roles.challenge(command.id)
+      if (!isValidClaim(command) || (command.kind === 'challenge' && command.challenge === ''))
+        throw new RangeError(`the ${command.kind} is invalid`)
+      this.roles[command.kind](command)
       return write(command.command)
     }
     // rule: write-needs-every-mark

@@ -34,6 +34,8 @@ export interface OwnedMachine<Result> {
    * true if the call has changed the state.
    */
   restarted?(replicas: readonly Owner[]): boolean
+  /** A forced recovery: the state may lack later commands. Returns true if the call has changed it. */
+  recovered?(): boolean
   /**
    * True for a command that stores no data, such as opening a handle. It does not make its side of a partition win a
    * merge.

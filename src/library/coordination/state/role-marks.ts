@@ -20,105 +20,105 @@ const ROLE = recordOf(ROLE_FIELDS)
 /** `challenge`: empty, or the id of a challenge after which the manager has confirmed these roles. */
 export const ROLE_CLAIM_FIELDS = { mark: TEXT, roles: listOf(ROLE), challenge: TEXT }
 const ROLE_CLAIM = recordOf(ROLE_CLAIM_FIELDS)
-const WORK = recordOf({ ...ROLE_FIELDS, marks: listOf(recordOf({ holder: TEXT, id: TEXT })) })
-export const ROLES_STATE = recordOf({ challenge: TEXT, works: listOf(WORK) })
+/** The latest role, and the last claim and challenge of each holder since then. A revoked `mark` is empty. */
+const WORK = recordOf({
+  ...ROLE_FIELDS,
+  claims: listOf(recordOf({ holder: TEXT, number: U53, mark: TEXT })),
+  challenges: listOf(recordOf({ holder: TEXT, id: TEXT })),
+})
+export const ROLES_STATE = listOf(WORK)
 
 export type ActiveRole = Decoded<typeof ROLE>
 export type RoleClaim = Decoded<typeof ROLE_CLAIM>
-type RolesState = Decoded<typeof ROLES_STATE>
 type Work = Decoded<typeof WORK>
-
-export const NO_ROLES: RolesState = { challenge: '', works: [] }
 
 export function roleLostError(): Error {
   return withFate(withCondition(new OwnershipLostError(ERROR_SENTENCES.role_lost), 'role_lost'), 'no')
 }
 
-/** `newer`: the role supersedes the stored activation. `conflict`: it is older, or the two cannot be compared. */
-function compare(role: ActiveRole, known: Work | undefined): 'newer' | 'current' | 'conflict' {
+/** `newer`: the role supersedes the stored one. `conflict`: it is older, or the two cannot be compared. */
+function compare({ holder, origin, number }: ActiveRole, known: Work | undefined): 'newer' | 'current' | 'conflict' {
   if (known === undefined) return 'newer'
-  if (known.origin !== role.origin) return 'conflict'
-  if (role.number > known.number) return 'newer'
-  const isLatest = role.number === known.number && role.holder === known.holder
+  if (known.origin !== origin) return 'conflict'
+  if (number > known.number) return 'newer'
+  const isLatest = number === known.number && holder === known.holder
+  const hasRestarted = known.claims.some(each => each.holder === holder && each.number > number)
   // rule: older-role-is-refused
-  return isLatest || known.peers.includes(role.holder) ? 'current' : 'conflict'
+  return isLatest || (known.peers.includes(holder) && !hasRestarted) ? 'current' : 'conflict'
 }
 
 export class RoleMarks {
-  /** Oldest activation first. */
+  /** Oldest role first. */
   #works = new Map<string, Work>()
-  #ids = new Set<string>()
-  /** The latest challenge, unless an activation has been stored since. */
-  #challenge = ''
+  #marks = new Set<string>()
 
-  get isEmpty(): boolean {
-    return this.#works.size === 0 && this.#challenge === ''
+  get state(): readonly Work[] {
+    return [...this.#works.values()]
   }
 
-  get state(): RolesState {
-    return { challenge: this.#challenge, works: [...this.#works.values()] }
-  }
-
-  set state({ challenge, works }: RolesState) {
-    this.#challenge = challenge
+  set state(works: readonly Work[]) {
     this.#works = new Map(works.map(each => [each.work, each]))
-    this.#ids = new Set(works.flatMap(({ marks }) => marks.map(({ id }) => id)))
+    this.#marks = new Set(works.flatMap(({ claims }) => claims.flatMap(({ mark }) => mark || [])))
   }
 
   has(mark: string): boolean {
-    return this.#ids.has(mark)
+    return this.#marks.has(mark)
   }
 
   /**
    * The first step against a conflict. The manager on 1 and 2 has lost its state, so the new active process on 2 has a
    * lower number than the stored one of 3. It challenges, has the manager confirm its roles, and claims again. Any
-   * successor is activated after that confirmation, so its claim either follows, or has ended the challenge.
+   * successor is activated after that confirmation, so its claim either follows, or has dropped the challenge.
    */
-  challenge(id: string): void {
-    this.#challenge = id
+  challenge({ roles, challenge: id }: RoleClaim): void {
+    for (const { work, holder } of roles) {
+      const known = this.#works.get(work)
+      const others = known?.challenges.filter(each => each.holder !== holder) ?? []
+      if (known !== undefined) this.#works.set(work, { ...known, challenges: [...others, { holder, id }] })
+    }
   }
 
   /** Makes the mark valid, and revokes those of superseded holders. Throws if a role conflicts with a stored one. */
   claim({ mark, roles, challenge }: RoleClaim): void {
     const orders = roles.map(role => compare(role, this.#works.get(role.work)))
+    const isChallenged = ({ work }: ActiveRole): boolean =>
+      this.#works.get(work)!.challenges.some(({ id }) => id === challenge)
     // rule: conflict-needs-challenge
-    if (orders.includes('conflict') && (challenge === '' || challenge !== this.#challenge)) throw roleLostError()
+    if (roles.some((role, i) => orders[i] === 'conflict' && !isChallenged(role))) throw roleLostError()
     const revoked = new Set<string>()
     for (const [i, role] of roles.entries()) this.#store(role, mark, orders[i] !== 'current', revoked)
-    for (const [work, { marks }] of this.#works) {
+    for (const [work, { claims }] of this.#works) {
       if (this.#works.size <= ROLE_WORKS_MAX) break
       this.#works.delete(work)
-      for (const { id } of marks) revoked.add(id)
+      for (const each of claims) revoked.add(each.mark)
     }
     revoked.delete(mark)
-    this.#ids.add(mark)
+    this.#marks.add(mark)
     // rule: claim-revokes-former-marks
     if (revoked.size > 0) this.#revoke(revoked)
   }
 
-  #store(role: ActiveRole, id: string, supersedes: boolean, revoked: Set<string>): void {
-    const { work, holder } = role
+  #store(role: ActiveRole, mark: string, supersedes: boolean, revoked: Set<string>): void {
+    const { work, holder, number } = role
     const known = this.#works.get(work)
-    const latest = supersedes ? role : known!
-    const marks = [{ holder, id }]
-    for (const mark of known?.marks ?? []) {
-      if (mark.holder !== holder && (!supersedes || latest.peers.includes(mark.holder))) marks.push(mark)
-      else revoked.add(mark.id)
+    const claims = [{ holder, number, mark }]
+    for (const each of known?.claims ?? []) {
+      const isPeer = !supersedes || (role.origin === known!.origin && role.peers.includes(each.holder))
+      if (each.holder !== holder && isPeer) claims.push(each)
+      else revoked.add(each.mark)
     }
-    if (supersedes) {
-      this.#works.delete(work)
-      // rule: activation-ends-challenge
-      this.#challenge = ''
-    }
-    this.#works.set(work, { ...latest, marks })
+    if (supersedes) this.#works.delete(work)
+    const challenges = supersedes ? /* rule: new-role-drops-challenges */ [] : known!.challenges
+    this.#works.set(work, { ...(supersedes ? role : known!), claims, challenges })
   }
 
-  /** A mark stands for all roles of its process, so it ends with any of them. */
-  #revoke(ids: ReadonlySet<string>): void {
-    for (const id of ids) this.#ids.delete(id)
+  /** A mark stands for all roles of its process, so it is revoked with any of them. */
+  #revoke(marks: ReadonlySet<string>): void {
+    for (const mark of marks) this.#marks.delete(mark)
     for (const work of this.#works.values()) {
-      const marks = work.marks.filter(({ id }) => !ids.has(id))
-      if (marks.length < work.marks.length) this.#works.set(work.work, { ...work, marks })
+      if (!work.claims.some(({ mark }) => marks.has(mark))) continue
+      const claims = work.claims.map(each => (marks.has(each.mark) ? { ...each, mark: '' } : each))
+      this.#works.set(work.work, { ...work, claims })
     }
   }
 }

@@ -102,7 +102,9 @@ class WriteBatch implements DeferredChange {
   }
 
   async send(epoch: number | undefined): Promise<unknown> {
-    const change = this.#session.state.guarded({ kind: 'batch', commands: this.#commands }, this.losses)(this.#mark)
+    const change = this.#session.state.guarded({ kind: 'batch', commands: this.#commands }, this.losses, send =>
+      send(this.#mark),
+    )
     try {
       const answer = await change.send(epoch)
       if (answer?.refusal !== undefined) throw new Error(REASONS[answer.refusal] ?? answer.refusal)

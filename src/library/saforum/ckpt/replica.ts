@@ -5,7 +5,7 @@
 
 import { clock } from '../../coordination/common/clock.js'
 import type { RoleSource } from '../../coordination/common/process-roles.js'
-import { RoleCalls } from '../../coordination/lifecycle/role-calls.js'
+import { type LateWrite, RoleCalls } from '../../coordination/lifecycle/role-calls.js'
 import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/envelope.js'
 import { markedCommand } from '../../coordination/state/holder-marks.js'
@@ -17,7 +17,7 @@ import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
-import type { ChangeGuard, GuardedChange } from '../fencing/guard.js'
+import type { GuardedChange } from '../fencing/guard.js'
 import type { CheckpointDeadline } from './content.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, CheckpointTable } from './state.js'
@@ -88,40 +88,38 @@ export class CheckpointState {
   }
 
   /**
-   * Prepares a change for the guard of a process, given the mark of its roles. The caller may reuse its buffers
+   * Prepares a change for the guard of a process. `write` adds the mark of its roles. The caller may reuse its buffers
    * afterwards.
    */
   guarded(
     request: CheckpointRequest,
     losses: number,
+    write: LateWrite,
     client?: SaClient,
-  ): (mark: string | undefined) => GuardedChange<CheckpointAnswer> {
+  ): GuardedChange<CheckpointAnswer> {
     const command = this.#commandOf(request)
     const owner = request.kind === 'activate' || request.kind === 'open' ? client : undefined
-    return mark => ({
+    return {
       losses,
       readEpoch: () => this.readEpoch(),
       send: async epoch => {
         const bytes = epoch === undefined ? command : encodeCheckpointCommand({ kind: 'guarded', epoch, command })
-        const answer = await this.#commit(
-          mark === undefined ? bytes : markedCommand([mark], bytes),
-          owner,
-          nameIn(request),
+        const answer = await write(mark =>
+          this.#commit(mark === undefined ? bytes : markedCommand([mark], bytes), owner, nameIn(request)),
         )
         return answer.isRevoked ? undefined : answer
       },
-    })
+    }
   }
 
-  /** The calls of the process with these roles and this guard. */
-  roleCallsOf(roles: RoleSource, guard: ChangeGuard): RoleCalls {
+  /** The calls of the process with these roles. They follow its guard, so that a release of a lock waits for them. */
+  roleCallsOf(roles: RoleSource): RoleCalls {
     const calls =
       this.#roleCalls.get(roles) ??
       new RoleCalls(roles, {
         supportsRoles: () => this.replica.supports('roleMarks'),
         open: () => this.known(),
-        // A claim revokes the previous mark of the process, which its pipelined writes may still carry.
-        commit: wrap => guard.inOrder(() => this.#commit(wrap(NO_CHANGE), undefined)),
+        commit: wrap => this.#commit(wrap(NO_CHANGE), undefined),
       })
     this.#roleCalls.set(roles, calls)
     return calls

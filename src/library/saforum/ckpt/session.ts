@@ -203,7 +203,7 @@ export class CheckpointSession extends SaSession {
   }
 
   get roleCalls(): RoleCalls {
-    return this.state.roleCallsOf(this.client?.announcedRoles ?? this.#process.roles, this.#process.guard)
+    return this.state.roleCallsOf(this.client?.announcedRoles ?? this.#process.roles)
   }
 
   /** Rejects if the process has lost a lock (see `LockLedger.refusalOf`), or has been replaced in an active role. */
@@ -212,9 +212,9 @@ export class CheckpointSession extends SaSession {
     const { roleCalls } = this
     if (this.isPipelined && roleCalls.isReady && pipelineWrite(guard, this, request, losses, roleCalls.mark))
       return Promise.resolve({})
-    const changeWith = this.state.guarded(request, losses, this.client)
-    if (roleCalls.isUnused) return guard.change(changeWith(undefined))
-    return roleCalls.write(mark => guard.change(changeWith(mark))).catch(refuseFormerActive)
+    return roleCalls
+      .writeLater(write => guard.change(this.state.guarded(request, losses, write, this.client)))
+      .catch(refuseFormerActive)
   }
 
   get hasUncommittedWrites(): boolean {
@@ -237,13 +237,10 @@ export class CheckpointSession extends SaSession {
 
   /** Starts a call after the earlier changes of the process. Rejects instead if a pipelined one has failed. */
   afterChanges<Result>(isLocal: boolean, call: () => Promise<Result>): Promise<Result> {
-    const start = (): Promise<Result> =>
-      this.#inOrder(isLocal, async () => {
-        this.checkWrites()
-        return call()
-      })
-    const { roleCalls } = this
-    return roleCalls.isReady ? start() : roleCalls.read(start).catch(refuseFormerActive)
+    return this.#inOrder(isLocal, async () => {
+      this.checkWrites()
+      return this.roleCalls.read(call).catch(refuseFormerActive)
+    })
   }
 
   /** With `isLocal`, a partitioned node waits only if a change is already acknowledged. */
@@ -298,8 +295,7 @@ export class CheckpointSession extends SaSession {
       for (const iteration of iterations) SECTION_ITERATIONS.delete(iteration)
       CHECKPOINTS.delete(handle)
     }
-    const close = (): Promise<void> => this.#inOrder(true, () => this.state.close(openings, this.client))
-    return this.roleCalls.afterWaiting(close)
+    return this.#inOrder(true, () => this.roleCalls.afterWaiting(() => this.state.close(openings, this.client)))
   }
 }
 

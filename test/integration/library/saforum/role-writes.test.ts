@@ -38,6 +38,7 @@ async function start(t: TestContext, { isPipelined = false, announces = false })
     t.after(() => send.session.close())
     if (isPipelined) await send('sa.allowPipelinedWrites')
     const { ckptHandle } = await send('saCkptInitialize', { version })
+    const { lckHandle } = await send('saLckInitialize', { version })
     const { client } = send.session.state('sa', () => new SaConnection(send.session))
     const roles = announces ? new ProcessRoles() : client.run(callingProcess).roles
     const call = (name: string, args: object) => {
@@ -50,6 +51,20 @@ async function start(t: TestContext, { isPipelined = false, announces = false })
     })
     return {
       roles,
+      lock: async () => {
+        const { lockResourceHandle } = await send('saLckResourceOpen', {
+          lckHandle,
+          lockResourceName: 'a',
+          resourceFlags: 1,
+        })
+        const { lockId } = await send('saLckResourceLock', {
+          lockResourceHandle,
+          lockMode: 2,
+          lockFlags: 0,
+          waiterSignal: 0,
+        })
+        return () => send('saLckResourceUnlock', { lockId })
+      },
       unlink: async () => (await call('saCkptCheckpointUnlink', opening)).rc,
       write: async (text: string) =>
         (await call('saCkptSectionOverwrite', { checkpointHandle, sectionId, dataBuffer: Buffer.from(text) })).rc,
@@ -74,6 +89,17 @@ for (const [client, announces] of Object.entries({ C: false, 'Node.js': true }))
       assert.deepEqual(await run(Promise.all([one.write('late'), one.unlink()])), [ACCESS, ACCESS])
       assert.equal(await run(three.write('standby')), OK)
       assert.equal(await run(two.read()), 'standby')
+    })
+
+    it('apply its first write before it releases a lock', async t => {
+      const { run, one } = await start(t, { announces })
+      const unlock = await run(one.lock())
+      one.roles.add(role('a', 5), unexpected)
+      const order: string[] = []
+      await run(
+        Promise.all([one.write('new').then(() => order.push('write')), unlock().then(() => order.push('unlock'))]),
+      )
+      assert.deepEqual(order, ['write', 'unlock'])
     })
 
     it('keep its handle valid as a standby, and after a swap back', async t => {

@@ -134,6 +134,22 @@ describe('an active process', () => {
     })
   })
 
+  for (const kind of ['daemon', 'server'] as const) {
+    it(`writes under a lock and a job, with its replica in the ${kind === 'server' ? kind : 'process'}`, () => {
+      const { fixture, on } = start({ kind })
+      return fixture.play(() =>
+        on(fixture.hosts[0], async (cluster, roles) => {
+          roles.add(role('a', 5), unexpected)
+          await cluster.lock(['a', 'b'], lock => lock.queue('q').put(1))
+          const job = await cluster.queue('q').take()
+          await job.map('m').set('k', job.value)
+          await job.done()
+          assert.equal(await cluster.lock('a', lock => lock.map('m').increment('k')), 2)
+        }),
+      )
+    })
+  }
+
   it('keeps the order of its writes while it gains and releases another role', () => {
     const { fixture, on } = start({ kind: 'server' })
     return fixture.play(() =>

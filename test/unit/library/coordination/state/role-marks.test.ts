@@ -12,11 +12,10 @@ import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import { directCommand } from '../../../../../src/library/coordination/state/envelope.js'
 import {
-  challengeCommand,
-  claimRolesCommand,
   HOLDER_MARKS_MAX,
   markedCommand,
   placeMarkCommand,
+  roleCommand,
 } from '../../../../../src/library/coordination/state/holder-marks.js'
 import { type ActiveRole, ROLE_WORKS_MAX } from '../../../../../src/library/coordination/state/role-marks.js'
 import { FEATURE_LEVEL, RULE_LEVELS } from '../../../../../src/library/replication/consensus/feature-rules.js'
@@ -33,8 +32,9 @@ function service(level = FEATURE_LEVEL) {
     machine,
     apply,
     claim: (mark: string, roles: ActiveRole[], challenge = '') =>
-      apply(claimRolesCommand({ mark, roles, challenge }, NO_CHANGE)),
-    challenge: (id: string) => apply(challengeCommand(id, NO_CHANGE)),
+      apply(roleCommand('claim', { mark, roles, challenge }, NO_CHANGE)),
+    challenge: (challenge: string, challenger: ActiveRole) =>
+      apply(roleCommand('challenge', { mark: '@', roles: [challenger], challenge }, NO_CHANGE)),
     write: (...ids: string[]) => apply(markedCommand(ids, clearCommand('m'))),
   }
 }
@@ -72,6 +72,25 @@ describe('the mark of an active process', () => {
     assert.throws(() => claim('@b', [role('b', 6, { peers: ['a'] })]), ROLE_LOST)
   })
 
+  it('is not claimed again by an earlier process of a peer', () => {
+    const { claim, write } = service()
+    claim('@a2', [role('a', 30)])
+    claim('@b', [role('b', 40, { peers: ['a'] })])
+    assert.throws(() => claim('@a', [role('a', 10)]), ROLE_LOST)
+    write('@a2')
+  })
+
+  it('is replaced after one challenge, although the holders of other work challenge at the same time', () => {
+    const { claim, challenge } = service()
+    const roles = ['1', '2', '3'].map(work => role(work, 1, { work }))
+    claim(
+      '@a',
+      roles.map(each => ({ ...each, origin: 'lost' })),
+    )
+    for (const each of roles) challenge(each.work, each)
+    for (const each of roles) claim(`@${each.work}`, [each], each.work)
+  })
+
   for (const [condition, conflicting] of [
     ['a lower number', role('b', 3)],
     ['the same number', role('b', 5)],
@@ -80,7 +99,8 @@ describe('the mark of an active process', () => {
     it(`is replaced by a role with ${condition} only after a challenge`, () => {
       const { claim, challenge, write } = service()
       claim('@a', [role('a', 5)])
-      challenge('x')
+      challenge('x', conflicting)
+      challenge('z', role('c', 1))
       for (const id of ['', 'y']) assert.throws(() => claim('@b', [conflicting], id), ROLE_LOST)
       write('@a')
       claim('@b', [conflicting], 'x')
@@ -91,7 +111,8 @@ describe('the mark of an active process', () => {
 
   it('is not replaced with a challenge from before its own claim', () => {
     const { claim, challenge } = service()
-    challenge('x')
+    claim('@a', [role('a', 5)])
+    challenge('x', role('a', 5))
     claim('@b', [role('b', 9)])
     assert.throws(() => claim('@a', [role('a', 5)], 'x'), ROLE_LOST)
   })
@@ -99,7 +120,7 @@ describe('the mark of an active process', () => {
   it('outlasts a snapshot, a restart of all replicas and the eviction of the marks of locks, but not a restore', () => {
     const [first, second] = [service(), service()]
     first.claim('@b', [role('b', 9)])
-    first.challenge('x')
+    first.challenge('x', role('c', 1))
     for (let i = 0; i <= HOLDER_MARKS_MAX; i++)
       first.apply(placeMarkCommand({ key: `${i}`, id: `${i}`, isShared: false }))
     second.machine.restore(first.machine.snapshot())
@@ -136,10 +157,11 @@ describe('the mark of an active process', () => {
     assert.throws(() => claim('a', [role('a', 5)]), RangeError)
     assert.throws(() => claim('@a', []), RangeError)
     assert.throws(() => claim('@a', [role('a'.repeat(23), 5)]), RangeError)
-    assert.throws(() => challenge('x'.repeat(23)), RangeError)
+    for (const id of ['', 'x'.repeat(23)]) assert.throws(() => challenge(id, role('a', 5)), RangeError)
   })
 
   it('hides no change of the credentials in its claim', () => {
-    assert.ok(changesCredentials(challengeCommand('x', clearCommand(CREDENTIALS_MAP))))
+    const claim = { mark: '@a', roles: [role('a', 5)], challenge: '' }
+    assert.ok(changesCredentials(roleCommand('claim', claim, clearCommand(CREDENTIALS_MAP))))
   })
 })
