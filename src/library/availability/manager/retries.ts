@@ -128,12 +128,12 @@ function withActiveUnit(
   return [...plan.filter(each => each.instance !== own.instance), own, ...displaced]
 }
 
-/** A retry has ended the unit's failure. An administrator who has seen that failure may be about to repair it. */
+/** A retry has resolved the unit's failure. An administrator who has seen that failure may be about to repair it. */
 export function noteRecovery(context: ManagerContext, unit: CatalogUnit): void {
   if (context.has('recoveredUnits')) context.unit(unit).hasRecovered = true
 }
 
-/** What a `repair` that has found nothing disabled reports instead. Undefined if none of the units has recovered. */
+/** The result of a `repair` that has found nothing disabled. Undefined if none of the units has recovered. */
 export function recoveryText(context: ManagerContext, units: readonly CatalogUnit[]): string | undefined {
   const clauses = units
     .filter(unit => context.unit(unit).hasRecovered)

@@ -117,9 +117,9 @@ export interface Monitored {
   readonly isLate: boolean
 }
 
-/** What the manager would do after a failed cleanup at the end of maintenance mode. */
+/** The manager's rules for restarts after a failed cleanup at the end of maintenance mode. */
 export interface RestartRules {
-  /** No start here could end a doubt, as below level 6, or if the mode has ended without this node. */
+  /** No start here could end a doubt, as below level 6, or if the mode was turned off without this node. */
   readonly cannotRestart?: boolean
   /** Starts continue until one succeeds, as from level 7 on. Otherwise only a reset brings the service back. */
   readonly isRetried?: boolean
