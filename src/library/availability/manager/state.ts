@@ -186,7 +186,7 @@ export interface UnitState {
   /** The number of failovers since the unit's node joined, or since the last `repair` or `adjust`. */
   failovers: number
   /**
-   * Set if a retry has ended a failure of the unit, and no `repair` has ended a later one (retries.ts).
+   * Set if a retry has resolved a failure of the unit, until a `repair` resolves a later one (retries.ts).
    * @internal
    */
   hasRecovered?: true
