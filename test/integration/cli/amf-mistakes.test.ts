@@ -1,5 +1,5 @@
-// What corosync-amf does about an operator's mistakes, on a daemon of this machine's loopback. The test's own program is
-// the agent of the only node.
+// What corosync-amf does about an operator's mistakes, on a daemon of this machine's loopback. The test's own
+// program is the agent of the only node.
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
-// The switch points of feature levels 7 and 8, each with a scenario in which the search finds its mutant. A scenario names the
-// faults, but not their timing.
+// The switch points of feature levels 7 and 8, each with a scenario in which the search finds its mutant. A scenario
+// names the faults, but not their timing.
 
 import { type Change, force, set } from '../../mutants/edits.js'
 

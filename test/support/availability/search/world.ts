@@ -88,7 +88,7 @@ interface History {
   /** An administrator has made sure that nothing runs after a failed cleanup, and no start has succeeded since. */
   readonly wasStoppedByHand: boolean
   readonly wasTrackedAtHold: boolean
-  /** Maintenance mode has ended where starts are retried, and neither a start nor the periodic monitor has succeeded. */
+  /** Neither a start nor the periodic monitor has succeeded since maintenance mode. Set only with retries. */
   readonly isUnproven: boolean
   /** A fault has occurred for which the manual promises no evidence of a stop. */
   readonly mayLackEvidence: boolean
