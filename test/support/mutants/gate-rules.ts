@@ -317,7 +317,7 @@ export const GATE_RULES: readonly GateRule[] = [
   ),
   rule(
     'a longer stop timeout applies before the other nodes wait longer for its unit',
-    skip('unit-wait-grows-first'),
+    force('unit-wait-grows-first', false),
     CASES.longerStop,
     TWICE,
   ),

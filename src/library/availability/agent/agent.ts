@@ -460,10 +460,10 @@ export class AmfAgent {
     if (!this.manager.hasJoined(this.#service.self) && this.#failures.length === 0) return false
     const known = [state?.nodes.get(nodeDnOf(this.#node)) ?? { endsWithinMs: 0 }, this.#announced]
     const needed = this.#times
-    // rule: takeover-wait-grows-first
-    if (known.some(({ endsWithinMs }) => endsWithinMs < needed.endsWithinMs)) return false
     // rule: unit-wait-grows-first
-    if (this.#units.some(({ dn }) => known.some(each => waitOf(each, dn) < waitOf(needed, dn)))) return false
+    const isShortForUnit = this.#units.some(({ dn }) => known.some(each => waitOf(each, dn) < waitOf(needed, dn)))
+    // rule: takeover-wait-grows-first
+    if (isShortForUnit || known.some(({ endsWithinMs }) => endsWithinMs < needed.endsWithinMs)) return false
     if (this.#components.updateSettings()) this.#coveredCatalog = catalog
     return true
   }
