@@ -89,7 +89,10 @@ type Method =
   | 'snapshot'
 
 export interface DeprecatedManager extends Pick<AmfManager, Method> {
-  readonly legacy: Pick<AmfManager['legacy'], 'level' | 'effect' | 'substitute'> & { snapshot: () => Uint8Array }
+  readonly legacy: Pick<AmfManager['legacy'], 'level' | 'effect'> & {
+    snapshot: () => Uint8Array
+    substitute: () => Uint8Array | undefined
+  }
   readonly state: ReleasedState | undefined
   readonly catalog: ReleasedCatalog | undefined
   readonly timers: readonly Timer[]

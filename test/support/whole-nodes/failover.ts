@@ -1,6 +1,6 @@
 // Failover with state. Each node runs the shipped agent and guard, and a hot standby. The active one reads a list, and
-// saves it with one more number at each step. At most one is active, unless its host was paused. No acknowledged number is
-// lost, and none of a former active process appears after its successor's first read.
+// saves it with one more number at each step. At most one is active, unless its host was paused. No acknowledged number
+// is lost, and none of a former active process appears after its successor's first read.
 
 import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'

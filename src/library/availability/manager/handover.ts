@@ -140,19 +140,31 @@ export class Handover {
 
   #hasWhatItNeeds({ dn, needed }: CatalogInstance): boolean {
     const state = this.#context.state.instances.get(dn)!
-    const missing = needed.filter(each => !this.#context.isActive(each.dn))
+    const isStarted = this.#context.partsOf({ instance: dn }).some(({ mayBeActive }) => mayBeActive)
+    const missing = needed.filter(each => !this.#context.isActive(each.dn) || (!isStarted && this.#isLost(each.dn)))
     const timer = `missing ${dn}`
     if (missing.length === 0) {
       this.#context.stopTimer(timer)
       state.isSuspended = false
       return true
     }
-    if (state.isSuspended || !this.#context.partsOf({ instance: dn }).some(({ mayBeActive }) => mayBeActive))
-      return false
+    if (state.isSuspended || !isStarted) return false
     const toleranceMs = Math.min(...missing.map(each => each.toleranceMs))
     if (toleranceMs > 0) this.#context.startTimer(timer, toleranceMs)
     else state.isSuspended = true
     return !state.isSuspended
+  }
+
+  /**
+   * n1 is lost with an application and its disk. The application is released first, because its stop is shorter. The
+   * disk still counts as active on n1, but n2 must not start the application without it.
+   */
+  #isLost(instance: string): boolean {
+    const context = this.#context
+    if (!context.has('earlyRelease') || context.isMaintained(context.catalog.instances.get(instance)!.groupDn))
+      return false
+    const active = context.partsOf({ instance }).filter(({ state }) => state === 'active')
+    return !active.some(({ unit }) => context.isReachable(context.catalog.units.get(unit)!))
   }
 
   /**

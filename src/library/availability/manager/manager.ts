@@ -28,7 +28,7 @@ import type { TrialReport, TrialRequest } from './model/monitor-trials.js'
 import { catalogOf, type LookupReport, noteLookups } from './model/name-lookups.js'
 import { underNextModel } from './model/replace-model.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
-import { needsSubstitute, olderSnapshot } from './older-clients.js'
+import { olderSnapshot, substituteOf } from './older-clients.js'
 import { amfRefused, DONE, perform } from './perform.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import {
@@ -190,12 +190,15 @@ export class AmfManager {
     level: RULE_LEVELS.nodeFencing as number,
     snapshot: (level = BASE_LEVEL): Uint8Array => olderSnapshot(this.#context, level),
     effect: (): 'snapshot after' => 'snapshot after',
-    substitute: (): Uint8Array | undefined =>
-      needsSubstitute(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
+    substitute: (level = BASE_LEVEL): Uint8Array | undefined => {
+      const command = substituteOf(this.#lastCommand, this.#isLateRepair, level)
+      return command && amfCommand(command)
+    },
   }
   #context: ManagerContext | undefined
   #level = BASE_LEVEL
   #lastCommand: AmfCommand['do'] | undefined
+  #isLateRepair = false
   /** By component: the violated invariant that forbids its start. */
   #violations: ReadonlyMap<string, string> = new Map()
   readonly #decided: () => void
@@ -225,10 +228,13 @@ export class AmfManager {
   apply(bytes: Uint8Array, owner: AmfOwner): AmfAnswer {
     const command = parseCommand(bytes)
     this.#lastCommand = command.do
+    this.#isLateRepair = false
     restrictToLevel(command, this.#level)
     this.#convertCopies()
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
+    this.#isLateRepair =
+      command.do === 'administer' && command.operation === 'repaired' && answer.isDone && answer.reason !== undefined
     if ('lookups' in command && this.#context !== undefined) this.#context = noteLookups(this.#context, command.lookups)
     // Heartbeats are frequent and change no decision, so skip the decision step.
     if (command.do !== 'alive') {

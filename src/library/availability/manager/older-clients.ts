@@ -22,9 +22,15 @@ export function olderSnapshot(context: ManagerContext | undefined, clientLevel: 
 }
 
 /**
- * True if older clients get a heartbeat in place of this command. An older agent acts on its local copy of the state,
- * whose older rules would start work too early. A heartbeat causes no decisions, and succeeds if the agent has joined.
+ * The command that an older client gets in place of its own, if any. An older agent acts on its local copy of the
+ * state, whose older rules would start work too early. A heartbeat causes no decisions, and succeeds if the agent has
+ * joined. Those rules would also refuse the repair of a unit that has recovered by itself; `file` always succeeds.
  */
-export function needsSubstitute(command: AmfCommand['do'] | undefined): boolean {
-  return OF_AGENTS.includes(command)
+export function substituteOf(
+  command: AmfCommand['do'] | undefined,
+  isLateRepair: boolean,
+  clientLevel: number,
+): AmfCommand | undefined {
+  if (isLateRepair && hasRule(clientLevel, 'modelCopies')) return { do: 'file', digest: '' }
+  return OF_AGENTS.includes(command) ? { do: 'alive' } : undefined
 }

@@ -97,7 +97,7 @@ export class ClientFeed implements StateFollower {
     const effect = this.#effect()
     if (typeof effect !== 'string') this.#sendCommands(effect, isOwn ? number : 0)
     else {
-      const substitute = isOwn ? this.#legacy?.substitute?.() : undefined
+      const substitute = isOwn ? this.#legacy?.substitute?.(this.#options.level) : undefined
       if (effect === 'snapshot' || substitute !== undefined) this.#sendState()
       if (effect === 'same' || isOwn) this.#write({ kind: 'applied', owner, number, command: substitute ?? command })
       if (effect === 'snapshot after') this.#sendState()

@@ -97,5 +97,5 @@ export interface LegacyView {
    */
   effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
   /** With `snapshot after`: a command that gives the sender its result from the new state, in place of its own. */
-  substitute?(): Uint8Array | undefined
+  substitute?(clientLevel?: number): Uint8Array | undefined
 }

@@ -3,6 +3,7 @@
 
 import type { ManagerContext } from '../../manager/context.js'
 import { withDependents } from '../../manager/early-release.js'
+import { nodeHasFailedCleanup } from '../../manager/fencing.js'
 import { addressesOfUnit } from '../../manager/fitness.js'
 import { type CatalogUnit, nodeDnOf } from '../../manager/model/catalog.js'
 import type { UnitWaits } from '../../manager/state.js'
@@ -62,6 +63,7 @@ export class NodeTimes {
   /** An earlier deadline costs a component time for its stop, so it has none where the manager would ignore it. */
   #allowsUnitWaits(context: ManagerContext, units: readonly CatalogUnit[]): boolean {
     if (!context.has('earlyRelease') || !this.#guard.hasUnitDeadlines || this.#ring.quorum !== 'majority') return false
+    if (nodeHasFailedCleanup(context, this.#nodeDn)) return false
     // A proxied component may run until a proxy in any unit has stopped.
     const hasProxied = units.some(({ unit }) => unit.components.some(({ category }) => category === 'proxied'))
     return !hasProxied && context.catalog.nodes.get(this.#nodeDn)?.fence === undefined

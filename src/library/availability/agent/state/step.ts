@@ -67,7 +67,7 @@ function start(state: LocalState, leavesProcesses: boolean): LocalState {
 function stepStart(is: 'starting' | 'restarting', run: Run, event: ComponentEvent): Transition | undefined {
   if (event.on === 'started') {
     // The monitor may have reached the earlier workload, while the new processes are about to give up.
-    const hasRival = mayHaveEscaped(run) || (run.workload === 'untracked' && run.origin === 'service')
+    const hasRival = mayHaveEscaped(run) || (run.workload === 'untracked' && is === 'restarting')
     return { state: { is: 'running', run: healthy(run, event.hasProcesses && !hasRival) } }
   }
   if (event.on !== 'start exited') return undefined

@@ -36,6 +36,23 @@ describe('the units of a lost node', () => {
     assert.deepEqual(side.obey(), ['n2 instantiate db'])
   })
 
+  it('start elsewhere only after the instances that they need, even if they are released earlier', () => {
+    const unit = (name: string, node: string) =>
+      `safSu = ${name}-${node} {\nsaAmfSUHostedByNode = ${node}\nsafComp = ${name} {\nsaAmfCompCategory = local\n` +
+      `saAmfCompCapability = x_active_or_y_standby\nsaAmfCompInstantiateCmd = /run\nsaAmfCompCsTypes {\n${name}\n}\n}\n}\n`
+    const group = (name: string, more = '') =>
+      `safSg = ${name} {\nsaAmfSGRedundancyModel = 2n\n${unit(name, 'n1')}${unit(name, 'n2')}}\n` +
+      `safSi = ${name} {\nsaAmfSIProtectedbySG = ${name}\nsafCsi = p {\nsaAmfCSTypeName = ${name}\n}\n${more}}\n`
+    const application = `safApp = a {\n${group('disk')}${group('app', 'safDepend = disk {\n}\n')}}\n`
+    const text = `safAmfCluster = c {\nsafAmfNode = n1 {\n}\nsafAmfNode = n2 {\n}\n${application}}\n`
+    const side = started(text, { unitWaits: { 'safSu=app-n1,safSg=app,safApp=a': 1000 } })
+    side.lose(1)
+    side.expire('units within 1000')
+    assert.deepEqual(side.obey(), [])
+    side.expire('lost')
+    assert.deepEqual(side.obey(), ['n2 instantiate disk', 'n2 instantiate app'])
+  })
+
   it('wait anew after each heartbeat, for the times that it has', () => {
     const side = started()
     const { number } = side.timer('units')!
@@ -138,7 +155,12 @@ describe('the wait that an agent announces for a unit', () => {
   })
 
   it('is omitted where the guard would not enforce it, or the manager would ignore it', () => {
+    const failed = started()
+    failed.fails = order => order === 'n1 cleanup db'
+    failed.submit(1, { do: 'error', component: failed.component('db', 1), recovery: 'no_recommendation', reason: '' })
+    failed.obey()
     for (const times of [
+      timesOf(failed),
       timesOf(started(), { ...GUARD, hasUnitDeadlines: false }),
       timesOf(started(), GUARD, 5000),
       timesOf(started(), GUARD, undefined, 'follow'),

@@ -81,3 +81,20 @@ it("the manual's table of component states lists exactly the transitions of the 
   const actual = new Set(MONITORS.flatMap(monitor => transitionsOf({ monitor, command: 'stop' })))
   assert.deepEqual(documentedTransitions().sort(), [...actual].sort())
 })
+
+it('does not track the new processes at once if it restarts an untracked workload after maintenance mode', () => {
+  const policy = { monitor: { kind: 'plain' }, command: 'stop' } as Policy
+  const held: LocalState = {
+    is: 'held',
+    processes: 'none',
+    run: { workload: 'untracked', last: 'healthy', origin: 'service' },
+  }
+  const events: ComponentEvent[] = [
+    { on: 'resume', hasProcesses: false, isRetried: true },
+    { on: 'start', leavesProcesses: false },
+    { on: 'start exited', result: 'succeeded', hasProcesses: true },
+    { on: 'started', hasProcesses: true },
+  ]
+  const state = events.reduce<LocalState>((before, event) => step(before, event, policy).state, held)
+  assert.deepEqual(state, { is: 'running', run: { workload: 'untracked', last: 'healthy', origin: 'service' } })
+})
