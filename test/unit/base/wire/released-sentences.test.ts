@@ -1,4 +1,4 @@
-// The texts below are copied from the releases 0.1.0 to 0.3.0. If a test fails, restore the sentence in src/.
+// The texts below are copied from the releases 0.1.0 to 0.5.0. If a test fails, restore the sentence in src/.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -22,6 +22,7 @@ const ERRORS = {
   no_majority: 'not in a majority',
   no_quorum: 'no quorum: ',
   no_room_for_list: 'this connection has too many unread lists and events; read or close them first',
+  role_lost: 'another process has taken over the active role of this one',
   unknown_call: 'there is no call ',
   unknown_service: 'there is no service ',
 }
