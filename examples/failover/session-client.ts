@@ -11,11 +11,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 const CONNECT_MS = 50
 const REPLY_MS = 200
 const PAUSE_MS = 10
+/** The reply timeout grows while the server is slow, because each retry adds to its load. */
+const BACKOFF_MAX = 5
 
 const [host = '127.0.0.1', port = '7000'] = process.argv.slice(2)
 const name = randomBytes(8).toString('hex')
 const counts = { acknowledged: 0, lost: 0, wrong: 0, longestGapMs: 0 }
 let connection: { socket: Socket; lines: Interface } | undefined
+let backoff = 1
 let repliedAt: number | undefined
 
 /** Resolves with undefined if the connection fails or the reply is late. */
@@ -35,11 +38,15 @@ async function request(line: string): Promise<string | undefined> {
       resolve(text)
     }
     const fail = (): void => settle()
-    const timer = setTimeout(fail, REPLY_MS)
+    const timer = setTimeout(() => {
+      backoff = Math.min(2 * backoff, BACKOFF_MAX)
+      fail()
+    }, backoff * REPLY_MS)
     socket.on('close', fail)
     lines.on('line', settle)
   })
   if (reply === undefined) socket.destroy()
+  else backoff = Math.max(1, 0.9 * backoff)
   return reply
 }
 
