@@ -9,6 +9,8 @@ const COSTS = {
   'upgrade-daemons': [300, 2],
   upgrade: [155, 2],
   'operate-node': [45, 2],
+  // It restarts servers in the seconds before a daemon replaces its frozen agent.
+  'former-active': [40, 2],
   tools: [239, 0.4],
   'upgrade-files': [120, 0.6],
   'upgrade-diverged': [35, 1.3],
