@@ -56,6 +56,8 @@ component.on('quiesce', () => {
   server.close()
   for (const socket of sockets) socket.destroy()
 })
+// A frozen coordination server lets this check time out. A local read needs no other node, and an error is a reply.
+component.on('healthcheck', () => sessions.has('any', { local: true }).catch(() => {}))
 
 // The first read connects to the map, so that a takeover need not.
 await sessions.has('any')

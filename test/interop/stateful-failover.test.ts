@@ -11,7 +11,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 describe('the guide to stateful failover', { skip: interopSkip(), concurrency: true }, () => {
   for (const server of ['sessions in TypeScript', 'sessions in C'] as const) {
-    it(`loses no step of ${server} in a swap, a kill, a partition, a pause and a power loss`, async t => {
+    it(`loses no step of ${server} in a swap, a kill, a frozen coordination server, a partition, a pause and a power loss`, async t => {
       const trial = await Trial.create({ server, kind: 'three nodes', hasFencing: false })
       t.after(() => trial.down())
       await trial.start()
@@ -34,6 +34,11 @@ describe('the guide to stateful failover', { skip: interopSkip(), concurrency: t
       }
       await movesAfter(node => site.sh(node, guideExample('move')))
       await movesAfter(node => site.signal(node, { component: 'KILL' }))
+      await movesAfter(async node => {
+        site.coordinationServers.get(node)!.signal('SIGSTOP')
+        await site.serving(other => other !== node)
+        site.coordinationServers.get(node)!.signal('SIGCONT')
+      })
       await movesAfter(node => site.host(node).cut())
       await movesAfter(node => site.pause(node))
       await movesAfter(node => site.power.off(node))

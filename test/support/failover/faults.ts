@@ -128,6 +128,10 @@ const sickDisk = (step: Step): Step =>
 const inMaintenance = (...all: readonly Step[]): Step =>
   steps(amf('maintenance on'), ...all, repair, amf('maintenance off'))
 const stop = steps(terminate, exited)
+const signalServer =
+  (signal: NodeJS.Signals): Step =>
+  async ({ trial, node }) =>
+    trial.site.coordinationServers.get(node)!.signal(signal)
 const hasData = ({ server }: TrialSetup): boolean => server !== 'redis'
 const ONLY_SESSIONS = { applies: hasSessions, suitsSessions: true } as const
 
@@ -155,7 +159,14 @@ export const FAULTS: readonly Fault[] = [
     name: 'kill the coordination server',
     weight: 1,
     interrupts: 'on the active node',
-    run: async ({ trial, node }) => trial.site.coordinationServers.get(node)!.signal('SIGKILL'),
+    run: signalServer('SIGKILL'),
+  },
+  {
+    ...ONLY_SESSIONS,
+    name: 'freeze the coordination server',
+    weight: 1,
+    interrupts: 'on the active node',
+    run: steps(signalServer('SIGSTOP'), someTime, signalServer('SIGCONT')),
   },
   { ...ONLY_SESSIONS, name: 'swap', weight: 1, interrupts: 'always', run: amf('swap sessions') },
   {

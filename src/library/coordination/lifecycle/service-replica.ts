@@ -359,6 +359,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async stop(): Promise<void> {
     const { handOverMs, absentMs } = this.cluster.context.departure
     this.lifecycle.stop()
+    storageOf(this.cluster).noteHandover(this.#service)
     await this.lifecycle.settled()
     await this.handOver(handOverMs, absentMs)
     await this.driver?.close()

@@ -8,6 +8,8 @@ const QUEUE_BYTES_MAX = 4 << 20
 const TAIL_BYTES = 2048
 const TAIL_LINES = 3
 const TAIL_LENGTH = 400
+/** The message of an uncaught exception in Node.js, which its stack and its fields follow. */
+const EXCEPTION = /^\w*Error( \[\w+\])?: /
 const RETRY_MS = 10
 
 /** Writes from the thread pool, because process.stdout blocks while its reader does. */
@@ -82,7 +84,9 @@ export function followOutput(host: Host, streams: readonly (Readable | null)[], 
       .toString()
       .split('\n')
       .map(line => line.replace(/\p{Cc}+/gu, ' ').trim())
-    const text = lines.filter(Boolean).slice(-TAIL_LINES).join(' | ')
+      .filter(Boolean)
+    const exception = lines.at(-1)?.startsWith('Node.js v') ? lines.findLast(line => EXCEPTION.test(line)) : undefined
+    const text = exception?.slice(0, TAIL_LENGTH) ?? lines.slice(-TAIL_LINES).join(' | ')
     return text.length > TAIL_LENGTH ? text.slice(-TAIL_LENGTH).replace(/^\S* /, '... ') : text
   }
 }

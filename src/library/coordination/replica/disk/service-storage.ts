@@ -55,6 +55,7 @@ export class ServiceStorage {
   #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
   /** Why the directory of a service could not be opened. */
   readonly #failures = new Map<string, string>()
+  readonly #handedOver = new Set<string>()
   readonly #stalls = new Map<string, Error>()
   /** The names of the directories in the folder. */
   #existing = new Set<string>()
@@ -135,6 +136,11 @@ export class ServiceStorage {
     if (this.host?.awaitsDurable && driver?.status.isDurable) this.host.watch(this.host.noteDurable()).catch(() => {})
   }
 
+  /** Another process of this node runs the service from now on, so a start may find its directory in use. */
+  noteHandover(service: string): void {
+    this.#handedOver.add(service)
+  }
+
   /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
   async open(
     service: string,
@@ -163,13 +169,13 @@ export class ServiceStorage {
     } catch (error) {
       if (this.#cluster.context.departure.isClosed) return undefined
       const { message } = error as Error
-      const isRepeated = this.#failures.get(service) === message
+      const isSilent = this.#failures.get(service) === message || this.#handedOver.has(service)
       this.#failures.set(service, message)
       // Another process of this host may have stored a state there since the start, or the state is elsewhere.
       if (isBusy(error) || guard?.hasOtherFolder) this.#isOptional = false
       // rule: unusable-directory-is-an-error
       if (!this.#isOptional) {
-        this.openError = this.#unavailable(service, error as Error, isRepeated, guard?.hasOtherFolder)
+        this.openError = this.#unavailable(service, error as Error, isSilent, guard?.hasOtherFolder)
         throw this.openError
       }
       this.#warn(message, true)
@@ -224,7 +230,8 @@ export class ServiceStorage {
           onVolume: files => new VolumeFiles(files, spaceOf(cluster).volume, traitsOf(service).managesSpace),
         })
       } catch (error) {
-        if (!isBusy(error) || performance.now() >= until || cluster.context.departure.isClosed) throw error
+        const isOver = performance.now() >= until || cluster.context.departure.isClosed || this.#handedOver.has(service)
+        if (!isBusy(error) || isOver) throw error
       }
       await pause(BUSY_RETRY_MS)
     }
