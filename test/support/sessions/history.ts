@@ -142,10 +142,14 @@ export class SessionHistory {
     await stage.scheduler.sleep(site.maxLeaseMs + EXPIRY_MS)
     const stateOf = (host: Host): string =>
       `${this.#tablesOf(host).map(({ state }) => encodeWith(SESSIONS_STATE, state))}`
-    await stage.until(() => new Set(hosts.map(stateOf)).size === 1, 'the replicas have different sessions')
+    const agreement = (): Promise<void> =>
+      stage.until(() => new Set(hosts.map(stateOf)).size === 1, 'the replicas have different sessions')
+    await agreement()
     for (const host of hosts) await this.#runOn(host, (workload, cluster) => workload.verify(cluster))
     await Promise.all(site.running.map(worker => this.#faults.end(worker, false)))
     await stage.scheduler.sleep(100)
+    // A lost token delays the last commands on some replicas.
+    await agreement()
     const [left] = hosts.flatMap(host => this.#tablesOf(host)).flatMap(table => [...table.values()])
     assert.ok(left === undefined, `a session of ${left?.label} outlives its client`)
   }
