@@ -30,6 +30,8 @@ import {
 const OFFSET_CHECK_MS = 1000
 /** Measured downtimes that differ by more than this are logged. */
 const WARNING_MICROS = 2_000_000
+/** A reply takes as long to commit as its request, and may wait for its sender's previous one. One more is a margin. */
+const REPLY_COMMITS = 3
 
 export interface TimeKeeperOptions extends WallClocksOptions {
   readonly machine: ConnectedMachine<unknown>
@@ -221,11 +223,13 @@ export class TimeKeeper implements MachineObserver {
       }
       const mayGetReply = this.#isLive && this.#driver.algorithm.established.length > 1
       const isOver = (): boolean => this.#readings > before || !mayGetReply || !this.#isLive
-      await this.wallClocks.until(isOver, REPLY_MS / 2)
+      // rule: reply-waits-on-slow-ring
+      const replyMs = Math.max(REPLY_MS, REPLY_COMMITS * (this.#timers.now() - askedAt))
+      await this.wallClocks.until(isOver, replyMs / 2)
       // Other replicas may be about to trust clocks that have started later than this one.
       // rule: unanswered-replicas-share-clocks
       if (!isOver() && isTrusted()) this.#tell()
-      await this.wallClocks.until(isOver, REPLY_MS / 2)
+      await this.wallClocks.until(isOver, replyMs / 2)
       // The replica was interrupted, so its clock request may be stale or lost. Start again.
       if (!this.#isLive) return this.#settle()
       if (this.#readings === before) unansweredEpoch ??= this.#machine.timeEpoch

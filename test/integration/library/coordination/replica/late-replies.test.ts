@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { loadedReplicas, ServiceReplica } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
+import { REPLY_MS } from '../../../../../src/library/coordination/replica/wall-clocks.js'
+import { Group } from '../../../../../src/library/core/group.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 
@@ -201,6 +203,33 @@ describe('a clock reading that is queued for a blocked replica', () => {
         const entry = await fixture.on(a, cluster => cluster.map('m').getEntry('key'))
         assert.ok(entry!.ttlMs! > TTL_MS - 500, `${entry!.ttlMs} ms are left after a block at ${startedMs} ms`)
       }
+    })
+  })
+})
+
+describe('a replica that starts while every commit takes longer than the usual wait for a clock reading', () => {
+  it('gets the service time, and serves', t => {
+    const fixture = new Fixture('maps')
+    const [a, , c] = fixture.hosts
+    const { deployment } = fixture.stage
+    return fixture.play(async () => {
+      await fixture.on(a, cluster => cluster.map('m').set('first', 1))
+      const { post } = Group.prototype
+      t.mock.method(Group.prototype, 'post', async function (this: Group, ...args: Parameters<typeof post>) {
+        await fixture.sleep(REPLY_MS + 500)
+        return post.apply(this, args)
+      })
+      deployment.killKeeper(c)
+      await deployment.start(c)
+      let isDone = false
+      const writing = fixture.on(a, async cluster => {
+        for (let i = 0; i < 40 && !isDone; i++) await cluster.map('m').set('busy', i)
+      })
+      await fixture.stage.until(() => c.keeper!.isSettled, 'the replica gets no state')
+      const written = fixture.on(c, cluster => cluster.map('m').set('key', 1))
+      isDone = await Promise.race([written.then(() => true), writing.then(() => false)])
+      assert.ok(isDone)
+      await writing
     })
   })
 })
