@@ -23,7 +23,7 @@ const COSTS = {
   knet: [108, 0.4],
   install: [106, 0.7],
   standalone: [86, 0.4],
-  'stateful-failover': [90, 0.8],
+  'stateful-failover': [125, 0.8],
   'failover-recipes': [84, 0.3],
   sharing: [77, 0.3],
   client: [75, 0.7],
