@@ -536,6 +536,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'does not form a majority with a stale': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'mistaken for the current time': [['a late reading counts', force('late-reading-is-repeated', true)]],
     'gets the service time, and serves': [['a slow reply never counts', set('reply-waits-on-slow-ring', 'REPLY_MS')]],
+    'polls the wall clocks only once': [['a first start is repeated', skip('own-start-is-trusted')]],
   }),
   ...caughtIn('unit/library/coordination/replica/time-keeper', {
     'does not shorten deadlines that an older': [['a first start is corrected', skip('first-start-is-not-corrected')]],

@@ -54,6 +54,8 @@ export class TimeKeeper implements MachineObserver {
    */
   #hasClock = false
   #wasKnown = false
+  /** True if this replica's own stamp has started the current epoch, so that another estimate would be no better. */
+  #hasStartedEpoch = false
   /** The state, and the epoch of its time, to which the clock belongs. */
   #epoch = 0
   #stateId: string | undefined
@@ -201,6 +203,8 @@ export class TimeKeeper implements MachineObserver {
     let unansweredEpoch: number | undefined
     const isTrusted = (): boolean => {
       const { level, timeEpoch } = this.#machine
+      // rule: own-start-is-trusted
+      if (this.#hasStartedEpoch) return true
       // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
       // not jump when a replica with a running clock returns.
       // rule: observed-stamps-are-no-clock
@@ -333,6 +337,7 @@ export class TimeKeeper implements MachineObserver {
   /** Sets the clock after this replica's stamp has started the service time. The stamp may have been delayed. */
   #started(delayMicros: number): void {
     const { micros } = this.#machine.time
+    this.#hasStartedEpoch = true
     if (delayMicros <= LAG_MS * 1000) {
       this.clock.observe(micros + delayMicros)
       this.#know()
@@ -370,6 +375,7 @@ export class TimeKeeper implements MachineObserver {
     this.clock.reset()
     this.#corrected = undefined
     this.#hasClock = false
+    this.#hasStartedEpoch = false
   }
 
   async #tell(): Promise<void> {

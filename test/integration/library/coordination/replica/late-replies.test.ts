@@ -4,12 +4,20 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { loadedReplicas, ServiceReplica } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
-import { REPLY_MS } from '../../../../../src/library/coordination/replica/wall-clocks.js'
+import { LAG_MS, REPLY_MS, WallClocks } from '../../../../../src/library/coordination/replica/wall-clocks.js'
 import { Group } from '../../../../../src/library/core/group.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 
 const TTL_MS = 5000
+
+function delayMessages(t: TestContext, fixture: Fixture, delayMs: number): void {
+  const { post } = Group.prototype
+  t.mock.method(Group.prototype, 'post', async function (this: Group, ...args: Parameters<typeof post>) {
+    await fixture.sleep(delayMs)
+    return post.apply(this, args)
+  })
+}
 
 describe('a lock that is granted while its client is blocked', () => {
   it('still has its full time to live when the client receives it', () => {
@@ -214,11 +222,7 @@ describe('a replica that starts while every commit takes longer than the usual w
     const { deployment } = fixture.stage
     return fixture.play(async () => {
       await fixture.on(a, cluster => cluster.map('m').set('first', 1))
-      const { post } = Group.prototype
-      t.mock.method(Group.prototype, 'post', async function (this: Group, ...args: Parameters<typeof post>) {
-        await fixture.sleep(REPLY_MS + 500)
-        return post.apply(this, args)
-      })
+      delayMessages(t, fixture, REPLY_MS + 500)
       deployment.killKeeper(c)
       await deployment.start(c)
       let isDone = false
@@ -230,6 +234,23 @@ describe('a replica that starts while every commit takes longer than the usual w
       isDone = await Promise.race([written.then(() => true), writing.then(() => false)])
       assert.ok(isDone)
       await writing
+    })
+  })
+})
+
+describe('the first write of a new cluster whose commits are slow', () => {
+  it('polls the wall clocks only once', t => {
+    const fixture = new Fixture('maps', { isDurable: true })
+    return fixture.play(async () => {
+      delayMessages(t, fixture, LAG_MS + 100)
+      const { poll } = WallClocks.prototype
+      const pids: number[] = []
+      t.mock.method(WallClocks.prototype, 'poll', function (this: WallClocks, ...args: Parameters<typeof poll>) {
+        pids.push(process.pid)
+        return poll.apply(this, args)
+      })
+      await fixture.on(fixture.hosts[0], cluster => cluster.map('m').set('first', 1))
+      assert.equal(pids.filter(pid => pid === pids[0]).length, 1)
     })
   })
 })
