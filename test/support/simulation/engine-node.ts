@@ -39,6 +39,8 @@ export class EngineNode implements Daemon {
   /** The run of each member of its ring. A node that has restarted is another one. */
   peers: readonly EngineNode[] = []
   process: SimulatedProcess | undefined
+  /** True if its last ring has completed the synchronisation of the services. */
+  isSynchronised = false
   readonly #options: EngineNodeOptions
   readonly #pauses: PauseRecord
   #markedAt = Number.NEGATIVE_INFINITY
@@ -119,7 +121,10 @@ export class EngineNode implements Daemon {
       stop: () => this.#leave(),
     })
     this.#engine = engine
-    engine.node.onMembership(synchronised)
+    engine.node.onMembership(membership => {
+      this.isSynchronised = membership.synchronised
+      synchronised()
+    })
     this.#separateThreads(engine)
     this.#observeMessages(engine.connection)
     return Object.assign(engine.driven, {

@@ -171,7 +171,8 @@ export class EngineRing implements Ring {
       },
       configured: ({ kind, members }) => {
         if (kind === 'transitional') {
-          stayed = members
+          // Process groups do not learn of a ring that ends before it is synchronised.
+          stayed = node.isSynchronised ? members : members.filter(member => stayed.includes(member))
           return
         }
         const isResized = members.length !== node.peers.length
