@@ -30,7 +30,8 @@ class SystemTimer implements Timer {
   readonly #timeout: NodeJS.Timeout
 
   constructor(ms: number, act: () => void) {
-    this.#timeout = setTimeout(act, ms)
+    // Node.js warns of a negative delay, which a deadline in the past yields.
+    this.#timeout = setTimeout(act, Math.max(0, ms))
   }
 
   cancel(): void {
@@ -47,7 +48,7 @@ export const SYSTEM_TIMERS: Timers = {
   now: () => performance.now(),
   timeOfDay: () => Date.now(),
   after: (ms, act) => new SystemTimer(ms, act),
-  pause: ms => new Promise(resolve => setTimeout(resolve, ms)),
+  pause: ms => new Promise(resolve => setTimeout(resolve, Math.max(0, ms))),
 }
 
 /** Like `timers.after`, for a delay of any length. */

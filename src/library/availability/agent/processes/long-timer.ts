@@ -11,7 +11,7 @@ export function startLongTimer(host: HostTime, ms: number, act: () => void): Pic
   const wait = (leftMs: number): void => {
     timer = host.setTimeout(leftMs > STEP_MS ? () => wait(leftMs - STEP_MS) : act, Math.min(leftMs, STEP_MS)).unref()
   }
-  wait(ms)
+  wait(Math.max(0, ms))
   return { cancel: () => host.clearTimer(timer) }
 }
 
