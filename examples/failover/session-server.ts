@@ -56,7 +56,7 @@ component.on('quiesce', () => {
   server.close()
   for (const socket of sockets) socket.destroy()
 })
-// A frozen coordination server lets this check time out. A local read needs no other node, and an error is a reply.
+// A frozen coordination server lets this check time out. The read is local, and an error is a reply.
 component.on('healthcheck', () => sessions.has('any', { local: true }).catch(() => {}))
 
 // The first read connects to the map, so that a takeover need not.

@@ -48,7 +48,7 @@ const AGAIN_MS = 1000
 const LOOK_MS = 20
 const STALLED =
   'no heartbeat can be committed, so the lease is renewed in memory. Components keep running, but none is ' +
-  'restarted or moved; check the disks of the voters'
+  'restarted or moved; check the disks and the coordination servers of the voters'
 
 export class AmfAgent {
   readonly #host: Host
