@@ -53,6 +53,8 @@ describe('corosync-amf after a mistake', { skip: unless('binding') }, () => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-mistakes-'))
     // The token timeout also sets the agent's lease, which must outlast a stall.
     daemon = await SingleDaemon.start(PREFIX, { totem: 'token: 30000', node: 'name: n1' })
+    // Agents of other test files have the same node name, and would wait for these components.
+    process.env.COROSYNC_AMF_RUN_DIR = join(daemon.folder, 'amf')
     await daemon.child.until(READY)
     cluster = await connect({ prefix: PREFIX })
     availability = await cluster.availability({ node: 'n1', model: shortForm(SLEEP) })
