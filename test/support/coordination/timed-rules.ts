@@ -6,6 +6,8 @@ import { type Change, force, set, skip } from '../mutants/edits.js'
 import type { FaultName, Focus } from './history/setup.js'
 
 const NO_CAUSE = /without a cause/
+/** The evicted holder is still blocked at the next grant, or has just resumed. */
+const EVICTION = /without a cause|before the signal/
 const OVERLAP = /before the signal|the list disagrees/
 const STAYS = /stays locked|wait for ever/
 const SLOW_CALL = /takes .* ms, not at most/
@@ -57,7 +59,7 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       NO_CAUSE,
       ['blockInRingChange', 'overflow'],
     ],
-    ['a busy process is evicted', skip('busy-process-is-not-evicted'), NO_CAUSE, ['blockInRingChange']],
+    ['a busy process is evicted', skip('busy-process-is-not-evicted'), EVICTION, ['blockInRingChange']],
     ['an overflow closes the replica', force('overflow-rejoins', true), NO_CAUSE, ['overflow'], DAEMON],
     ['a blocked event loop ends the lease', skip('stall-extends-lease'), NO_CAUSE, ['blockInRingChange']],
     ['a holder sends no heartbeats', skip('holder-sends-heartbeats'), NO_CAUSE, ['block']],

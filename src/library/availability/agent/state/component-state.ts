@@ -45,11 +45,14 @@ export interface StrayCopy extends Pick<Observation, 'state' | 'evidence'> {
 export type Run = {
   readonly workload: WorkloadKind
   readonly last: LastResult
-} /** `first start`: it has not worked since its stop, or since maintenance mode. The cause may be a typo. */ & (
-  | { readonly origin: 'first start' | 'service'; readonly copy?: undefined }
+} /** It has not worked since its stop (`first start`), or since maintenance mode (`resumed`). */ & (
+  | { readonly origin: 'first start' | 'resumed' | 'service'; readonly copy?: undefined }
   /** `plain copy`: only a plain monitor has found it, which is no reason for a fence. */
   | { readonly origin: 'copy' | 'plain copy'; readonly copy: StrayCopy }
 )
+
+/** The cause of a failure may then be a typo that all nodes have. */
+export const NEVER_UP_ORIGINS: readonly Run['origin'][] = ['first start', 'resumed']
 
 /** After a failed `planned` stop comes a cleanup. With `repair`, an administrator has stopped the component. */
 export type StopMode = 'planned' | 'cleanup' | 'repair'

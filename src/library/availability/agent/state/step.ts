@@ -41,7 +41,7 @@ function transition(state: LocalState, event: ComponentEvent, policy: Policy): T
       // An administrator stops PostgreSQL on n1, and makes a typo in its file. Its stop, its start and its monitor then
       // fail, as in a first start. A reset would hit the other services of n1, and the typo would still be there.
       // rule: maintenance-typo-resets-no-host
-      const origin = event.isRetried ? 'first start' : 'service'
+      const origin = event.isRetried ? 'resumed' : 'service'
       const next: Run = { workload: isVoid ? voided : run.workload, last: 'unverified', origin }
       return { state: { is: 'running', run: next }, effect: isReplaced ? { do: 'replace' } : undefined }
     }
@@ -58,7 +58,7 @@ function start(state: LocalState, leavesProcesses: boolean): LocalState {
   const workload: WorkloadKind = leavesProcesses ? 'tracked' : 'untracked'
   if (state.is === 'copy') return { is: 'restarting', run: { workload: 'untracked', last: 'start', origin: 'service' } }
   if (!('run' in state)) return { is: 'prepared', run: { workload, last: 'start', origin: 'first start' } }
-  const origin = state.run.origin === 'first start' ? 'first start' : 'service'
+  const origin = state.run.copy === undefined ? state.run.origin : 'service'
   // A start can only add to what may run, so the exit of its processes removes no earlier doubt.
   const isAccounted = state.run.workload === 'absent' || state.run.workload === 'tracked'
   return { is: 'restarting', run: { workload: isAccounted ? workload : state.run.workload, last: 'start', origin } }
@@ -67,7 +67,7 @@ function start(state: LocalState, leavesProcesses: boolean): LocalState {
 function stepStart(is: 'starting' | 'restarting', run: Run, event: ComponentEvent): Transition | undefined {
   if (event.on === 'started') {
     // The monitor may have reached the earlier workload, while the new processes are about to give up.
-    const hasRival = mayHaveEscaped(run) || (run.workload === 'untracked' && is === 'restarting')
+    const hasRival = mayHaveEscaped(run) || (run.workload === 'untracked' && run.origin !== 'first start')
     return { state: { is: 'running', run: healthy(run, event.hasProcesses && !hasRival) } }
   }
   if (event.on !== 'start exited') return undefined

@@ -15,6 +15,7 @@ import type {
   StopResult,
   Transition,
 } from './component-state.js'
+import { NEVER_UP_ORIGINS } from './component-state.js'
 import { dependsOnTracking, judge, judgeWithoutMonitor, lacksHealthyStop } from './evidence.js'
 import { isOrdinaryFailure, isPlainMonitor, isSuccess } from './exit-codes.js'
 import { doubtOf, hasSuccessfulStop } from './views.js'
@@ -83,7 +84,7 @@ function monitored(before: Stopping, stop: StopResult, { outcome, isLate }: Moni
   // A stop may return early, so the monitor is repeated.
   const isFinal = isLate || stop === 'failed' || (isAmbiguous && monitor.stoppedCodes === undefined)
   if (!isFinal) return { state, effect: { do: 'monitor' } }
-  const ambiguity = state.run.origin === 'first start' ? 'never_up' : 'inconclusive'
+  const ambiguity = NEVER_UP_ORIGINS.includes(state.run.origin) ? 'never_up' : 'inconclusive'
   const cause = isRunning ? 'running' : isAmbiguous ? ambiguity : 'no_evidence'
   return fail(state, cause, policy, stop === 'failed' ? undefined : evidence)
 }
