@@ -24,6 +24,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { guardAgainstSignals } from './interruption.js'
 
 /** The maximum number of symbolic links to follow, as in the kernel. */
 const LINKS_MAX = 40
@@ -32,22 +33,33 @@ const DENIED: ReadonlySet<string | undefined> = new Set(['EACCES', 'EPERM', 'ERO
 /** Errors that mean the file is itself a mount point, as is common in containers. */
 const MOUNTED: ReadonlySet<string | undefined> = new Set(['EBUSY', 'EXDEV'])
 
-/** One replacement of a file. Throws node:fs errors. The caller must always call `close`. */
+/** One replacement of a file. Throws node:fs errors. The caller must call `close`; signals wait until then. */
 export class FileReplacement {
   readonly #target: string
   /** The path of the temporary file; undefined when overwriting in place. */
   #beside: string | undefined
-  #fd: number
+  #fd = -1
+  #releaseSignals: (() => void) | undefined
 
-  /** `mode` applies only if the file does not exist yet, and is reduced by the umask. */
-  constructor(path: string, mode = 0o666) {
+  /**
+   * `mode` applies only if the file does not exist yet, and is reduced by the umask. Signals wait for the event loop, so
+   * a caller that continues with long synchronous work passes false for `defersSignals`.
+   */
+  constructor(path: string, mode = 0o666, defersSignals = true) {
     this.#target = targetOf(path)
     const old = statSync(this.#target, { throwIfNoEntry: false })
     if (old?.isFile()) accessSync(this.#target, constants.W_OK)
-    const opened =
-      old === undefined || (old.isFile() && old.nlink === 1) ? openBeside(this.#target, old, mode) : undefined
-    this.#beside = opened?.path
-    this.#fd = opened?.fd ?? openOld(this.#target)
+    // A pipe or a device may block for ever.
+    if (defersSignals && (old === undefined || old.isFile())) this.#releaseSignals = guardAgainstSignals()
+    try {
+      const opened =
+        old === undefined || (old.isFile() && old.nlink === 1) ? openBeside(this.#target, old, mode) : undefined
+      this.#beside = opened?.path
+      this.#fd = opened?.fd ?? openOld(this.#target)
+    } catch (error) {
+      this.close()
+      throw error
+    }
   }
 
   setMode(mode: number): void {
@@ -78,6 +90,8 @@ export class FileReplacement {
 
   /** Releases the file. The old contents remain unless `write` succeeded. */
   close(): void {
+    this.#releaseSignals?.()
+    this.#releaseSignals = undefined
     if (this.#fd >= 0) closeSync(this.#fd)
     this.#fd = -1
     if (this.#beside !== undefined) rmSync(this.#beside, { force: true })
@@ -85,8 +99,8 @@ export class FileReplacement {
   }
 }
 
-export function replaceFile(path: string, text: string): void {
-  const file = new FileReplacement(path)
+export function replaceFile(path: string, text: string, { defersSignals = true } = {}): void {
+  const file = new FileReplacement(path, undefined, defersSignals)
   try {
     file.write(Buffer.from(text))
   } finally {

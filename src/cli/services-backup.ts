@@ -8,6 +8,7 @@ import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'
+import { withoutPartialFiles } from './interruption.js'
 import { administer } from './services/administration.js'
 import { STATE_DIR_VARIABLE } from './services/state-directory.js'
 import { chooseTarget, type Target } from './services/target.js'
@@ -44,15 +45,17 @@ export async function backupCommand(
   if (!path) throw wrong(`${command} needs the name of a file`)
   if (path === '-') throw wrong(`${command} needs a regular file, and cannot use standard input or output`)
   if (extra !== undefined) throw wrong(`unexpected argument: '${extra}'`)
-  if (command === 'restore') return terminal.out(await restore(path, values, wrong))
+  if (command === 'restore') return terminal.out(await withoutPartialFiles(() => restore(path, values, wrong)))
   const stateDir = values.get('stopped-node')
   if (stateDir !== undefined && given !== undefined)
     throw wrong('--stopped-node cannot be combined with --server or --credential-file')
   const diverged = values.has('diverged')
   if (stateDir !== undefined && diverged) throw wrong('--stopped-node cannot be combined with --diverged')
-  const { bytes, services } = await (stateDir === undefined
-    ? backup(path, diverged, chooseTarget(given), terminal)
-    : backupStopped(path, stateDir, terminal))
+  const { bytes, services } = await withoutPartialFiles(() =>
+    stateDir === undefined
+      ? backup(path, diverged, chooseTarget(given), terminal)
+      : backupStopped(path, stateDir, terminal),
+  )
   terminal.out(`wrote ${bytes} bytes to ${path}: ${services.join(', ')}`)
 }
 

@@ -41,6 +41,18 @@ export function spaceOfVolume({ bavail, blocks, bsize, frsize }: BlockCounts): {
   return { freeBytes: bavail * unit, totalBytes: blocks * unit }
 }
 
+/** The calls of all `Disk`s that have not returned. Those of open files are not included. */
+const pendingCalls = new Set<Promise<unknown>>()
+let isHalted = false
+
+/** For a process that is about to exit. Later calls of a `Disk` never return. Resolves when the earlier ones have. */
+export async function haltDisks(): Promise<void> {
+  isHalted = true
+  await Promise.allSettled(pendingCalls)
+}
+
+type DiskRequest = readonly [keyof typeof promises, ...unknown[]]
+
 export class Disk {
   readonly #lane: DiskLane
 
@@ -49,7 +61,14 @@ export class Disk {
     this.#lane = { volume, isUrgent }
   }
 
-  async #call<Result>(request: readonly [keyof typeof promises, ...unknown[]], isBulk = false): Promise<Result> {
+  #call<Result>(request: DiskRequest, isBulk = false): Promise<Result> {
+    if (isHalted) return new Promise(() => {})
+    const result = this.#run<Result>(request, isBulk)
+    pendingCalls.add(result)
+    return result.finally(() => pendingCalls.delete(result))
+  }
+
+  async #run<Result>(request: DiskRequest, isBulk: boolean): Promise<Result> {
     const { volume, isUrgent } = this.#lane
     try {
       if (diskThreads.isEnabled) return (await diskThreads.run({ volume, isUrgent, request, isBulk })) as Result

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { dirname } from 'node:path'
 import { type Disk, disk } from './disk.js'
+import { markUnfinished } from './unfinished-files.js'
 
 /** True if a write to a file opened with O_DSYNC is durable. On macOS, that flag does not flush the disk's cache. */
 export function hasSyncedWrites(): boolean {
@@ -31,12 +32,15 @@ export async function commitRename(file: string, on: Disk = disk): Promise<void>
 /** Creates or replaces a file atomically and durably, even if another process does the same. */
 export async function replaceDurably(path: string, text: string, on: Disk = disk): Promise<void> {
   const unfinished = `${path}.new-${randomBytes(4).toString('hex')}`
+  const unmark = markUnfinished(unfinished)
   try {
     await flush(on, unfinished, 'w', text)
     await renameFile(unfinished, path, on)
   } catch (error) {
     await on.unlink(unfinished).catch(() => {})
     throw error
+  } finally {
+    unmark()
   }
   await syncDirectory(dirname(path), on)
 }

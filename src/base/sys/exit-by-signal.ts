@@ -3,7 +3,7 @@
 import { constants } from 'node:os'
 
 /** Shells and container runtimes report death by signal N as this status plus N. */
-const SIGNAL_STATUS = 128
+export const SIGNAL_STATUS = 128
 
 /** Raises the signal. The caller has removed its listener; if the application has one, that decides instead. */
 export function exitBySignal(signal: NodeJS.Signals): void {

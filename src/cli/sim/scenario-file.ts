@@ -32,7 +32,8 @@ function parseJson(text: string): unknown {
 
 export function saveScenario(file: string, scenario: Scenario): void {
   try {
-    replaceFile(file, `${JSON.stringify(scenario, null, 1)}\n`)
+    // Shrinking is synchronous, and Ctrl-C must still end it.
+    replaceFile(file, `${JSON.stringify(scenario, null, 1)}\n`, { defersSignals: false })
   } catch (error) {
     throw new ScenarioFileError(error instanceof Error ? error.message : String(error))
   }

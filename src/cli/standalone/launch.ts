@@ -17,6 +17,7 @@ import { DirectoryLock } from '../../library/replication/storage/lock.js'
 import { joinCluster } from '../../library/startup/join.js'
 import { restoreBackup } from '../../library/startup/restore.js'
 import { type StartOptions, startNode } from '../../library/startup/start.js'
+import { withoutPartialFiles } from '../interruption.js'
 import { Failure } from '../tool.js'
 import type { StandaloneOptions, StandaloneRing } from './options.js'
 
@@ -99,7 +100,8 @@ export async function launchStandalone(
 /** Resolves with the text for the user. */
 export async function restoreStandalone(file: string, options: StandaloneOptions): Promise<string> {
   const { ring } = options
-  const { takenAt, directory, nodes } = await restoreBackup(file, await startOptionsOf(options))
+  const node = await startOptionsOf(options)
+  const { takenAt, directory, nodes } = await withoutPartialFiles(() => restoreBackup(file, node))
   const done = `restored the backup of ${takenAt.toISOString()} into ${directory}; now start this node without --restore`
   if (ring.kind !== 'listed') return done
   const next = `${done}, and the others with empty state directories`

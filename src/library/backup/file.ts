@@ -10,6 +10,7 @@ import { dirname } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import { type DiskFile, disk } from '../../base/sys/disk.js'
 import { isSyncDue, renameFile, syncDirectory } from '../../base/sys/durable-files.js'
+import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
 import { STEP_BYTES } from '../codecs/snapshot-view.js'
@@ -60,7 +61,11 @@ export function writeBackupFile(path: string, take: TakeSnapshots): Promise<Back
       throw new BackupError(CsError.INVALID_PARAM, `cannot write the backup ${path}: it is not a regular file`)
     }
     const unfinished = `${target}.new-${randomBytes(4).toString('hex')}`
-    const file = await disk.open(unfinished, 'wx+', 0o600)
+    const unmark = markUnfinished(unfinished)
+    const file = await disk.open(unfinished, 'wx+', 0o600).catch(error => {
+      unmark()
+      throw error
+    })
     try {
       const info = await writeContent(file, path, take)
       await file.sync()
@@ -68,7 +73,7 @@ export function writeBackupFile(path: string, take: TakeSnapshots): Promise<Back
       await syncDirectory(dirname(target))
       return info
     } finally {
-      await disk.rm(unfinished, { force: true })
+      await disk.rm(unfinished, { force: true }).finally(unmark)
       await file.close()
     }
   })

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
 import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
+import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
@@ -126,6 +127,7 @@ async function replaceEmptyFolder(directory: string, fill: (folder: string) => P
   const target = await disk.realpath(directory).catch(() => directory)
   const created = await disk.mkdir(dirname(target), { recursive: true, mode: 0o700 })
   const unfinished = await disk.mkdtemp(`${target}.restoring-`)
+  const unmark = markUnfinished(unfinished)
   try {
     await fill(unfinished)
     await syncDirectory(unfinished)
@@ -137,6 +139,8 @@ async function replaceEmptyFolder(directory: string, fill: (folder: string) => P
     for (let at = dirname(target); at.length >= (created ?? target).length; at = dirname(at))
       await disk.rmdir(at).catch(() => {})
     throw error
+  } finally {
+    unmark()
   }
   for (let at = target; at.length >= (created ?? target).length; at = dirname(at)) await syncDirectory(dirname(at))
 }

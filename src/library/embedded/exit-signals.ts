@@ -4,6 +4,7 @@
 
 import { isMainThread } from 'node:worker_threads'
 import { exitBySignal } from '../../base/sys/exit-by-signal.js'
+import { removeUnfinished, unfinishedPaths } from '../../base/sys/unfinished-files.js'
 import { settledWithin } from '../core/validation/wait-options.js'
 
 /** A shutdown step, which may be asynchronous. */
@@ -63,6 +64,9 @@ function received(signal: NodeJS.Signals): void {
 async function end(signal: NodeJS.Signals): Promise<void> {
   await runAll(handOvers)
   await settledWithin(FAREWELL_MS, runAll(farewells))
+  // A backup may be in progress. The process survives if the application has added a listener meanwhile.
+  if (unfinishedPaths().length > 0 && process.listenerCount(signal) === 1)
+    await settledWithin(FAREWELL_MS, removeUnfinished())
   ignore()
   exitBySignal(signal)
 }
