@@ -11,7 +11,7 @@ import { checkOptions } from '../core/validation/options.js'
 import { WAIT_CHECKS, type WaitOptions } from '../core/validation/wait-options.js'
 import { membershipOf } from '../membership/lookup.js'
 import { checkNodeId, MEMBER_CHECKS } from '../membership/member-checks.js'
-import { type ClusterMember, memberOf, type NodeEntry } from '../membership/node-list.js'
+import { type ClusterMember, memberOf, type NodeEntry, retiredAddresses } from '../membership/node-list.js'
 
 const ENGINE_CONTROL = new FeatureKey<EngineControl>()
 
@@ -20,6 +20,14 @@ export interface MemberStatus extends ClusterMember {
   readonly isRunning: boolean
   /** True between the two steps of its removal. */
   readonly isLeaving: boolean
+  /** The addresses under which this id was listed before, oldest first. An empty disk is refused there. */
+  readonly retiredAddresses?: readonly string[]
+}
+
+export interface RemovedNode {
+  readonly nodeId: number
+  /** Its last listed address, unless the list has forgotten it. */
+  readonly address?: string
 }
 
 /** The parts of an embedded node's connection that its membership needs. */
@@ -41,12 +49,26 @@ export function nodeList(cluster: ClusterHandle): readonly MemberStatus[] {
     return parseIp(listed) === undefined ? listed : (engineControlOf(cluster).peers?.addressOf(node.nodeId) ?? listed)
   }
   return gossip.list.nodes
-    .map(node => ({
-      ...memberOf({ ...node, address: addressOf(node) }),
-      isRunning: cluster.members.includes(node.nodeId),
-      isLeaving: node.isLeaving,
-    }))
+    .map(node => {
+      const address = addressOf(node)
+      const retired = retiredAddresses(gossip.list, node.nodeId).filter(each => each !== address)
+      return {
+        ...memberOf({ ...node, address }),
+        isRunning: cluster.members.includes(node.nodeId),
+        isLeaving: node.isLeaving,
+        ...(retired.length > 0 && { retiredAddresses: retired }),
+      }
+    })
     .sort((a, b) => a.nodeId - b.nodeId)
+}
+
+/** The removed nodes that the list remembers, oldest first. */
+export function removedNodes(cluster: ClusterHandle): readonly RemovedNode[] {
+  const { list } = membershipOf(cluster).gossip
+  return list.removed.map(nodeId => {
+    const address = retiredAddresses(list, nodeId).at(-1)
+    return { nodeId, ...(address !== undefined && { address }) }
+  })
 }
 
 export async function addNode(cluster: ClusterHandle, node: ClusterMember): Promise<void> {

@@ -7,6 +7,7 @@ import { ClusterError } from '../core/errors.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import { type ClusterMember, entryOf, findNode, hasVote, listedVoters, type NodeList } from './node-list.js'
+import { withAddress, withoutAddress } from './retired.js'
 
 /** The list remembers this many removed ids, which keeps it within a few datagrams. */
 export const REMOVED_MAX = 1024
@@ -31,7 +32,7 @@ export interface ChangeFacts {
   readonly clusterId: string
 }
 
-type Contents = Pick<NodeList, 'nodes' | 'removed'>
+type Contents = Omit<NodeList, 'id'>
 
 /** Returns `list` itself if the change has no effect. Throws a ClusterError if the change is refused. */
 export function changedList(list: NodeList, change: ListChange, facts: ChangeFacts): NodeList {
@@ -40,7 +41,7 @@ export function changedList(list: NodeList, change: ListChange, facts: ChangeFac
   if (contents === undefined) return list
   const { clusterId, configVersion, era } = list.id
   const id = { clusterId: clusterId || facts.clusterId, configVersion, era: Math.max(era, facts.era), version }
-  return { id, nodes: contents.nodes.toSorted((a, b) => a.nodeId - b.nodeId), removed: contents.removed }
+  return { ...contents, id, nodes: contents.nodes.toSorted((a, b) => a.nodeId - b.nodeId) }
 }
 
 function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, version: number): Contents | undefined {
@@ -63,6 +64,7 @@ function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, v
       return {
         nodes: list.nodes.filter(({ nodeId }) => !change.nodeIds.includes(nodeId)),
         removed: [...list.removed, ...change.nodeIds].slice(-REMOVED_MAX),
+        retired: list.nodes.filter(({ nodeId }) => change.nodeIds.includes(nodeId)).reduce(withAddress, list.retired),
       }
   }
 }
@@ -85,7 +87,8 @@ function added(list: NodeList, node: ClusterMember, present: readonly number[], 
   if (others.length >= PROCESSOR_COUNT_MAX) {
     throw refusal(CsError.NO_SPACE, `a cluster may have at most ${PROCESSOR_COUNT_MAX} nodes`)
   }
-  const next = { ...list, nodes: [...others, entry], removed: list.removed.filter(id => id !== nodeId) }
+  const retired = withoutAddress(known === undefined ? list.retired : withAddress(list.retired, known), entry)
+  const next = { ...list, nodes: [...others, entry], removed: list.removed.filter(id => id !== nodeId), retired }
   // A single node could never grow otherwise. It stays the only voter of its replicas until the second has the state.
   if (hasVote(entry) && listedVoters(list).length > 1) checkMajority(next, present, `with node ${nodeId}`)
   return next
@@ -95,7 +98,9 @@ function moved(list: NodeList, nodeId: number, address: string, version: number)
   const known = findNode(list, nodeId)
   if (known === undefined) throw notListed(list, nodeId)
   if (known.address === address) return undefined
-  return { ...list, nodes: list.nodes.map(node => (node === known ? { ...node, address, movedAt: version } : node)) }
+  const nodes = list.nodes.map(node => (node === known ? { ...node, address, movedAt: version } : node))
+  const others = withoutAddress(list.retired, { nodeId, address })
+  return { ...list, nodes, retired: /* rule: move-retires-address */ withAddress(others, known) }
 }
 
 function leaving(list: NodeList, nodeId: number, { present, voters }: ChangeFacts): Contents | undefined {

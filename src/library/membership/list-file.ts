@@ -6,16 +6,17 @@ import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
 import { Disk, hostDisk } from '../../base/sys/disk.js'
 import { replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
-import { decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
+import { type Decoded, decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
 import { ClusterError } from '../core/errors.js'
 import type { KnownList } from './gossip.js'
-import { LIST_ID, LIST_RECORD } from './node-list.js'
+import { LIST_ID, PACKED_LIST, packList, unpackList } from './node-list.js'
 import { type ClusterSettings, parseSettings } from './settings.js'
 
 const FILE_NAME = 'nodes.json'
 const FORMAT = 1
 /** Used only to check the types of the fields. */
-const CONTENT = recordOf({ nodeId: U32, list: LIST_RECORD, removedAt: optional(LIST_ID) })
+const CONTENT = recordOf({ nodeId: U32, list: PACKED_LIST, removedAt: optional(LIST_ID) })
+type Content = Decoded<typeof CONTENT>
 
 export interface StoredNode extends KnownList {
   readonly nodeId: number
@@ -26,7 +27,8 @@ export async function writeListFile(folder: string, stored: StoredNode): Promise
   const path = join(folder, FILE_NAME)
   const volume = new Disk(folder)
   await volume.mkdir(folder, { recursive: true, mode: 0o700 })
-  await replaceDurably(path, `${JSON.stringify({ format: FORMAT, ...stored }, undefined, 2)}\n`, volume)
+  const content = { format: FORMAT, ...stored, list: packList(stored.list) }
+  await replaceDurably(path, `${JSON.stringify(content, undefined, 2)}\n`, volume)
   await syncDirectory(dirname(folder), volume)
 }
 
@@ -36,7 +38,8 @@ export async function readListFile(folder: string): Promise<StoredNode | undefin
   try {
     const { format, settings, ...fields } = JSON.parse((await hostDisk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
     if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)
-    return { ...checkedContent(format, fields), settings: parseSettings(JSON.stringify(settings)) }
+    const content = checkedContent(format, fields)
+    return { ...content, list: unpackList(content.list), settings: parseSettings(JSON.stringify(settings)) }
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
@@ -47,7 +50,7 @@ export async function readListFile(folder: string): Promise<StoredNode | undefin
   }
 }
 
-function checkedContent(format: unknown, fields: Omit<StoredNode, 'settings'>): Omit<StoredNode, 'settings'> {
+function checkedContent(format: unknown, fields: Content): Content {
   try {
     const content = decodeWith(CONTENT, encodeWith(CONTENT, fields))
     if (format === FORMAT && isDeepStrictEqual(JSON.parse(JSON.stringify(content)), fields)) return content

@@ -1,7 +1,8 @@
 // The node list of a cluster of embedded nodes: its layout, and the order between two lists. Version 0 is the list that
 // a process was given. Every later version was committed by a majority, so a node may adopt it from any source.
 
-import { type Decoded, FLAG, listOf, optional, recordOf, TEXT, U32, U53 } from '../codecs/codecs.js'
+import { type Decoded, type FieldCodec, FLAG, listOf, optional, recordOf, TEXT, U32, U53 } from '../codecs/codecs.js'
+import { type FormerNodes, packFormerNodes, unpackFormerNodes } from './retired.js'
 
 /** A node, as applications describe it. */
 export interface ClusterMember {
@@ -36,8 +37,28 @@ export const LIST_ID = recordOf({
 })
 export type ListId = Decoded<typeof LIST_ID>
 
-export const LIST_RECORD = recordOf({ id: LIST_ID, nodes: listOf(NODE), removed: listOf(U32) })
-export type NodeList = Decoded<typeof LIST_RECORD>
+export interface NodeList extends FormerNodes {
+  readonly id: ListId
+  readonly nodes: readonly NodeEntry[]
+}
+
+/** A list as all releases store and send it. `removed` also has the retired addresses (retired.ts). */
+export const PACKED_LIST = recordOf({ id: LIST_ID, nodes: listOf(NODE), removed: listOf(U32) })
+export type PackedList = Decoded<typeof PACKED_LIST>
+
+export const LIST_RECORD: FieldCodec<NodeList> = {
+  minBytes: PACKED_LIST.minBytes,
+  write: (fields, list) => PACKED_LIST.write(fields, packList(list)),
+  read: fields => unpackList(PACKED_LIST.read(fields)),
+}
+
+export function packList(list: NodeList): PackedList {
+  return { id: list.id, nodes: list.nodes, removed: packFormerNodes(list) }
+}
+
+export function unpackList({ id, nodes, removed }: PackedList): NodeList {
+  return { id, nodes, ...unpackFormerNodes(removed) }
+}
 
 const RESTORED = 'restored-'
 
@@ -50,6 +71,7 @@ export function givenList(nodes: readonly ClusterMember[], configVersion: number
     id: { clusterId, configVersion, era: 0, version: 0 },
     nodes: nodes.map(node => entryOf(node, 0)),
     removed: [],
+    retired: [],
   }
 }
 
@@ -75,6 +97,12 @@ export function areForeign(a: ListId, b: ListId): boolean {
 
 export function findNode({ nodes }: NodeList, nodeId: number): NodeEntry | undefined {
   return nodes.find(node => node.nodeId === nodeId)
+}
+
+/** Oldest first. The listed address is never retired, even if an older release has moved the node back to it. */
+export function retiredAddresses(list: NodeList, nodeId: number): readonly string[] {
+  const listed = findNode(list, nodeId)?.address
+  return list.retired.flatMap(each => (each.nodeId === nodeId && each.address !== listed ? each.address : []))
 }
 
 export function hasVote({ sharedState, isLeaving }: NodeEntry): boolean {
