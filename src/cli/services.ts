@@ -8,6 +8,7 @@ import { ArgumentError } from '../library/core/validation/arguments.js'
 import { isMisspelling } from '../library/core/validation/nearest-option.js'
 import { connect } from '../library/startup/connect.js'
 import { getopt } from './getopt.js'
+import { withoutPartialFiles } from './interruption.js'
 import { targetSettings } from './services/admin-connection.js'
 import { administer, type ClusterAdministration } from './services/administration.js'
 import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, storageLines } from './services/lines.js'
@@ -25,7 +26,7 @@ import { Failure, statusOf, type Terminal } from './tool.js'
 const SERVE = 'serve'
 const ADMIN_NOUNS = ['node', 'credential', 'job', 'session', 'key']
 /** The options that are commands. --begin is the deprecated name of --force-recovery. */
-const COMMAND_OPTIONS = ['force-recovery', 'begin', 'finalize-upgrade', 'versions', 'ready']
+const COMMAND_OPTIONS = ['force-recovery', 'begin', 'finalize-upgrade', 'versions', 'ready', 'stopped']
 const MS_PER_S = 1000
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -47,7 +48,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   }
   if (isInit) {
     const { initCommand } = await import('./services/init.js')
-    initCommand(args.slice(1), commandUsage('init'), terminal)
+    await withoutPartialFiles(async () => initCommand(args.slice(1), commandUsage('init'), terminal))
     return 0
   }
   if (args[0] === SERVE) {
@@ -62,6 +63,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
       'force-recovery': 'force-recovery',
       begin: 'begin',
       ready: 'ready',
+      stopped: 'stopped',
       versions: 'versions',
       'finalize-upgrade': 'finalize-upgrade',
     },
@@ -100,6 +102,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   const target = chooseTarget(given)
   if (command === 'ready')
     await waitUntilReady(target, durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
+  else if (command === 'stopped') await (await import('./services/stopped.js')).checkStopped(target, terminal)
   else if (command === 'versions') await administer(target, cluster => showVersions(cluster, terminal))
   else if (command === 'finalize-upgrade') await administer(target, cluster => finalizeCommand(cluster, terminal))
   else if (command !== 'json') await forceRecovery(target, terminal)

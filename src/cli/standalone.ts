@@ -7,6 +7,7 @@ import { disk } from '../base/sys/disk.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
 import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
+import { hostSettingsOf } from '../library/access/node-listing.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { memoryOf } from '../library/core/node-memory.js'
 import { settledWithin } from '../library/core/validation/wait-options.js'
@@ -39,7 +40,10 @@ export async function standaloneNode(args: readonly string[], terminal: Terminal
       terminal.out(NODE_USAGE)
       return 0
     }
-    await withDiskPool(() => runLocked(options, terminal))
+    if ('setAside' in options) {
+      const { setStateAside } = await import('./standalone/set-aside.js')
+      terminal.out(await setStateAside(options.setAside))
+    } else await withDiskPool(() => runLocked(options, terminal))
     return 0
   } catch (error) {
     terminal.err(`${NODE_PROGRAM}: ${withOptionNames(failureText(error as Error))}`)
@@ -65,7 +69,7 @@ function failureText(error: Error): string {
     ? 'was removed from the cluster'
     : 'is not in the stored node list, which wins over --nodes'
   const keepId = `to keep its id, run 'corosync-services node add ${error.nodeId} HOST', and start it again`
-  return `node ${error.nodeId} ${fact}. To use this host again, start it with --join and an empty --state-dir; ${keepId}`
+  return `node ${error.nodeId} ${fact}. To use this host again, run '${NODE_PROGRAM} --set-aside', and add it as a new node; ${keepId}`
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
@@ -91,6 +95,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     throw error
   })
   if (cluster === undefined) return
+  hostSettingsOf(cluster).variables = options.shared
   prepareQuickCompiler()
   tuneForMemory(memoryOf(cluster).bytes, cluster.engine !== 'dgram')
   let failure: Error | undefined

@@ -14,6 +14,8 @@ export interface AdminOutput {
   /** Control characters are escaped when these are printed. */
   readonly lines: readonly string[]
   readonly json: string
+  /** Thrown after the output has been printed. */
+  readonly failure?: Error
 }
 
 /** Each also takes `--json` and `--help`. */

@@ -46,11 +46,12 @@ export async function runAdminCommand(
   }
   if (command.isLocal && given !== undefined)
     throw servicesFailure(`${name} connects to no server, and takes neither --server nor --credential-file`)
-  const { lines, json } = await (command.isLocal
+  const { lines, json, failure } = await (command.isLocal
     ? command.run({ ...parsed, target: undefined })
     : runOnServer(name, command, { ...parsed, target: chooseTarget(given) }, terminal))
   if (parsed.format === 'json') terminal.out(json)
   else if (lines.length > 0) terminal.out(lines.map(escapeControls).join('\n'))
+  if (failure !== undefined) throw failure
 }
 
 async function runOnServer(

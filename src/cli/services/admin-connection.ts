@@ -19,7 +19,7 @@ interface ServerChoice {
   readonly connectMs?: number
 }
 
-export async function targetSettings(target: Target): Promise<ClientSettings> {
+export async function targetSettings(target: Target & Pick<ClientSettings, 'token'>): Promise<ClientSettings> {
   // Loading node:tls would delay every command for a daemon.
   const { clientSettingsOf } = await import('../../library/network-client/settings.js')
   return clientSettingsOf(target).catch(error => {

@@ -1,7 +1,9 @@
 // The commands `credential ...` of corosync-services. In: parsed arguments. Out: calls on one server, their results,
 // and a new or changed credential file.
 
-import { open, readFile, rm } from 'node:fs/promises'
+import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import { errorText } from '../../engine/config/errors.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
@@ -10,10 +12,11 @@ import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
 import { parseCertificates } from '../../library/core/validation/pem.js'
 import { parseServerAddress } from '../../library/network-client/addresses.js'
 import { type ClientOptions, readCredentialFile } from '../../library/network-client/settings.js'
+import { withoutPartialFiles } from '../interruption.js'
 import { replaceFile } from '../replace-file.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
 import { changeOn, withServer } from './admin-connection.js'
-import { nodesOf } from './node-commands.js'
+import { listingOf } from './node-changes.js'
 import { CREDENTIAL_OPTIONS, type OptionValues, SERVICES_PROGRAM, servicesFailure, UPDATE_OPTIONS } from './options.js'
 import type { ShellArguments } from './shell-arguments.js'
 
@@ -33,11 +36,11 @@ export const CREDENTIAL_COMMANDS: AdminCommands = {
     run: revokeCredential,
   },
   'credential update': {
-    operands: ['FILE'],
+    operands: ['FILE ...'],
     withArgument: ['hosts', 'ca-file'],
     isLocal: true,
-    help: `Changes the servers or the CA in a credential file, and keeps its token. It needs no server.\n\n${UPDATE_OPTIONS}`,
-    run: updateCredentialFile,
+    help: `Changes the servers or the CA in credential files, and keeps their tokens. It needs no server.\n\n${UPDATE_OPTIONS}`,
+    run: updateCredentialFiles,
   },
 }
 
@@ -71,29 +74,28 @@ async function addCredential(request: AdminRequest): Promise<AdminOutput> {
   let nodes: readonly MemberStatus[] = []
   const add = async (server: CallClient): Promise<Credential> => {
     // A daemon has no such list, and an administrator with a prefix may not read it.
-    if (!options.has('hosts')) nodes = await nodesOf(server).catch(() => [])
+    if (!options.has('hosts')) nodes = (await listingOf(server).catch(() => undefined))?.nodes ?? []
     // The file is created first, because the token cannot be read again.
-    const file = await open(path, 'wx', 0o600).catch(error => {
-      throw servicesFailure(`cannot create ${path}: ${errorText(error)}`)
-    })
+    const fd = createPrivateFile(path)
+    const unmark = markUnfinished(path)
     try {
       const added = await changeOn<Credential & { token: string }>(server, 'credential.add', rights)
-      const text = `${JSON.stringify({ token: added.token, ...contact }, undefined, 2)}\n`
-      await file
-        .writeFile(text)
-        .then(() => file.sync())
-        .catch(error => {
-          throw servicesFailure(`cannot write ${path}: ${errorText(error)}; revoke '${name}', and add it again`)
-        })
+      try {
+        writeFileSync(fd, `${JSON.stringify({ token: added.token, ...contact }, undefined, 2)}\n`)
+        fsyncSync(fd)
+      } catch (error) {
+        throw servicesFailure(`cannot write ${path}: ${errorText(error)}; revoke '${name}', and add it again`)
+      }
       return added
     } catch (error) {
-      await rm(path, { force: true })
+      rmSync(path, { force: true })
       throw error
     } finally {
-      await file.close()
+      unmark()
+      closeSync(fd)
     }
   }
-  const { role, prefix } = await withServer(settings, add)
+  const { role, prefix } = await withServer(settings, server => withoutPartialFiles(() => add(server)))
   if (contact.servers === undefined)
     terminal.err(`${SERVICES_PROGRAM}: warning: ${path} names no servers; see --hosts and --ca-file`)
   else
@@ -104,6 +106,14 @@ async function addCredential(request: AdminRequest): Promise<AdminOutput> {
   const scope = prefix === '' ? 'all names' : `names that start with '${prefix}'`
   const line = `wrote ${path}: '${name}' has the role ${role} for ${scope}`
   return adminOutput('credential-add', { name, role, prefix, file: path }, [line])
+}
+
+function createPrivateFile(path: string): number {
+  try {
+    return openSync(path, 'wx', 0o600)
+  } catch (error) {
+    throw servicesFailure(`cannot create ${path}: ${errorText(error)}`)
+  }
 }
 
 /** The list has the addresses of the ring, which need not be those for clients, so they cannot just be added. */
@@ -127,19 +137,23 @@ async function contactOf({
   return { servers, ca: (await caOption(options)) ?? settings.ca, learnServers: own.learnServers }
 }
 
-/** The file is replaced in one step, because running clients read it again. */
-async function updateCredentialFile({ operands: [path], options }: ShellArguments): Promise<AdminOutput> {
+/** Each file is replaced in one step, because running clients read it again. None is changed unless all are valid. */
+async function updateCredentialFiles({ operands: paths, options }: ShellArguments): Promise<AdminOutput> {
   const [servers, ca] = [hostsOption(options), await caOption(options)]
   if (servers === undefined && ca === undefined) throw servicesFailure('credential update needs --hosts or --ca-file')
-  const file = await readCredentialFile(path!)
+  const files = await Promise.all(paths.map(readCredentialFile))
   const changes = { ...(servers && { servers }), ...(ca && { ca }) }
-  try {
-    replaceFile(path!, `${JSON.stringify({ ...file, ...changes }, undefined, 2)}\n`)
-  } catch (error) {
-    throw servicesFailure(`cannot write ${path}: ${errorText(error)}`)
+  for (const [index, path] of paths.entries()) {
+    try {
+      replaceFile(path, `${JSON.stringify({ ...files[index], ...changes }, undefined, 2)}\n`)
+    } catch (error) {
+      const done = index === 0 ? '' : `; only ${paths.slice(0, index).join(', ')} has been updated`
+      throw servicesFailure(`cannot write ${path}: ${errorText(error)}${done}`)
+    }
   }
   const fields = Object.keys(changes)
-  return adminOutput('credential-update', { file: path, fields }, [`updated ${fields.join(' and ')} in ${path}`])
+  const lines = paths.map(path => `updated ${fields.join(' and ')} in ${path}`)
+  return adminOutput('credential-update', { file: paths[0], files: paths, fields }, lines)
 }
 
 function hostsOption(options: OptionValues): readonly string[] | undefined {

@@ -3,7 +3,7 @@
 
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import { parseIp } from '../../engine/config/ip.js'
@@ -130,9 +130,13 @@ export function createSecrets(
   if (readdirSync(folder).some(name => name !== 'lost+found')) {
     throw new Error('it is not empty. To renew the certificate or add a host, use --renew')
   }
-  for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true, mode: 0o700 })
-    writeFileSync(join(folder, name), content, NEW_FILE)
+  // Of two commands at once, only one creates this folder, and may remove the files again.
+  mkdirSync(join(folder, 'node'), { mode: 0o700 })
+  try {
+    for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content, NEW_FILE)
+  } catch (error) {
+    for (const name of [...Object.keys(files), 'node']) rmSync(join(folder, name), { force: true, recursive: true })
+    throw error
   }
   return certificate
 }
@@ -152,7 +156,11 @@ function renewCertificate(folder: string, servers: readonly TcpEndpoint[], wildc
   }
   const path = join(folder, CERTIFICATE)
   rmSync(`${path}.new`, { force: true })
-  writeFileSync(`${path}.new`, certificate, NEW_FILE)
-  renameSync(`${path}.new`, path)
+  try {
+    writeFileSync(`${path}.new`, certificate, NEW_FILE)
+    renameSync(`${path}.new`, path)
+  } finally {
+    rmSync(`${path}.new`, { force: true })
+  }
   return certificate
 }

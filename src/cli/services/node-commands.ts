@@ -1,48 +1,53 @@
-// The commands `node ...` of corosync-services. In: parsed arguments. Out: calls on one server, and their results.
+// The commands `node ...` of corosync-services, and the listing. In: parsed arguments. Out: calls on one server, and
+// their results. node-changes.ts has the commands that change the list.
 
-import type { ListedNode } from '../../library/access/admin-calls.js'
-import type { CallClient } from '../../library/call-protocol/client.js'
-import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
-import { nodesInWords } from '../../library/core/members.js'
-import { U32_MAX } from '../../library/core/validation/arguments.js'
-import { wholeNumber } from '../getopt.js'
-import { withOptionNames } from '../standalone/option-names.js'
-import {
-  type AdminCommand,
-  type AdminCommands,
-  type AdminOutput,
-  type AdminRequest,
-  adminOutput,
-  tableLines,
-} from './admin-command.js'
-import { changeOn, withServer } from './admin-connection.js'
-import { SERVICES_PROGRAM, servicesFailure } from './options.js'
+import type { ListedNode } from '../../library/access/node-listing.js'
+import { readRingKey } from '../../library/embedded/ring-keys.js'
+import { keyFingerprint } from '../../library/membership/inquiries.js'
+import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
+import { nodeStatusOf, withServer } from './admin-connection.js'
+import { addNode, listingOf, removeNodes, replaceNode, setNodeAddress } from './node-changes.js'
+import { nodeText } from './node-hosts.js'
+import { NODE_LIST_OPTIONS, ShellOutcome, servicesFailure } from './options.js'
 
-/** After this long, a removal says what it waits for. */
-const SLOW_REMOVAL_MS = 2000
 const ROLE = 'It needs the role admin without a prefix.'
+const NODE = 'is an id, or a name or address of a host.'
+const SETTINGS = 'It prints the settings of that host, for /etc/corosync-node/environment.'
 
 export const NODE_COMMANDS: AdminCommands = {
-  'node list': { help: `Lists the standalone or embedded nodes. ${ROLE}`, run: listNodes },
+  'node list': {
+    withArgument: ['has-key'],
+    help: `Lists the standalone or embedded nodes, with the fingerprints of their ring keys.\n${ROLE}\n\n${NODE_LIST_OPTIONS}`,
+    run: listNodes,
+  },
   'node add': {
-    operands: ['ID', 'HOST'],
-    help: `Adds a node, before its first start. ${ROLE}`,
-    run: nodeChange('node.add', 'was added; now start it'),
+    operands: ['[ID]', 'HOST'],
+    help: `Adds a node before its first start, by default with a new id. A member stays as it is.\n${SETTINGS}\n${ROLE}`,
+    run: addNode,
   },
-  'node remove': { operands: ['ID,...'], help: `Removes nodes, which may be down. ${ROLE}`, run: removeNodes },
+  'node replace': {
+    operands: ['OLD', 'NEW'],
+    help: `Gives the id of the stopped node OLD to the host NEW, which may be the same. OLD ${NODE}\n${SETTINGS}\n${ROLE}`,
+    run: replaceNode,
+  },
+  'node remove': {
+    operands: ['NODE,...'],
+    help: `Removes nodes, which may be down. NODE ${NODE}\n${ROLE}`,
+    run: removeNodes,
+  },
   'node set-address': {
-    operands: ['ID', 'HOST'],
-    help: `Gives a stopped node a new address. ${ROLE}`,
-    run: nodeChange('node.setAddress', 'has the new address'),
+    operands: ['NODE', 'HOST'],
+    help: `Gives a stopped node, which keeps its disk, a new address. NODE ${NODE}\n${SETTINGS}\n${ROLE}`,
+    run: setNodeAddress,
   },
 }
 
-export async function nodesOf(server: CallClient): Promise<readonly ListedNode[]> {
-  return (await server.call<{ nodes: ListedNode[] }>('node.list')).nodes
-}
-
-async function listNodes({ settings }: AdminRequest): Promise<AdminOutput> {
-  const nodes = await withServer(settings, nodesOf)
+async function listNodes({ settings, options }: AdminRequest): Promise<AdminOutput> {
+  const keyFile = options.get('has-key')
+  const wanted = keyFile === undefined ? undefined : fingerprintOfFile(keyFile)
+  const [{ nodes }, status] = await withServer(settings, server =>
+    Promise.all([listingOf(server), wanted === undefined ? undefined : nodeStatusOf(server)]),
+  )
   const rows = nodes.map(({ nodeId, address, name, isRunning, isLeaving, sharedState, haltedServices }) => [
     `${nodeId}`,
     name === undefined ? address : `${address} (${name})`,
@@ -53,43 +58,35 @@ async function listNodes({ settings }: AdminRequest): Promise<AdminOutput> {
       ...(haltedServices ? [`halted: ${haltedServices.join(', ')}`] : []),
     ].join(', '),
   ])
-  return adminOutput('nodes', { nodes }, tableLines([['ID', 'ADDRESS', 'STATE'], ...rows]))
+  const output = adminOutput('nodes', { nodes }, [
+    ...tableLines([['ID', 'ADDRESS', 'STATE'], ...rows]),
+    ...keyLines(nodes),
+  ])
+  if (wanted === undefined) return output
+  const lacks = nodes.flatMap(node => (node.ringKeys?.includes(wanted) ? [] : `${nodeText(node)} ${lackOf(node)}`))
+  if (lacks.length === 0 && !status?.hasMajority) lacks.push('the server has no majority, so its list may be outdated')
+  if (lacks.length === 0) return output
+  const failure = new ShellOutcome(`not every node has the key ${wanted} of ${keyFile}: ${lacks.join('; ')}`, 2)
+  return { ...output, failure }
 }
 
-function nodeChange(call: string, result: string): AdminCommand['run'] {
-  return async ({ operands: [id, address], settings }) => {
-    const nodeId = nodeIdOf(id!)
-    await withServer(settings, server => changeOn(server, call, { nodeId, address })).catch((error: Error) => {
-      error.message = withOptionNames(error.message)
-      throw error
-    })
-    return adminOutput('node', { nodeId, address }, [`node ${nodeId} ${result}`])
+/** A further column would pass for a part of the state, which scripts read up to the end of the line. */
+function keyLines(nodes: readonly ListedNode[]): readonly string[] {
+  return nodes.map(({ nodeId, ringKeys }) => {
+    const [key = 'none', next] = ringKeys ?? ['unknown']
+    return `# ring key of node ${nodeId}: ${key}${next === undefined ? '' : `, next key: ${next}`}`
+  })
+}
+
+function lackOf({ isRunning, ringKeys }: ListedNode): string {
+  if (!isRunning) return 'is absent'
+  return ringKeys === undefined ? 'does not report its keys, and may run a release before 0.5.0' : 'runs without it'
+}
+
+function fingerprintOfFile(keyFile: string): string {
+  try {
+    return keyFingerprint(readRingKey({ keyFile }, 'key')!)
+  } catch (error) {
+    throw servicesFailure((error as Error).message.replace('encryption.keyFile', '--has-key'))
   }
-}
-
-/** The removals overlap, because one of them may need a majority without the other absent nodes. */
-async function removeNodes({ operands: [list], settings, terminal }: AdminRequest): Promise<AdminOutput> {
-  const ids = list!.split(',').map(nodeIdOf)
-  const remove = async (server: CallClient): Promise<void> => {
-    const notice = removalNotice(ids, await nodesOf(server))
-    const timer = setTimeout(() => terminal.err(`${SERVICES_PROGRAM}: ${notice}`), SLOW_REMOVAL_MS)
-    await Promise.all(ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))).finally(() => clearTimeout(timer))
-  }
-  await withServer(settings, remove, { avoided: ids })
-  const lines = ids.map(nodeId => `node ${nodeId} was removed`)
-  return adminOutput('node-remove', { nodeIds: ids }, lines)
-}
-
-function removalNotice(ids: readonly number[], nodes: readonly MemberStatus[]): string {
-  const waiting = `waiting until a majority in every service has removed ${nodesInWords(ids)} from its voters`
-  const absent = nodes.filter(node => !node.isRunning && !ids.includes(node.nodeId)).map(({ nodeId }) => nodeId)
-  if (absent.length === 0)
-    return `${waiting}; if you have forced a recovery over the network, repeat that with --server SOCKET`
-  return `${waiting}. Start ${nodesInWords(absent)}, or remove all lost nodes together: node remove ${[...ids, ...absent]}`
-}
-
-function nodeIdOf(text: string): number {
-  const nodeId = wholeNumber(text, 1, U32_MAX)
-  if (nodeId === undefined) throw servicesFailure(`ID must be a number from 1 to ${U32_MAX}, not '${text}'`)
-  return nodeId
 }

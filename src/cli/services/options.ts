@@ -15,6 +15,8 @@ export const CREDENTIAL_OPTIONS = `  --role ROLE           read, write or admin 
   --hosts HOST,..., --ca-file FILE
                         the servers and certificates for the new file (those of your own credential file)`
 
+export const NODE_LIST_OPTIONS = `  --has-key FILE        exit with 2 unless every node runs, and has this ring key as its current or next one`
+
 export const UPDATE_OPTIONS = `  --hosts HOST,...      the servers, instead of those in the file
   --ca-file FILE        the certificates to trust, instead of those in the file`
 

@@ -26,7 +26,7 @@ const CONTRADICTIONS = [
 ] as const
 
 export interface ShellSyntax {
-  /** Optional operands are in brackets. */
+  /** Optional operands are in brackets. The last one may be repeated if it ends with ` ...`. */
   readonly operands: readonly string[]
   readonly flags: readonly string[]
   readonly withArgument?: readonly string[]
@@ -64,13 +64,17 @@ export function parseShellArguments(
       .filter(([, long]) => flags.includes(long) || withArgument.includes(long))
       .map(([letter, long]) => (flags.includes(long) ? letter : `${letter}:`))
       .join(''),
-    // Scripts from before `--stop-detached` may abbreviate `--shared` to `--s`.
-    long: { ...Object.fromEntries(flags.map(flag => [flag, flag])), ...(flags.includes('shared') && { s: 'shared' }) },
+    // Scripts from before `--stop-detached` and `--has-key` may abbreviate `--shared` to `--s`, and `--help` to `--h`.
+    long: {
+      h: 'help',
+      ...Object.fromEntries(flags.map(flag => [flag, flag])),
+      ...(flags.includes('shared') && { s: 'shared' }),
+    },
     longWithArgument: withArgument,
   })
   const operands = commandLine.operands.slice(name.split(' ').length)
   const words = args.slice(end + 1)
-  const extra = operands[syntax.operands.length]
+  const extra = syntax.operands.at(-1)?.endsWith(' ...') ? undefined : operands[syntax.operands.length]
   // Checked first, because the options of the command are then taken for ours.
   if (runs !== undefined && extra !== undefined && end === args.length)
     throw misuse(`unexpected argument: '${extra}'; put -- before the command`)
@@ -81,10 +85,10 @@ export function parseShellArguments(
   }
   if (options.has('help')) return undefined
   if (extra !== undefined) throw misuse(`unexpected argument: '${extra}'`)
-  const missing = syntax.operands[operands.length]
-  if (missing?.startsWith('[') === false) throw misuse(`${missing} is missing`)
+  const missing = syntax.operands.filter(each => !each.startsWith('['))[operands.length]
+  if (missing !== undefined) throw misuse(`${missing.replace(' ...', '')} is missing`)
   // This is usually an unset variable, which would select the wrong lock.
-  if (operands[0] === '') throw misuse(`${syntax.operands[0]} is empty`)
+  if (operands[0] === '') throw misuse(`${syntax.operands[0]!.replace(' ...', '')} is empty`)
   if (!words[0] && (runs === 'always' || end < args.length)) throw misuse('COMMAND is missing')
   if (words[0]?.startsWith('-')) throw misuse(`'${words[0]}' is not a command; put options before --`)
   for (const option of COMMAND_OPTIONS)

@@ -2,7 +2,7 @@
 // Commands of two words, such as `node add`, keep their details beside their code.
 
 import { HAND_OVER_MS } from '../../library/core/departure.js'
-import { CREDENTIAL_OPTIONS, SERVICES_PROGRAM as PROGRAM, UPDATE_OPTIONS } from './options.js'
+import { CREDENTIAL_OPTIONS, NODE_LIST_OPTIONS, SERVICES_PROGRAM as PROGRAM, UPDATE_OPTIONS } from './options.js'
 import { SOCKET_MODE } from './serve-options.js'
 import { TARGET_USAGE } from './target.js'
 
@@ -12,6 +12,7 @@ const INDENT = ' '.repeat('usage: '.length)
 
 const SYNOPSES = `${INDENT}${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or only NAME
        ${PROGRAM} --ready           wait until this node has the state and a node may be restarted
+       ${PROGRAM} --stopped         check that no server runs any more, before a restore
        ${PROGRAM} --force-recovery  continue without missing nodes; writes that only they have are lost
        ${PROGRAM} --versions        show the version of each node, and the feature level
        ${PROGRAM} --finalize-upgrade
@@ -41,13 +42,14 @@ const SYNOPSES = `${INDENT}${PROGRAM} [--json] [NAME]   list locks, maps, queues
        ${PROGRAM} session end ID              end one; its locks and jobs are released after its lease
        ${PROGRAM} key list MAP [PREFIX]       list the keys of a map
        ${PROGRAM} node list                   list the standalone or embedded nodes
-       ${PROGRAM} node add ID HOST            add a node, before its first start
-       ${PROGRAM} node remove ID,...          remove nodes, which may be down
-       ${PROGRAM} node set-address ID HOST    give a stopped node a new address
+       ${PROGRAM} node add [ID] HOST          add a node, and print its settings
+       ${PROGRAM} node replace OLD NEW        give a stopped node's id to the host NEW, and print its settings
+       ${PROGRAM} node remove NODE,...        remove nodes, which may be down; NODE is an id or a host
+       ${PROGRAM} node set-address NODE HOST  give a stopped node a new address
        ${PROGRAM} credential list             list the valid credentials, and who added each
        ${PROGRAM} credential add NAME FILE    create a credential, and write it to a new file
        ${PROGRAM} credential revoke NAME      revoke it on all nodes
-       ${PROGRAM} credential update FILE      change the servers or the CA in a credential file`
+       ${PROGRAM} credential update FILE...   change the servers or the CA in credential files`
 
 /** A description that starts with names of commands applies only to those. */
 const OWNERSHIP_OPTIONS = `  -w, --timeout SECONDS         how long to wait (no limit)
@@ -127,6 +129,9 @@ ${SERVE_OPTIONS}
 options of init:
 ${INIT_OPTIONS}
 
+options of node list:
+${NODE_LIST_OPTIONS}
+
 options of credential add:
 ${CREDENTIAL_OPTIONS}
 
@@ -140,7 +145,7 @@ options of restore:
 ${RESTORE_OPTIONS}
 
 exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out,
-  or if there is no such key, job or session
+  if --stopped or --has-key does not hold, or if there is no such key, job or session
 ${COMMAND_STATUS}`
 
 interface CommandHelp {
@@ -159,6 +164,10 @@ const GROUP: CommandHelp = { notes: 'Each of these has its own --help, and takes
 
 const COMMANDS: Readonly<Record<string, CommandHelp>> = {
   '--ready': { options: [READY_OPTIONS], notes: 'exit status: 0 if ready; 2 after the timeout; 1 after an error' },
+  '--stopped': {
+    notes:
+      'exit status: 2 if a server accepts a connection; otherwise 0, even if some are unreachable; 1 after an error',
+  },
   '--force-recovery': { notes: 'First make sure that the missing nodes stay down. Name one remaining node.' },
   '--versions': {},
   '--finalize-upgrade': {},

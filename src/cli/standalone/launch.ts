@@ -26,7 +26,7 @@ const CLUSTER_NAME = 'corosync-ts'
 /** Nodes of 0.2.0 lack token parking, and all members of a ring need the same number of idle rotations. */
 const TOTEM = { seqno_unchanged_const: 4 }
 const LOOPBACK = '127.0.0.1'
-const NODE_FOLDER = /^services-[^.]*-(\d+)$/
+export const NODE_FOLDER = /^services-[^.]*-(\d+)$/
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 } as const
 
 /** Creates the directory if necessary. */

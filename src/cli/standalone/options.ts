@@ -1,6 +1,7 @@
 // The command line of corosync-node. In: arguments and the environment. Out: the options of an embedded node, or a
-// Failure that names the option. Reads no file.
+// Failure that names the option. Only --set-aside reads files, those of the systemd unit.
 
+import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { isLoopback } from '../../engine/config/ip.js'
 import { parseStatusAddress } from '../../engine/config/status.js'
@@ -16,9 +17,11 @@ import { integerOption, type OptionValues } from '../services/options.js'
 import { LISTEN_FLAGS, listenOptionsOf, sizeOption } from '../services/serve-options.js'
 import { Failure } from '../tool.js'
 import { environmentOptions, type OptionEnvironment, variableOf } from './environment.js'
+import { sharedSettings } from './shared-settings.js'
+import { unitVariables } from './unit.js'
 
 export const NODE_PROGRAM = 'corosync-node'
-const RING_PORT = 5405
+export const RING_PORT = 5405
 
 export const NODE_USAGE = `usage: ${NODE_PROGRAM} [options]   run a node with locks, maps, queues and channels until SIGTERM
 
@@ -48,6 +51,9 @@ clients:
 this node:
   --state-dir DIR          where to store the state (~/.local/state/corosync-ts)
   --restore FILE           write this backup to the empty state directory, and exit
+  --set-aside              move the state of a stopped node to DIR/set-aside-TIME, and exit; it refuses a disk that
+                           the cluster may still count. Without --state-dir, it uses the systemd unit's settings
+  --force                  with --set-aside: do not ask the cluster
   --quota SIZE             the most data that all services may store, such as 256MiB (what fits the memory)
   --total-memory SIZE      the memory from which all limits for clients follow (that of the container or host)
   --status [IP:]PORT       serve the status page, health checks and metrics (on 127.0.0.1)
@@ -61,7 +67,7 @@ this node:
   -v, --verbose            also log routine events
   --version                print the version, and exit
 
-Each option can also come from the environment: COROSYNC_NODE_STATE_DIR for --state-dir, and so on, but
+The other options can also come from the environment: COROSYNC_NODE_STATE_DIR for --state-dir, and so on, but
 COROSYNC_NODE_ID for --node-id. Switches take true or false. The command line wins.
 
 exit status: 0 after a signal; 1 after an error, or if the node was removed from its cluster`
@@ -86,6 +92,10 @@ const VALUE_OPTIONS = [
   ...['state-dir', 'restore', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
 ]
 
+const OPTION_NAMES = { withValue: VALUE_OPTIONS, switches: SWITCHES }
+/** These have no variables, with which each start would set the state aside. */
+const SET_ASIDE_SWITCHES = ['set-aside', 'force']
+
 export type StandaloneRing =
   | { readonly kind: 'private' }
   | {
@@ -103,18 +113,31 @@ export interface StandaloneOptions {
     readonly listen: { readonly socket: string }
   }
   readonly backupFile: string | undefined
+  /** The variables that a new host can take over. */
+  readonly shared: Readonly<Record<string, string>>
+}
+
+export interface SetAsideOptions {
+  readonly stateDir: string
+  readonly isForced: boolean
+  /** Where and how to ask the cluster. */
+  readonly hosts: readonly string[]
+  readonly port: number | undefined
+  readonly encryption: { readonly keyFile: string; readonly nextKeyFile: string | undefined } | undefined
 }
 
 export function parseStandaloneOptions(
   args: readonly string[],
   environment?: OptionEnvironment,
-): StandaloneOptions | 'help' {
+): StandaloneOptions | { readonly setAside: SetAsideOptions } | 'help' {
   const given = commandLineOptions(args)
   if (given === 'help') return given
-  const inherited =
-    environment && environmentOptions(environment, { withValue: VALUE_OPTIONS, switches: SWITCHES }, given)
+  const inherited = environment && environmentOptions(environment, OPTION_NAMES, given)
+  const options = new Map([...(inherited ?? []), ...given])
+  if (given.has('set-aside')) return { setAside: setAsideOptions(options) }
+  if (given.has('force')) throw new Failure('--force needs --set-aside')
   try {
-    return checkedOptions(new Map([...(inherited ?? []), ...given]))
+    return { ...checkedOptions(options), shared: sharedSettings(options, environment?.variables ?? {}) }
   } catch (error) {
     const withSource = (flag: string, name: string): string =>
       inherited?.has(name) ? `${flag} (${variableOf(name)})` : flag
@@ -123,8 +146,10 @@ export function parseStandaloneOptions(
 }
 
 function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
-  const long = { help: 'h', ...Object.fromEntries(SWITCHES.map(name => [name, name])) }
-  const commandLine = getopt(NODE_PROGRAM, args, { short: 'hv', long, longWithArgument: VALUE_OPTIONS })
+  const switches = Object.fromEntries([...SWITCHES, ...SET_ASIDE_SWITCHES].map(name => [name, name]))
+  // Scripts from before `--set-aside` may abbreviate `--secrets-dir` to `--se`.
+  const long = { help: 'h', se: 'secrets-dir', ...switches }
+  const commandLine = getopt(NODE_PROGRAM, args, { short: 'hv', long, longWithArgument: [...VALUE_OPTIONS, 'se'] })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
     if (name === '?') throw new Failure(`${value}; see --help`)
@@ -138,7 +163,42 @@ function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
   return options
 }
 
-function checkedOptions(options: OptionValues): StandaloneOptions {
+/** The settings may be those of the state or those of its successor, so they need not be complete or fit the state. */
+function setAsideOptions(given: OptionValues): SetAsideOptions {
+  if (given.has('restore')) throw new Failure('--set-aside contradicts --restore; run one after the other')
+  const options = new Map([...unitOptions(given.get('state-dir')), ...given])
+  const secretsDir = options.get('secrets-dir')
+  const hosts = ['nodes', 'join'].flatMap(name => options.get(name)?.split(',') ?? [])
+  return {
+    stateDir: stateDirOf(options),
+    isForced: options.has('force'),
+    hosts: hosts.map(text => text.replace(/.*=/, '').trim()),
+    port: integerOption(options, 'ring-port', 1, 0xffff),
+    encryption:
+      secretsDir === undefined
+        ? undefined
+        : { keyFile: resolve(secretsDir, 'ring.key'), nextKeyFile: options.get('next-key-file') },
+  }
+}
+
+/** Empty unless the command concerns the unit's node. A user who has a node of their own means that one. */
+function unitOptions(stateDir: string | undefined): OptionValues {
+  const isRoot = process.geteuid?.() === 0
+  const hasOwnNode = stateDir === undefined && existsSync(stateDirOf(new Map()))
+  if (!isRoot && (hasOwnNode || stateDir !== undefined)) return new Map()
+  const unit = environmentOptions({ variables: unitVariables(), warn: () => {} }, OPTION_NAMES, new Map())
+  const unitDir = stateDirOf(unit)
+  if (stateDir !== undefined) return resolve(stateDir) === unitDir ? unit : new Map()
+  if (!hasOwnNode) return unit
+  if (!existsSync(unitDir)) return new Map()
+  throw new Failure(`both ${unitDir} and ${stateDirOf(new Map())} exist; choose one with --state-dir`)
+}
+
+function stateDirOf(options: OptionValues): string {
+  return resolve(options.get('state-dir') ?? join(dirname(localSocketPath()), 'corosync-ts'))
+}
+
+function checkedOptions(options: OptionValues): Omit<StandaloneOptions, 'shared'> {
   if (options.has('nodes') && options.has('join')) throw new Failure('--nodes contradicts --join')
   if (options.has('restore') && options.has('join')) {
     const advice = 'a restore starts a new cluster, so list all its hosts with --nodes ID=HOST,... and --node-id'
@@ -190,7 +250,7 @@ function listedNode(text: string, index: number): ClusterMember {
 
 function nodeOf(options: OptionValues): StandaloneOptions['node'] {
   const listen = listenOptionsOf(options)
-  const stateDir = resolve(options.get('state-dir') ?? join(dirname(localSocketPath()), 'corosync-ts'))
+  const stateDir = stateDirOf(options)
   // A service's user may have no home directory, and several nodes may share a user.
   const isService = options.has('state-dir') && options.has('listen')
   const socket = resolve(listen.socket ?? (isService ? join(stateDir, 'corosync-ts.sock') : localSocketPath()))

@@ -5,9 +5,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
 import type { CallSession, CallTable } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
-import type { MemberStatus } from '../cluster/cluster-membership.js'
 import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
-import { haltedServices } from '../coordination/lifecycle/halt-notice.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
 import type { ServerStatus, UpgradeStatus } from '../coordination/server-connection/server-requests.js'
@@ -15,9 +13,12 @@ import { ClusterError, withFate } from '../core/errors.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { unchecked } from '../core/validation/options.js'
 import type { ExplainOptions, ExplainTopic } from '../health/explain/options.js'
-import type { ClusterMember } from '../membership/node-list.js'
+import { membershipOf } from '../membership/lookup.js'
+import { normalAddress } from '../membership/member-checks.js'
+import { type ClusterMember, findNode } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
 import { forceQuorum } from '../operations/services.js'
+import { nodeListing } from './node-listing.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   readonly upgrade: readonly UpgradeStatus[]
@@ -25,11 +26,6 @@ export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   /** False while a voter listens, but has not yet started its replicas. */
   readonly hasStarted: boolean
   readonly hasMajority: boolean
-}
-
-export interface ListedNode extends MemberStatus {
-  /** Absent if there are none, or if the node runs a release before 0.5.0. */
-  readonly haltedServices?: readonly string[] | undefined
 }
 
 interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
@@ -58,9 +54,9 @@ function adminCall<Args>(name: string, { run, isChange, ...checks }: AdminCall<A
   })
 }
 
-async function listNodes(cluster: Cluster): Promise<{ nodes: readonly ListedNode[] }> {
-  const halted = await haltedServices(cluster)
-  return { nodes: cluster.nodeList().map(node => ({ ...node, haltedServices: halted.get(node.nodeId) })) }
+async function setAddress(cluster: Cluster, { nodeId, address }: ClusterMember): Promise<{ isStored: boolean }> {
+  await cluster.setNodeAddress(nodeId, address)
+  return { isStored: findNode(membershipOf(cluster).gossip.list, nodeId)?.address === normalAddress(address) }
 }
 
 async function addNode(cluster: Cluster, node: ClusterMember): Promise<void> {
@@ -93,7 +89,7 @@ export const ADMIN_CALLS: CallTable = {
     optional: { topic: unchecked, count: unchecked, nodeId: unchecked, watchdogSeconds: unchecked },
     run: (cluster, { topic, ...options }) => cluster.health.explain(topic, options),
   }),
-  ...adminCall('node.list', { run: listNodes }),
+  ...adminCall('node.list', { run: nodeListing }),
   ...adminCall<ClusterMember>('node.add', { isChange: true, required: MEMBER, run: addNode }),
   ...adminCall<ClusterMember>('node.remove', {
     isChange: true,
@@ -103,7 +99,7 @@ export const ADMIN_CALLS: CallTable = {
   ...adminCall<ClusterMember>('node.setAddress', {
     isChange: true,
     required: MEMBER,
-    run: (cluster, { nodeId, address }) => cluster.setNodeAddress(nodeId, address),
+    run: setAddress,
   }),
   ...adminCall('cluster.finalizeUpgrade', {
     isChange: true,

@@ -19,7 +19,7 @@ import type { RecordedDirectories } from '../replication/machine/types.js'
 import type { MessageOfKind } from './messages.js'
 
 const TERM: FieldCodec<Term> = { minBytes: 20, write: writeTerm, read: readTerm }
-const REPORT = recordOf({
+export const REPORT = recordOf({
   /** The time of the last restore, a dot, and the root of the log. Only logs of one origin are comparable. */
   origin: TEXT,
   /** The last term of the log, and the index of its last change of directories. */
@@ -51,7 +51,7 @@ export function diskReportOf(
 }
 
 /** When the state was restored from a backup; 0 if it never was. */
-export function restoreTimeOf({ origin }: DiskReport): number {
+export function restoreTimeOf({ origin }: Pick<DiskReport, 'origin'>): number {
   return Number.parseInt(origin, 10)
 }
 

@@ -16,6 +16,7 @@ import { editorHostOf } from './editor-host.js'
 import { NotAMemberError, supersededError } from './errors.js'
 import { REPLIES_MS } from './first-contact.js'
 import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
+import { Inquiries } from './inquiries.js'
 import { ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
 import { ListWriter } from './list-writer.js'
@@ -62,6 +63,7 @@ export interface MembershipSetup {
 export class MembershipDriver {
   readonly gossip: ListGossip
   readonly editor: ListEditor
+  readonly inquiries: Inquiries
   readonly #cluster: ClusterHandle
   readonly #setup: MembershipSetup
   readonly #datagrams: MembershipDatagrams
@@ -101,6 +103,16 @@ export class MembershipDriver {
       peers,
       settings,
       isAuthenticated,
+    })
+    this.inquiries = new Inquiries(cluster, {
+      keys: [ringKey, setup.nextKey].filter(key => key !== undefined),
+      list: () => this.gossip.list,
+      directories: () => mapsOf(cluster).replica.driver?.status.directories,
+      catchUp: () => this.editor.catchUp(),
+      sendTo: (peer, inquiry) => {
+        const address = peers.addressOf(peer)
+        if (address !== undefined) this.#send(address, setup.port, inquiry)
+      },
     })
     membershipSlotOf(cluster).membership = this
   }
@@ -267,6 +279,8 @@ export class MembershipDriver {
   #receive(bytes: Uint8Array, address: string, port: number): void {
     const message = this.#isClosed ? undefined : this.#datagrams.decode(bytes, address)
     if (message?.kind === 'join') this.#admission.receive(address, message, reply => this.#send(address, port, reply))
+    if (message?.kind === 'inquiry' || message?.kind === 'standing')
+      this.inquiries.receive(message, reply => this.#send(address, port, reply))
     if (message?.kind !== 'hello' && message?.kind !== 'excluded') return
     this.gossip.receive(this.#now, address, message)
     this.#schedule()

@@ -171,7 +171,7 @@ class JoinRequest {
       const timer = setTimeout(() => resolve(undefined), REPLY_MS)
       socket.removeAllListeners('message').on('message', (bytes, source) => {
         const message = this.#datagrams.decode(bytes, source.address)
-        if (message === undefined || !('request' in message) || message.kind === 'join') return
+        if (message?.kind !== 'welcome' && message?.kind !== 'wait' && message?.kind !== 'refused') return
         if (message.request !== request) return
         clearTimeout(timer)
         resolve(message)

@@ -2,6 +2,7 @@
 // them because it cannot enter a ring without knowing all its members.
 
 import { type Decoded, FLAG, listOf, optional, recordOf, TEXT, U32, U53, variantOf } from '../codecs/codecs.js'
+import { REPORT } from './disks.js'
 import { LIST_ID, LIST_RECORD } from './node-list.js'
 
 const SENDER = {
@@ -45,6 +46,22 @@ export const MEMBERSHIP_MESSAGE = variantOf({
   welcome: [4, recordOf({ request: TEXT, nodeId: U32, settings: TEXT, list: LIST_RECORD })],
   wait: [5, recordOf({ request: TEXT, version: optional(U53), reason: TEXT })],
   refused: [6, recordOf({ request: TEXT, wasRemoved: FLAG, nodeId: U32, reason: TEXT })],
+  /** `subject` is the node whose disk is in question, or 0 to ask only for the keys. See inquiries.ts. */
+  inquiry: [16, recordOf({ request: TEXT, subject: U32 })],
+  standing: [
+    17,
+    recordOf({
+      request: TEXT,
+      nodeId: U32,
+      /** The fingerprints of the sender's ring keys. */
+      keys: listOf(TEXT),
+      /** True if a majority has confirmed the other fields after the inquiry arrived. */
+      isCurrent: FLAG,
+      id: LIST_ID,
+      isListed: FLAG,
+      report: optional(REPORT),
+    }),
+  ],
 })
 
 export type MembershipMessage = Decoded<typeof MEMBERSHIP_MESSAGE>

@@ -1,0 +1,228 @@
+// The commands that change the node list. In: parsed arguments. Out: calls on one server, the result, and notes on
+// standard error. Each command checks all its operands before its first change, and can be repeated.
+
+import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
+import type { CallClient } from '../../library/call-protocol/client.js'
+import { nodesInWords } from '../../library/core/members.js'
+import { checkAddress, normalAddress } from '../../library/membership/member-checks.js'
+import { withOptionNames } from '../standalone/option-names.js'
+import { type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
+import { changeOn, nodeStatusOf, withServer } from './admin-connection.js'
+import { hostSettings, settingLines } from './host-settings.js'
+import { isNodeId, NodeHosts, nodeIdOf, nodeText, notMemberFailure } from './node-hosts.js'
+import { SERVICES_PROGRAM, servicesFailure } from './options.js'
+import { certificateNotes, credentialNotes, servingNodes } from './outdated-files.js'
+
+/** After this long, a removal says what it waits for. */
+const SLOW_REMOVAL_MS = 2000
+
+/** One server's view, before a change. */
+interface ClusterView {
+  readonly server: CallClient
+  readonly serverId: number
+  readonly hasMajority: boolean
+  readonly listing: NodeListing
+  readonly hosts: NodeHosts
+}
+
+interface Admitted extends Pick<ListedNode, 'nodeId' | 'address'> {
+  readonly result: string
+  readonly notes?: readonly string[]
+}
+
+export function listingOf(server: CallClient): Promise<NodeListing> {
+  return server.call('node.list')
+}
+
+async function viewOf(server: CallClient, hosts: NodeHosts): Promise<ClusterView> {
+  const [{ nodeId, hasMajority }, listing] = await Promise.all([nodeStatusOf(server), listingOf(server)])
+  return { server, serverId: nodeId, hasMajority, listing, hosts }
+}
+
+/** Without a majority, the server's list may be outdated, so it does not even show that there is nothing to do. */
+function requireMajority({ serverId, hasMajority }: ClusterView): void {
+  if (!hasMajority)
+    throw servicesFailure(`the node list was not changed: node ${serverId} has no majority; see --ready`)
+}
+
+function refuseOtherMember(host: string, found: ListedNode | undefined, nodeId: number): void {
+  if (found !== undefined && found.nodeId !== nodeId)
+    throw servicesFailure(`the node list was not changed: node ${found.nodeId} has the address ${host}`)
+}
+
+/** Runs a command that ends with a node at `host`, and prints the settings of that host. */
+async function admit(
+  { settings, terminal }: AdminRequest,
+  host: string,
+  change: (view: ClusterView) => Promise<Admitted>,
+): Promise<AdminOutput> {
+  checkAddress('HOST', host)
+  const work = async (server: CallClient): Promise<AdminOutput> => {
+    const view = await viewOf(server, new NodeHosts())
+    const { listing, hosts, serverId } = view
+    const { nodeId, address, result, notes = [] } = await change(view)
+    const { variables, notes: aboutSettings } = hostSettings(listing, serverId, { nodeId, address })
+    const before = servingNodes(listing.nodes, server)
+    const isRunning = listing.nodes.some(node => node.nodeId === nodeId && node.isRunning)
+    // The server still knows the previous host of a node that is down.
+    const nodes = isRunning ? before : [...before.filter(node => node.nodeId !== nodeId), { nodeId, address }]
+    const ownFile = settings.source?.path
+    const isUnresolved = !isRunning && (await hosts.addressesOf(address)).length === 0
+    for (const note of [
+      ...notes,
+      ...(isUnresolved ? [`the name ${address} does not resolve on this machine; check its spelling`] : []),
+      ...aboutSettings,
+      ...(isRunning ? [] : await certificateNotes(address, ownFile, server)),
+      ...(await credentialNotes(
+        ownFile,
+        nodes.toSorted((a, b) => a.nodeId - b.nodeId),
+        hosts,
+      )),
+    ])
+      terminal.err(`${SERVICES_PROGRAM}: ${note}`)
+    return adminOutput('node', { nodeId, address: host, settings: variables }, [
+      `# ${result}`,
+      ...settingLines(variables),
+    ])
+  }
+  return withServer(settings, work).catch((error: Error) => {
+    error.message = withOptionNames(error.message)
+    throw error
+  })
+}
+
+export function addNode(request: AdminRequest): Promise<AdminOutput> {
+  const [host, id] = request.operands.toReversed() as [string, string?]
+  if (id === undefined && isNodeId(host)) throw servicesFailure('HOST is missing; see node add --help')
+  const given = id === undefined ? undefined : nodeIdOf(id)
+  return admit(request, host, async view => {
+    const { server, listing, hosts } = view
+    const found = await hosts.find(host, listing)
+    const nodeId = given ?? found?.nodeId ?? listing.unusedNodeId
+    if (nodeId === undefined)
+      throw servicesFailure('the server runs a release before 0.5.0, which does not choose ids; use node add ID HOST')
+    refuseOtherMember(host, found, nodeId)
+    if (found?.isLeaving === false) {
+      requireMajority(view)
+      const state = found.isRunning ? 'and is running' : 'but is not running'
+      return { ...found, result: `${nodeText(found)} is a member already, ${state}; nothing was changed` }
+    }
+    await changeOn(server, 'node.add', { nodeId, address: host })
+    return { nodeId, address: normalAddress(host), result: `node ${nodeId} was added; now start it` }
+  })
+}
+
+export function replaceNode(request: AdminRequest): Promise<AdminOutput> {
+  const [old, host] = request.operands as [string, string]
+  return admit(request, host, async view => {
+    const { listing, hosts } = view
+    const [listed, atHost] = await Promise.all([hosts.find(old, listing), hosts.find(host, listing)])
+    const hasTakenOver =
+      !listed && !isNodeId(old) && (await hosts.formerIds(old, listing)).includes(atHost?.nodeId ?? 0)
+    const node = hasTakenOver ? atHost : listed
+    if (node === undefined) throw notMemberFailure(old, listing)
+    const { nodeId } = node
+    refuseOtherMember(host, atHost, nodeId)
+    if (node.isLeaving) throw servicesFailure(`${nodeText(node)} is being removed; use node add for the new host`)
+    // Only a majority can admit an empty disk.
+    requireMajority(view)
+    if (atHost?.isRunning) return { ...node, result: `${nodeText(node)} is running already; nothing was changed` }
+    if (!(await setAddressOn(view, nodeId, host)))
+      throw servicesFailure(`node ${view.serverId} has lost its majority, and has not stored the change; repeat this`)
+    const result = `node ${nodeId} is now at ${host}; start it there with an empty state directory`
+    return { nodeId, address: normalAddress(host), result }
+  })
+}
+
+export function setNodeAddress(request: AdminRequest): Promise<AdminOutput> {
+  const [old, host] = request.operands as [string, string]
+  return admit(request, host, async view => {
+    const { listing, hosts, serverId } = view
+    const [listed, atHost] = await Promise.all([hosts.find(old, listing), hosts.find(host, listing)])
+    const hasMoved = !listed && !isNodeId(old) && (await hosts.formerIds(old, listing)).includes(atHost?.nodeId ?? 0)
+    const node = hasMoved ? atHost : listed
+    if (node === undefined) throw notMemberFailure(old, listing)
+    const { nodeId } = node
+    refuseOtherMember(host, atHost, nodeId)
+    const isStored = await setAddressOn(view, nodeId, host)
+    const notes = isStored
+      ? []
+      : [`only node ${serverId} uses this address so far; it stores it when it has a majority`]
+    return { nodeId, address: normalAddress(host), result: `node ${nodeId} has the new address`, notes }
+  })
+}
+
+/** Resolves with false if only this server uses the address. The server refuses a node that runs elsewhere. */
+async function setAddressOn({ server, hasMajority }: ClusterView, nodeId: number, address: string): Promise<boolean> {
+  const result = await changeOn<{ isStored?: boolean } | undefined>(server, 'node.setAddress', { nodeId, address })
+  return result?.isStored ?? hasMajority
+}
+
+/** An operand of `node remove`. Without `isListed`, it has left the list earlier. */
+interface Removal {
+  readonly nodeId: number | undefined
+  readonly isListed: boolean
+  readonly result: string
+}
+
+async function removalOf(text: string, { listing, hosts }: ClusterView): Promise<Removal> {
+  const node = await hosts.find(text, listing)
+  if (node !== undefined) return { nodeId: node.nodeId, isListed: true, result: `node ${node.nodeId} was removed` }
+  const [nodeId] = isNodeId(text) ? [nodeIdOf(text)] : await hosts.formerIds(text, listing)
+  // An older server does not list the removed ids, but refuses to remove any other.
+  if (nodeId === undefined || (isNodeId(text) && listing.removed?.includes(nodeId) === false))
+    throw notMemberFailure(text, listing)
+  const successor = listing.nodes.find(each => each.nodeId === nodeId)
+  if (successor !== undefined) {
+    const result = `${text} is no longer a member; ${nodeText(successor)} has taken its place, and stays`
+    return { nodeId: undefined, isListed: false, result }
+  }
+  const subject = isNodeId(text) ? `node ${nodeId}` : nodeText({ nodeId, address: text })
+  return { nodeId, isListed: false, result: `${subject} had been removed before; nothing was changed for it` }
+}
+
+export async function removeNodes({ operands: [list], settings, terminal }: AdminRequest): Promise<AdminOutput> {
+  const texts = list!.split(',').map(text => text.trim())
+  for (const text of texts) isNodeId(text) ? nodeIdOf(text) : checkAddress('NODE', text)
+  const hosts = new NodeHosts()
+  const note = (text: string): void => terminal.err(`${SERVICES_PROGRAM}: ${text}`)
+  const idsOf = (removals: readonly Removal[]): readonly number[] => [
+    ...new Set(removals.flatMap(({ nodeId }) => nodeId ?? [])),
+  ]
+  const plan = (view: ClusterView): Promise<Removal[]> => Promise.all(texts.map(text => removalOf(text, view)))
+  const remove = async (server: CallClient): Promise<AdminOutput> => {
+    const view = await viewOf(server, hosts)
+    const removals = await plan(view)
+    const ids = idsOf(removals)
+    if (ids.includes(view.serverId))
+      throw servicesFailure(
+        `this server is node ${view.serverId}, and would stop before it replies; remove it through another node`,
+      )
+    const listed = idsOf(removals.filter(({ isListed }) => isListed))
+    if (listed.length === 0) requireMajority(view)
+    const timer = setTimeout(() => note(removalNotice(ids, view.listing.nodes)), SLOW_REMOVAL_MS)
+    // The removals overlap, because one of them may need a majority without the other absent nodes.
+    const calls = ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))
+    await Promise.all(calls).finally(() => clearTimeout(timer))
+    const after = await listingOf(server)
+    const remaining = (await Promise.all(texts.map(text => hosts.find(text, after)))).find(Boolean)
+    if (remaining !== undefined) throw servicesFailure(`${nodeText(remaining)} is still a member; repeat this`)
+    if (listed.length < texts.length) note(`the members are ${after.nodes.map(nodeText).join(', ')}`)
+    for (const text of await credentialNotes(settings.source?.path, servingNodes(after.nodes, server), hosts))
+      note(text)
+    const removedBefore = ids.filter(nodeId => !listed.includes(nodeId))
+    return adminOutput('node-remove', { nodeIds: ids, removedBefore }, [...new Set(removals.map(each => each.result))])
+  }
+  const avoided = texts.every(isNodeId)
+    ? texts.map(nodeIdOf)
+    : idsOf(await withServer(settings, async server => plan(await viewOf(server, hosts))))
+  return withServer(settings, remove, { avoided })
+}
+
+function removalNotice(ids: readonly number[], nodes: readonly ListedNode[]): string {
+  const waiting = `waiting until a majority in every service has removed ${nodesInWords(ids)} from its voters`
+  const absent = nodes.filter(node => !node.isRunning && !ids.includes(node.nodeId)).map(({ nodeId }) => nodeId)
+  if (absent.length === 0)
+    return `${waiting}; if you have forced a recovery over the network, repeat that with --server SOCKET`
+  return `${waiting}. Start ${nodesInWords(absent)}, or remove all lost nodes together: node remove ${[...ids, ...absent]}`
+}

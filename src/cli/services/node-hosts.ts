@@ -1,0 +1,95 @@
+// Finds the node that an operator means. In: the node list, and an id or any name or address of a host. Out: one node
+// or none; a host that fits several nodes is an error. Names are looked up on this machine, each once.
+
+import { parseIp } from '../../engine/config/ip.js'
+import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
+import { nodesInWords } from '../../library/core/members.js'
+import { U32_MAX } from '../../library/core/validation/arguments.js'
+import { addressesOfName } from '../../runtime/executive/name-service.js'
+import { wholeNumber } from '../getopt.js'
+import { servicesFailure } from './options.js'
+
+const LOOKUP_MS = 3000
+
+export function isNodeId(text: string): boolean {
+  return /^\s*[+-]?\d*$/.test(text)
+}
+
+export function nodeIdOf(text: string): number {
+  const nodeId = wholeNumber(text, 1, U32_MAX)
+  if (nodeId === undefined) throw servicesFailure(`ID must be a number from 1 to ${U32_MAX}, not '${text}'`)
+  return nodeId
+}
+
+export function nodeText({ nodeId, address }: Pick<ListedNode, 'nodeId' | 'address'>): string {
+  return `node ${nodeId} (${address})`
+}
+
+export function notMemberFailure(text: string, { nodes }: NodeListing): Error {
+  const subject = isNodeId(text) ? `node ${text}` : text
+  return servicesFailure(`${subject} is not a member of the cluster, which has ${nodes.map(nodeText).join(', ')}`)
+}
+
+export function isSameName(a: string, b: string): boolean {
+  return canonical(a) === canonical(b)
+}
+
+function canonical(host: string): string {
+  return parseIp(host)?.text ?? host.toLowerCase().replace(/\.$/, '')
+}
+
+export class NodeHosts {
+  readonly #lookUp: (name: string) => Promise<readonly string[]>
+  readonly #found = new Map<string, Promise<readonly string[]>>()
+
+  constructor(
+    lookUp = async (name: string): Promise<readonly string[]> =>
+      (await addressesOfName(name, { timeoutMs: LOOKUP_MS })).found,
+  ) {
+    this.#lookUp = lookUp
+  }
+
+  /** The numeric addresses of a host; none if its name does not resolve. */
+  addressesOf(host: string): Promise<readonly string[]> {
+    const name = canonical(host)
+    if (!this.#found.has(name)) this.#found.set(name, parseIp(name) ? Promise.resolve([name]) : this.#lookUp(name))
+    return this.#found.get(name)!
+  }
+
+  /** True if one of `others` is that host. */
+  async isAmong(host: string, others: readonly (string | undefined)[]): Promise<boolean> {
+    const known = others.filter(other => other !== undefined)
+    if (known.some(other => isSameName(other, host))) return true
+    const [own, ...theirs] = await Promise.all([host, ...known].map(each => this.addressesOf(each)))
+    return theirs.flat().some(address => own!.some(each => isSameName(each, address)))
+  }
+
+  /** `text` is an id or a host. */
+  async find(text: string, { nodes }: NodeListing): Promise<ListedNode | undefined> {
+    if (isNodeId(text)) {
+      const id = nodeIdOf(text)
+      return nodes.find(({ nodeId }) => nodeId === id)
+    }
+    const listed = nodes.filter(({ address }) => isSameName(address, text))
+    const named = listed.length > 0 ? listed : nodes.filter(({ name }) => name === text)
+    const fits = (node: ListedNode): Promise<boolean> => this.isAmong(text, [node.address, node.currentAddress])
+    const found = named.length > 0 ? named : await filterAsync(nodes, fits)
+    if (found.length <= 1) return found[0]
+    const ids = nodesInWords(found.map(({ nodeId }) => nodeId))
+    throw servicesFailure(`${text} is ambiguous, because it fits ${ids}; use an id or an address of 'node list'`)
+  }
+
+  /** The ids that a host had before it was replaced or removed, the latest first. */
+  async formerIds(host: string, { formerAddresses = [] }: NodeListing): Promise<readonly number[]> {
+    const found = await filterAsync(formerAddresses, ({ address }) => this.isAmong(host, [address]))
+    return found.map(({ nodeId }) => nodeId).reverse()
+  }
+}
+
+export async function filterAsync<Item>(
+  items: readonly Item[],
+  passes: (item: Item) => Promise<boolean>,
+): Promise<readonly Item[]> {
+  const results = await Promise.all(items.map(passes))
+  return items.filter((_, index) => results[index])
+}

@@ -1,0 +1,60 @@
+// The result of the call `node.list` (spec: calls 6). In: a cluster handle. Out: its nodes, and what the commands need
+// to name nodes by host, to choose an id, and to print the settings of a new host.
+
+import type { Cluster } from '../cluster/cluster.js'
+import { engineControlOf, type MemberStatus } from '../cluster/cluster-membership.js'
+import { haltedServices } from '../coordination/lifecycle/halt-notice.js'
+import { FeatureKey } from '../core/context.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { unusedNodeId } from '../membership/changes.js'
+import { membershipOf } from '../membership/lookup.js'
+
+type Variables = Readonly<Record<string, string>>
+
+const HOST_SETTINGS = new FeatureKey<{ variables?: Variables }>()
+
+export interface ListedNode extends MemberStatus {
+  /** Absent if there are none, or if the node runs a release before 0.5.0. */
+  readonly haltedServices?: readonly string[] | undefined
+  /** The numeric address that the server uses for a node that is listed by name. */
+  readonly currentAddress?: string | undefined
+  /** The fingerprints of its key and its next key; empty without encryption. Absent if the node has not replied. */
+  readonly ringKeys?: readonly string[] | undefined
+}
+
+/** A server before 0.5.0 sends only `nodes`. */
+export interface NodeListing {
+  readonly nodes: readonly ListedNode[]
+  readonly removed?: readonly number[]
+  readonly unusedNodeId?: number
+  /** The addresses under which nodes were listed before they were moved or removed, oldest first. */
+  readonly formerAddresses?: readonly { readonly nodeId: number; readonly address: string }[]
+  /** The environment variables that the server shares with its peers, if it is a `corosync-node`. */
+  readonly settings?: Variables | undefined
+}
+
+export function hostSettingsOf({ context }: ClusterHandle): { variables?: Variables } {
+  return context.feature(HOST_SETTINGS, () => ({}))
+}
+
+export async function nodeListing(cluster: Cluster): Promise<NodeListing> {
+  const { gossip, editor, inquiries } = membershipOf(cluster)
+  const [halted, keys] = await Promise.all([haltedServices(cluster), inquiries.ringKeys()])
+  const nodes = cluster.nodeList().map(node => {
+    const current = engineControlOf(cluster).peers?.addressOf(node.nodeId)
+    return {
+      ...node,
+      haltedServices: halted.get(node.nodeId),
+      currentAddress: current === node.address ? undefined : current,
+      ringKeys: node.isRunning ? keys.get(node.nodeId) : undefined,
+    }
+  })
+  const { list } = gossip
+  return {
+    nodes,
+    removed: list.removed,
+    unusedNodeId: unusedNodeId(list, editor.limits.nodeIdMax),
+    formerAddresses: [],
+    settings: hostSettingsOf(cluster).variables,
+  }
+}
