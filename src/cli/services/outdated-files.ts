@@ -9,6 +9,7 @@ import { covers } from '../../library/access/advertised-address.js'
 import type { ListedNode } from '../../library/access/node-listing.js'
 import { endpointText, parseEndpoint, SECRET_FILES } from '../../library/access/options.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
+import { CALLS_PORT } from '../../library/call-protocol/network.js'
 import type { ServerDirectory } from '../../library/call-protocol/server-directory.js'
 import { parseServerAddress } from '../../library/network-client/addresses.js'
 import { readCredentialFile } from '../../library/network-client/settings.js'
@@ -42,7 +43,10 @@ export async function certificateNotes(
   const local = ownFile === undefined ? undefined : await read().catch(() => undefined)
   const certificate = local ?? (socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined)
   if (certificate === undefined || covers(certificate, host)) return []
-  const command = `${SERVICES_PROGRAM} init ${local ? shellWord(folder) : 'DIR'} --renew --host ${host}`
+  // `init` also adds the host to the credential files, with this port.
+  const port = socket.remotePort ?? CALLS_PORT
+  const server = shellWord(port === CALLS_PORT ? host : endpointText({ host, port }))
+  const command = `${SERVICES_PROGRAM} init ${local ? shellWord(folder) : 'DIR'} --renew --host ${server}`
   const fact = `the servers' certificate lacks ${host}, so clients cannot connect under that name`
   return [`${fact}. Before you copy the secrets to that host, run: ${command}`]
 }

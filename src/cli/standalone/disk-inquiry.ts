@@ -6,6 +6,7 @@ import { createSocket } from 'node:dgram'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseIp } from '../../engine/config/ip.js'
+import { nodesInWords } from '../../library/core/members.js'
 import { readRingKey } from '../../library/embedded/ring-keys.js'
 import { MembershipDatagrams } from '../../library/membership/datagrams.js'
 import { type DiskVerdict, diskVerdict, type StoppedDisk } from '../../library/membership/disk-standing.js'
@@ -29,7 +30,7 @@ const LATER_REPLY_MS = 750
 
 export interface DiskFinding {
   readonly verdict: DiskVerdict
-  /** What was observed, in case the verdict is `unknown`. */
+  /** What the verdict rests on. */
   readonly observed: string
 }
 
@@ -52,13 +53,16 @@ export async function inquireAboutDisk(folder: string, nodeId: number, options: 
     return without((error as Error).message)
   }
   const replies = await ask(hosts, port, datagrams, nodeId)
-  const observed =
-    replies.length === 0
-      ? `none of ${hosts.join(', ')} has replied on UDP port ${port}; they may be down, have another ring key, or run a release before 0.5.0`
-      : replies.some(({ isCurrent }) => isCurrent)
-        ? 'the nodes that have replied have another state, or an older one'
-        : 'the nodes that have replied have no majority, and may need this disk to get one'
-  return { verdict: diskVerdict(own, replies), observed }
+  const verdict = diskVerdict(own, replies)
+  const current = [...new Set(replies.filter(({ isCurrent }) => isCurrent).map(reply => reply.nodeId))].sort((a, b) => a - b)
+  if (current.length > 0) {
+    const finding = verdict === 'unknown' ? ', but another state or an older one' : ''
+    return { verdict, observed: `the replies of ${nodesInWords(current)} show a majority${finding}` }
+  }
+  if (replies.length > 0)
+    return { verdict, observed: 'the nodes that have replied have no majority, and may need this disk to get one' }
+  const guess = 'they may be down, have another ring key, or run a release before 0.5.0'
+  return { verdict, observed: `none of ${hosts.join(', ')} has replied on UDP port ${port}; ${guess}` }
 }
 
 async function stoppedDisk(folder: string, nodeId: number, stored: StoredNode | undefined): Promise<StoppedDisk> {

@@ -16,7 +16,9 @@ import type { SetAsideOptions } from './options.js'
 /** All that a node stores in its state directory. Anything else there is the user's, and stays. */
 const STATE_NAME = /^(services-|marker-services-|ringid_)/
 const RUNNING = 'a node is running on it. Stop that first, as with: systemctl disable --now corosync-node'
-const FORCE = 'To set it aside anyway, which can cost the majority and acknowledged writes, add --force'
+const FORCE = 
+  'Add --force only if this disk is damaged, or if a restore or a forced recovery gives up its cluster: ' +
+  'otherwise that can cost the majority and acknowledged writes'
 
 /** Resolves with the text for the user. */
 export async function setStateAside(options: SetAsideOptions): Promise<string> {
@@ -87,7 +89,7 @@ async function reasonToMove(directory: string, name: string, options: SetAsideOp
       return 'the cluster has been restored from a backup'
     case 'counted': {
       const advice = `If this is the right host, first run 'corosync-services node remove ${nodeId}', or start its replacement`
-      throw new Error(`the cluster still counts this disk as node ${nodeId}. ${advice}. ${FORCE}`)
+      throw new Error(`the cluster still counts this disk as node ${nodeId}: ${observed}. ${advice}. ${FORCE}`)
     }
     case 'unknown':
       throw new Error(`the cluster may still count this disk as node ${nodeId}: ${observed}. ${FORCE}`)
