@@ -112,21 +112,30 @@ export function addNode(request: AdminRequest): Promise<AdminOutput> {
   })
 }
 
+/** The node that is to move to `host`, and whether it is there already. `old` may have left the list by that move. */
+async function movingNode(
+  { listing, hosts }: ClusterView,
+  old: string,
+  host: string,
+): Promise<{ node: ListedNode; isThere: boolean }> {
+  const [listed, atHost] = await Promise.all([hosts.find(old, listing), hosts.find(host, listing)])
+  const formerIds = listed !== undefined || isNodeId(old) ? [] : await hosts.formerIds(old, listing)
+  const node = atHost !== undefined && formerIds.includes(atHost.nodeId) ? atHost : listed
+  if (node === undefined) throw notMemberFailure(old, listing)
+  refuseOtherMember(host, atHost, node.nodeId)
+  return { node, isThere: atHost !== undefined }
+}
+
 export function replaceNode(request: AdminRequest): Promise<AdminOutput> {
   const [old, host] = request.operands as [string, string]
   return admit(request, host, async view => {
-    const { listing, hosts } = view
-    const [listed, atHost] = await Promise.all([hosts.find(old, listing), hosts.find(host, listing)])
-    const hasTakenOver =
-      !listed && !isNodeId(old) && (await hosts.formerIds(old, listing)).includes(atHost?.nodeId ?? 0)
-    const node = hasTakenOver ? atHost : listed
-    if (node === undefined) throw notMemberFailure(old, listing)
+    const { node, isThere } = await movingNode(view, old, host)
     const { nodeId } = node
-    refuseOtherMember(host, atHost, nodeId)
     if (node.isLeaving) throw servicesFailure(`${nodeText(node)} is being removed; use node add for the new host`)
     // Only a majority can admit an empty disk.
     requireMajority(view)
-    if (atHost?.isRunning) return { ...node, result: `${nodeText(node)} is running already; nothing was changed` }
+    if (isThere && node.isRunning)
+      return { ...node, result: `${nodeText(node)} is running already; nothing was changed` }
     if (!(await setAddressOn(view, nodeId, host)))
       throw servicesFailure(`node ${view.serverId} has lost its majority, and has not stored the change; repeat this`)
     const result = `node ${nodeId} is now at ${host}; start it there with an empty state directory`
@@ -137,13 +146,8 @@ export function replaceNode(request: AdminRequest): Promise<AdminOutput> {
 export function setNodeAddress(request: AdminRequest): Promise<AdminOutput> {
   const [old, host] = request.operands as [string, string]
   return admit(request, host, async view => {
-    const { listing, hosts, serverId } = view
-    const [listed, atHost] = await Promise.all([hosts.find(old, listing), hosts.find(host, listing)])
-    const hasMoved = !listed && !isNodeId(old) && (await hosts.formerIds(old, listing)).includes(atHost?.nodeId ?? 0)
-    const node = hasMoved ? atHost : listed
-    if (node === undefined) throw notMemberFailure(old, listing)
-    const { nodeId } = node
-    refuseOtherMember(host, atHost, nodeId)
+    const { serverId } = view
+    const { nodeId } = (await movingNode(view, old, host)).node
     const isStored = await setAddressOn(view, nodeId, host)
     const notes = isStored
       ? []
@@ -170,7 +174,7 @@ async function removalOf(text: string, { listing, hosts }: ClusterView): Promise
   if (node !== undefined) return { nodeId: node.nodeId, isListed: true, result: `node ${node.nodeId} was removed` }
   const [nodeId] = isNodeId(text) ? [nodeIdOf(text)] : await hosts.formerIds(text, listing)
   // An older server does not list the removed ids, but refuses to remove any other.
-  if (nodeId === undefined || (isNodeId(text) && listing.removed?.includes(nodeId) === false))
+  if (nodeId === undefined || (isNodeId(text) && listing.removed?.some(each => each.nodeId === nodeId) === false))
     throw notMemberFailure(text, listing)
   const successor = listing.nodes.find(each => each.nodeId === nodeId)
   if (successor !== undefined) {

@@ -59,6 +59,7 @@ export class NodeHosts {
   /** True if one of `others` is that host. */
   async isAmong(host: string, others: readonly (string | undefined)[]): Promise<boolean> {
     const known = others.filter(other => other !== undefined)
+    if (known.length === 0) return false
     if (known.some(other => isSameName(other, host))) return true
     const [own, ...theirs] = await Promise.all([host, ...known].map(each => this.addressesOf(each)))
     return theirs.flat().some(address => own!.some(each => isSameName(each, address)))
@@ -79,10 +80,13 @@ export class NodeHosts {
     throw servicesFailure(`${text} is ambiguous, because it fits ${ids}; use an id or an address of 'node list'`)
   }
 
-  /** The ids that a host had before it was replaced or removed, the latest first. */
-  async formerIds(host: string, { formerAddresses = [] }: NodeListing): Promise<readonly number[]> {
-    const found = await filterAsync(formerAddresses, ({ address }) => this.isAmong(host, [address]))
-    return found.map(({ nodeId }) => nodeId).reverse()
+  /** The ids that a host had before it was removed, the latest first, and then those that other hosts have taken. */
+  async formerIds(host: string, { nodes, removed = [] }: NodeListing): Promise<readonly number[]> {
+    const former = [
+      ...removed.map(({ nodeId, address }) => ({ nodeId, addresses: [address] })).reverse(),
+      ...nodes.map(({ nodeId, retiredAddresses = [] }) => ({ nodeId, addresses: retiredAddresses })),
+    ]
+    return (await filterAsync(former, ({ addresses }) => this.isAmong(host, addresses))).map(({ nodeId }) => nodeId)
   }
 }
 

@@ -54,7 +54,9 @@ export async function inquireAboutDisk(folder: string, nodeId: number, options: 
   }
   const replies = await ask(hosts, port, datagrams, nodeId)
   const verdict = diskVerdict(own, replies)
-  const current = [...new Set(replies.filter(({ isCurrent }) => isCurrent).map(reply => reply.nodeId))].sort((a, b) => a - b)
+  const current = [...new Set(replies.filter(({ isCurrent }) => isCurrent).map(reply => reply.nodeId))].sort(
+    (a, b) => a - b,
+  )
   if (current.length > 0) {
     const finding = verdict === 'unknown' ? ', but another state or an older one' : ''
     return { verdict, observed: `the replies of ${nodesInWords(current)} show a majority${finding}` }

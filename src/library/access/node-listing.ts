@@ -2,7 +2,7 @@
 // to name nodes by host, to choose an id, and to print the settings of a new host.
 
 import type { Cluster } from '../cluster/cluster.js'
-import { engineControlOf, type MemberStatus } from '../cluster/cluster-membership.js'
+import { engineControlOf, type MemberStatus, type RemovedNode, removedNodes } from '../cluster/cluster-membership.js'
 import { haltedServices } from '../coordination/lifecycle/halt-notice.js'
 import { FeatureKey } from '../core/context.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -25,10 +25,8 @@ export interface ListedNode extends MemberStatus {
 /** A server before 0.5.0 sends only `nodes`. */
 export interface NodeListing {
   readonly nodes: readonly ListedNode[]
-  readonly removed?: readonly number[]
+  readonly removed?: readonly RemovedNode[]
   readonly unusedNodeId?: number
-  /** The addresses under which nodes were listed before they were moved or removed, oldest first. */
-  readonly formerAddresses?: readonly { readonly nodeId: number; readonly address: string }[]
   /** The environment variables that the server shares with its peers, if it is a `corosync-node`. */
   readonly settings?: Variables | undefined
 }
@@ -49,12 +47,10 @@ export async function nodeListing(cluster: Cluster): Promise<NodeListing> {
       ringKeys: node.isRunning ? keys.get(node.nodeId) : undefined,
     }
   })
-  const { list } = gossip
   return {
     nodes,
-    removed: list.removed,
-    unusedNodeId: unusedNodeId(list, editor.limits.nodeIdMax),
-    formerAddresses: [],
+    removed: removedNodes(cluster),
+    unusedNodeId: unusedNodeId(gossip.list, editor.limits.nodeIdMax),
     settings: hostSettingsOf(cluster).variables,
   }
 }

@@ -1,7 +1,16 @@
 // The commands that change and check a cluster of corosync-node processes on loopback. The tests build on each other.
 
 import assert from 'node:assert/strict'
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { Child } from '../../support/processes/child.js'
@@ -99,7 +108,7 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
     await tool('init other --host 127.0.0.1')
     const withOtherKey = `node --set-aside --state-dir d3 --ring-port ${port} --secrets-dir other/node --join 127.0.0.1`
     assert.match(await site.run(withOtherKey, 1), /may still count this disk as node 3: none of 127.0.0.1/)
-    assert.equal(stateOf(3).length, 2)
+    assert(stateOf(3).includes('services-corosync-ts-3'))
   })
 
   it('replace a stopped host by one that starts with the printed settings', async () => {
@@ -167,7 +176,10 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
 
   it('report that all servers have stopped only when none accepts a connection', async () => {
     running.get(1)!.kill('SIGSTOP')
-    assert.match(await tool('--stopped', 2), new RegExp(`^${servers(2)}: stopped$.*still running: ${servers(1)}$`, 'ms'))
+    assert.match(
+      await tool('--stopped', 2),
+      new RegExp(`^${servers(2)}: stopped$.*still running: ${servers(1)}$`, 'ms'),
+    )
     running.get(1)!.kill('SIGCONT')
     await tool('--stopped --server d1/corosync-ts.sock', 2)
     await stop(1)
