@@ -173,9 +173,10 @@ await runNamed(
     },
     {
       name: 'operate',
-      what: 'the guide to corosync-node in random order, while retired hosts boot and three clients work; needs root',
+      what: 'the guide to corosync-node in random order and with mistakes, while retired hosts boot and clients work; needs root',
       file: 'dist/test/support/operate/campaign.js',
-      usage: '[COUNT|STEP,... [SEED]] [--among STEP,...] [--from VERSION] [--lease SECONDS]',
+      usage:
+        '[COUNT|STEP,... [SEED]] [--among STEP,...] [--hosts addresses|names|debian] [--mistakes PERCENT] [--from VERSION] [--lease SECONDS]',
     },
     {
       name: 'reconnect',

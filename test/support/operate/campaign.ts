@@ -1,4 +1,4 @@
-// `npm run campaign operate`: the scripts of docs/how-to/operate-node.md in random order, on one cluster. Needs root.
+// `npm run campaign operate`: the tasks of docs/how-to/operate-node.md in random order, on one cluster. Needs root.
 
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -6,11 +6,17 @@ import { parseArgs } from 'node:util'
 import { interopSkip } from '../testbed/testbed.js'
 import { playHistory } from './history.js'
 import { STEPS, type Step } from './operator.js'
-import { ROOT } from './site.js'
+import { NAMINGS, ROOT } from './site.js'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { from: { type: 'string' }, among: { type: 'string' }, lease: { type: 'string', default: '10' } },
+  options: {
+    from: { type: 'string' },
+    among: { type: 'string' },
+    hosts: { type: 'string' },
+    mistakes: { type: 'string', default: '30' },
+    lease: { type: 'string', default: '10' },
+  },
 })
 const [plan = '100', seed = '1'] = positionals
 
@@ -35,10 +41,13 @@ function buildOf(version: string): string {
 
 const missing = interopSkip()
 if (missing) refuse(missing)
+const hosts = values.hosts ?? NAMINGS[numberIn(seed) % NAMINGS.length]
 await playHistory({
   seed: numberIn(seed),
   steps: /^\d/.test(plan) ? numberIn(plan) : stepsIn(plan),
   among: values.among === undefined ? STEPS : stepsIn(values.among),
+  naming: NAMINGS.find(naming => naming === hosts) ?? refuse(`--hosts must be one of ${NAMINGS.join(', ')}`),
+  mistakeChance: numberIn(values.mistakes) / 100,
   leaseMs: 1000 * numberIn(values.lease),
   previousBuild: values.from && buildOf(values.from),
   log: console.log,

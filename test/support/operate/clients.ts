@@ -9,7 +9,7 @@ import type { HostProcess } from '../testbed/testbed.js'
 import type { Ledger } from './ledger.js'
 import { type Machine, ROOT } from './site.js'
 
-const CREDENTIAL_FILE = '/etc/shop/app.json'
+export const CREDENTIAL_FILE = '/etc/shop/app.json'
 const NODE_CLIENT = fileURLToPath(new URL('client-process.js', import.meta.url))
 const PYTHON_CLIENT = join(ROOT, 'test/support/operate/client.py')
 /** It covers the pause of grants, and several blocks of the event loop. */
