@@ -1,9 +1,12 @@
 // `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
 // the backup file or this node's state directory, and a summary line.
 
+import { REPLICATED_SERVICES } from '../base/service-traits.js'
 import { configurationModulePath, mainFilePath } from '../engine/config/default-files.js'
+import { ALL_SERVICES } from '../library/coordination/replica/service-status.js'
 import { U32_MAX } from '../library/core/validation/arguments.js'
 import type { BackupInfo } from '../library/operations/backup.js'
+import type { BackupOmissions } from '../library/operations/backup-calls.js'
 import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
@@ -16,6 +19,8 @@ import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
 const RESTORE_OPTIONS = ['config', 'state-dir', 'cluster-name', 'node-id']
+
+type WrittenBackup = BackupInfo & Partial<BackupOmissions>
 
 /** Runs the `backup` or `restore` subcommand. `usage` is printed for `--help`, and after an invalid argument. */
 export async function backupCommand(
@@ -51,12 +56,17 @@ export async function backupCommand(
     throw wrong('--stopped-node cannot be combined with --server or --credential-file')
   const diverged = values.has('diverged')
   if (stateDir !== undefined && diverged) throw wrong('--stopped-node cannot be combined with --diverged')
-  const { bytes, services } = await withoutPartialFiles(() =>
+  const {
+    bytes,
+    services,
+    unused = [],
+  } = await withoutPartialFiles<WrittenBackup>(() =>
     stateDir === undefined
       ? backup(path, diverged, chooseTarget(given), terminal)
       : backupStopped(path, stateDir, terminal),
   )
-  terminal.out(`wrote ${bytes} bytes to ${path}: ${services.join(', ')}`)
+  const isWhole = REPLICATED_SERVICES.every(name => services.includes(name) || unused.includes(name))
+  terminal.out(`wrote ${bytes} bytes to ${path}: ${isWhole ? ALL_SERVICES : services.join(', ')}`)
 }
 
 async function backup(
@@ -64,9 +74,9 @@ async function backup(
   diverged: boolean,
   target: Target | undefined,
   terminal: Terminal,
-): Promise<BackupInfo> {
+): Promise<WrittenBackup> {
   const info = await administer(target, cluster => cluster.backup(path, { diverged }))
-  if (info.omitted?.includes('amf')) {
+  if (info.omitted?.includes('amf') && !info.unused?.includes('amf')) {
     const advice = "If you use it, take the backup through a node's socket"
     terminal.err(`${PROGRAM}: a backup over the network omits the availability manager (amf). ${advice}`)
   }

@@ -9,8 +9,8 @@ import { isMisspelling } from '../library/core/validation/nearest-option.js'
 import { connect } from '../library/startup/connect.js'
 import { getopt } from './getopt.js'
 import { withoutPartialFiles } from './interruption.js'
-import { targetSettings } from './services/admin-connection.js'
 import { administer, type ClusterAdministration } from './services/administration.js'
+import { forceRecoveryCommand } from './services/force-recovery.js'
 import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, storageLines } from './services/lines.js'
 import { durationOption, SERVICES_PROGRAM as PROGRAM, servicesFailure } from './services/options.js'
 import { waitUntilReady } from './services/ready.js'
@@ -105,7 +105,7 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
   else if (command === 'stopped') await (await import('./services/stopped.js')).checkStopped(target, terminal)
   else if (command === 'versions') await administer(target, cluster => showVersions(cluster, terminal))
   else if (command === 'finalize-upgrade') await administer(target, cluster => finalizeCommand(cluster, terminal))
-  else if (command !== 'json') await forceRecovery(target, terminal)
+  else if (command !== 'json') await forceRecoveryCommand(target, terminal)
   else {
     let isFound = false
     try {
@@ -149,20 +149,6 @@ async function runServer(args: readonly string[], terminal: Terminal): Promise<v
       await cluster.close()
     }
   })
-}
-
-async function forceRecovery(target: Target | undefined, terminal: Terminal): Promise<void> {
-  // The servers may be in different partitions, of which only one may continue.
-  if (target !== undefined && (await targetSettings(target)).servers.length > 1)
-    throw servicesFailure('--force-recovery needs exactly one --server: a node that is to continue')
-  const { services, advice, omitted } = await administer(target, cluster => cluster.forceRecovery())
-  for (const service of services) terminal.out(`${service}: continuing without the missing nodes`)
-  if (services.length === 0) terminal.out('no service is waiting for missing nodes')
-  if (advice !== undefined) terminal.out(advice)
-  if (omitted?.includes('amf'))
-    terminal.out(
-      'this omits the availability manager: to use it or to remove nodes, repeat this on that node with --server SOCKET',
-    )
 }
 
 /** Returns false if there is nothing to list. */

@@ -3,12 +3,14 @@
 
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
+import { setProgramWording } from '../base/program-wording.js'
 import { disk } from '../base/sys/disk.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
 import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
 import { hostSettingsOf } from '../library/access/node-listing.js'
 import type { Cluster } from '../library/cluster/cluster.js'
+import { loadedReplicas } from '../library/coordination/lifecycle/service-replica.js'
 import { memoryOf } from '../library/core/node-memory.js'
 import { settledWithin } from '../library/core/validation/wait-options.js'
 import { NotAMemberError } from '../library/membership/errors.js'
@@ -16,6 +18,7 @@ import type { LogRecord } from '../runtime/log/record.js'
 import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
 import { withOptionNames } from './standalone/option-names.js'
 import { NODE_PROGRAM, NODE_USAGE, parseStandaloneOptions, type StandaloneOptions } from './standalone/options.js'
+import { ServiceLog } from './standalone/service-log.js'
 import { reportToSystemd } from './standalone/systemd.js'
 import type { Terminal } from './tool.js'
 
@@ -73,15 +76,23 @@ function failureText(error: Error): string {
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
+  setProgramWording(withOptionNames)
+  let cluster: Cluster | undefined
+  const print = (level: string, message: string): void =>
+    terminal.err(`${new Date().toISOString()} ${level}: ${withOptionNames(message)}`)
+  const isUsed = (service: string): boolean =>
+    (cluster && loadedReplicas(cluster).get(service)?.identity?.isUsed) === true
+  const services = new ServiceLog(print, isUsed)
+  process.once('exit', () => services.flush())
   const log: NodeLog = ({ level, message, code }) => {
     if (level === 'notice' && options.node.logLevel === 'notice' && ROUTINE.test(message)) return
     // The error at the exit repeats this, with advice for the command line.
     if (code === 'node_stops') return
-    terminal.err(`${new Date().toISOString()} ${level}: ${withOptionNames(message)}`)
+    if (options.node.logLevel === 'notice') services.write(level, message)
+    else print(level, message)
   }
   const stop = new AbortController()
   const stopped = once(stop.signal, 'abort')
-  let cluster: Cluster | undefined
   const exitIfStarting = (): void => {
     if (cluster !== undefined) return
     terminal.err(`${NODE_PROGRAM}: stopped before the node had started`)
@@ -112,7 +123,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     preferQuickCompiler('services')
     await stopped
   } finally {
-    await cluster.close()
+    await cluster.close().finally(() => services.flush())
   }
   if (failure !== undefined) throw failure
 }

@@ -171,7 +171,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
 
   it("take a backup without the availability manager's state, and restore it on a single node", async () => {
     for (const key of 'abcde') await client.map('large').set(key, large)
-    assert.match(await tool('backup b'), /: locks, maps, queues, events, sa .*omits the availability manager/s)
+    assert.match(await tool('backup b'), /^wrote \d+ bytes to b: all services\n$/)
     await site.run('node --restore b')
     const node = await site.startNode()
     assert((await tool(`--server ${site.socket} get large e`)) === `${large}\n`)
@@ -190,7 +190,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
     assert.match(list, /^3 .* absent$/m)
     await tool('--ready --timeout 0', 2)
     assert.match(await tool('--force-recovery', 1), /exactly one --server/)
-    assert.match(await tool(`--force-recovery --server ${server(1)}`), /^amf: continuing.*maps: continuing/s)
+    assert.match(await tool(`--force-recovery --server ${server(1)}`), /^all services: continuing/)
     await site.spawn('services node remove 2').until(/together: node remove 2,3/)
     await tool('node remove 2,3')
     assert.equal(await tool('get m k'), '3\n')

@@ -8,22 +8,28 @@ import { readHostReports } from '../../library/coordination/replica/disk/host-re
 import { nodesInWords } from '../../library/core/members.js'
 import { isDaemonAbsent } from '../../library/daemon-ipc/daemon-access.js'
 import type { BackupInfo, BackupOptions } from '../../library/operations/backup.js'
+import type { BackupOmissions } from '../../library/operations/backup-calls.js'
+import { untilReady } from '../../library/operations/readiness.js'
 import { connect } from '../../library/startup/connect.js'
 import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { servicesFailure } from './options.js'
 import { overviewOf, overviewOnServer, type SharedOverview } from './overview.js'
 import { meansDaemon, NO_SERVER, OTHER_NODE_ADVICE, standaloneSocket, type Target } from './target.js'
 
-interface Recovered {
+export interface RecoveryResult {
   readonly services: readonly string[]
-  readonly advice?: string
   readonly omitted?: readonly string[]
+  /** The omitted services that cannot commit. */
+  readonly blocked?: readonly string[]
 }
+
+/** How long a server that has begun to listen may take to start its replicas. */
+const START_MS = 30_000
 
 export interface ClusterAdministration extends Pick<Cluster, 'serviceStatus' | 'upgradeStatus' | 'finalizeUpgrade'> {
   overview(): Promise<SharedOverview>
-  backup(path: string, options?: BackupOptions): Promise<BackupInfo & { readonly omitted?: readonly string[] }>
-  forceRecovery(): Promise<Recovered>
+  backup(path: string, options?: BackupOptions): Promise<BackupInfo & Partial<BackupOmissions>>
+  forceRecovery(): Promise<RecoveryResult>
 }
 
 export async function administer<Result>(
@@ -56,7 +62,7 @@ function throughServer(server: CallClient): ClusterAdministration {
     finalizeUpgrade: async () => (await changeOn<{ services: string[] }>(server, 'cluster.finalizeUpgrade')).services,
     backup: async (path, options) =>
       (await import('../../library/operations/backup-calls.js')).backupByCalls(server, path, options),
-    forceRecovery: () => changeOn(server, 'cluster.forceRecovery'),
+    forceRecovery: () => recoverThroughServer(server),
   }
 }
 
@@ -71,7 +77,15 @@ function throughDaemon(cluster: Cluster): ClusterAdministration {
   }
 }
 
-async function recoverThroughDaemon(cluster: Cluster): Promise<Recovered> {
+async function recoverThroughServer(server: CallClient): Promise<RecoveryResult> {
+  // Without replicas, the server would find nothing to recover.
+  const whyNotStarted = async (): Promise<string | undefined> =>
+    (await nodeStatusOf(server)).hasStarted ? undefined : 'the node is starting'
+  await untilReady(whyNotStarted, { waitMs: START_MS })
+  return changeOn(server, 'cluster.forceRecovery')
+}
+
+async function recoverThroughDaemon(cluster: Cluster): Promise<RecoveryResult> {
   // Without a local replica, the recovered state would be lost when this tool exits.
   const keepers = new Map<string, number[]>()
   for (const { group, nodeId } of await cluster.cpg.processes()) {
@@ -82,9 +96,9 @@ async function recoverThroughDaemon(cluster: Cluster): Promise<Recovered> {
     const words = `no process on this node holds a replica of ${group.slice(SHARED_GROUP_PREFIX.length)}`
     throw servicesFailure(`${words}: run this on ${nodesInWords([...new Set(nodes)])}`)
   }
-  const services = await cluster.forceRecovery()
-  if (keepers.size > 0 || ![...(await readHostReports(cluster)).values()].some(host => host.hasStoredState))
-    return { services }
-  const advice = 'no replica is running: start the coordination server first, and repeat this if it still waits'
-  return { services, advice }
+  if (keepers.size === 0 && [...(await readHostReports(cluster)).values()].some(host => host.hasStoredState))
+    throw servicesFailure(
+      'no replica is running: start the coordination server first, and repeat this if it still waits',
+    )
+  return { services: await cluster.forceRecovery() }
 }

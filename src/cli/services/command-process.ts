@@ -7,6 +7,7 @@ import { closeSync, existsSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { type ReapedChild, reapChild } from '../../base/sys/child-exit.js'
+import { SIGNAL_STATUS } from '../../base/sys/exit-by-signal.js'
 import { killGroupOnExit } from '../../base/sys/group-kill.js'
 import { openPipe } from '../../base/sys/pipe.js'
 import type { ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
@@ -17,8 +18,6 @@ import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 const GATE = 'read -r _ <&3 && exec "$@" 3<&-'
 /** The command inherits the connection here, above the descriptors that shell scripts use. */
 const CONNECTION_FD = 19
-/** Shells report death by a signal as this plus the signal's number. */
-export const SIGNAL_STATUS = 128
 const FORWARDED = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGCONT'] as const
 /** Other signals stay in the command's session, because servers use them for other purposes in their workers. */
 const FOR_ALL: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGSTOP', 'SIGCONT']

@@ -6,6 +6,7 @@ import type { SessionInfo } from '../../library/coordination/lifecycle/session-l
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
 import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
 import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/operations/sa-overview.js'
+import { LISTED_SERVICES } from '../../library/operations/service-listing.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 
 /** The maximum number of items listed per kind. */
@@ -59,10 +60,13 @@ export function isEmptyOverview({ grantPauses: _, ...overview }: SharedOverview)
   return Object.values(overview).every(things => things.length === 0)
 }
 
+export function grantPauseLine(remainingMs: number): string {
+  return `${ERROR_SENTENCES.grants_paused}, in about ${Math.ceil(remainingMs / 1000)} s`
+}
+
 /** Formats the overview. If `name` is given, the overview is already filtered by it and nothing is truncated. */
 export function* overviewLines(overview: SharedOverview, name: string | undefined): Generator<string> {
-  for (const { remainingMs } of overview.grantPauses ?? [])
-    yield `${ERROR_SENTENCES.grants_paused}, in about ${Math.ceil(remainingMs / 1000)} s`
+  for (const { remainingMs } of overview.grantPauses ?? []) yield grantPauseLine(remainingMs)
   const excerpt = new Excerpt(name !== undefined)
   for (const [kind, things] of kindsOf(overview, excerpt)) {
     const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))
@@ -88,6 +92,7 @@ export function doubtLines(uncertain: readonly UncertainService[]): readonly str
       service,
       `${isKnown ? 'may be out of date' : 'unknown'}: ${reason}`,
     ]),
+    LISTED_SERVICES,
   )
 }
 

@@ -10,6 +10,7 @@ import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../libra
 import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
 import type { HealthCheck } from '../../library/health/api.js'
 import type { ServerAddress } from '../../library/network-client/addresses.js'
+import { joinServerReasons } from '../../library/network-client/server-reasons.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
 import { statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { SERVICE_NAMES } from '../../library/operations/services.js'
@@ -17,6 +18,7 @@ import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
 import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { connectToDaemon } from './administration.js'
+import { grantPauseLine } from './lines.js'
 import type { Target } from './target.js'
 
 const NOT_READY = 2
@@ -26,8 +28,14 @@ const CONNECT_MS = 4000
 /** How long the last check may continue after the timeout. It covers `CONNECT_MS`, whose error names the server. */
 const LAST_CHECK_MS = 5000
 
+/** When the servers expect to grant locks again, as a time of `performance.now()`. */
+interface GrantPause {
+  endsAt: number
+}
+
 export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
-  const waiting = target ? waitForServers(target, waitMs) : waitForDaemon(waitMs)
+  const grants: GrantPause = { endsAt: 0 }
+  const waiting = target ? waitForServers(target, waitMs, grants) : waitForDaemon(waitMs)
   const line = await resultUnlessLate(
     waitMs + LAST_CHECK_MS,
     waiting.then(() => 'ready'),
@@ -37,15 +45,18 @@ export async function waitUntilReady(target: Target | undefined, waitMs: number,
   if (line === undefined)
     throw notReady(`not ready after ${waitMs} ms: ${target ? 'a server' : 'the daemon'} is not responding`)
   terminal.out(line)
+  // Scripts compare the output, so this goes to standard error.
+  const pauseMs = grants.endsAt - performance.now()
+  if (pauseMs > 0) terminal.err(`corosync-services: ${grantPauseLine(pauseMs)}; maps and queues are not affected`)
 }
 
 function notReady(message: string): Failure {
   return new Failure(`corosync-services: ${message}`, NOT_READY)
 }
 
-async function waitForServers(target: Target, waitMs: number): Promise<void> {
+async function waitForServers(target: Target, waitMs: number, grants: GrantPause): Promise<void> {
   const settings = await targetSettings(target)
-  await untilReady(() => findMissingOnServers(settings), { waitMs })
+  await untilReady(() => findMissingOnServers(settings, grants), { waitMs })
 }
 
 async function waitForDaemon(waitMs: number): Promise<void> {
@@ -64,40 +75,50 @@ async function waitForDaemon(waitMs: number): Promise<void> {
 }
 
 /** Every server must be ready. One that cannot be reached may be restarting. */
-async function findMissingOnServers(settings: ClientSettings): Promise<string | undefined> {
-  const reasons = await Promise.all(
-    settings.servers.map(listed => findMissingOnName(listed, settings).catch(reasonToWait)),
-  )
-  if (!reasons.some(Boolean)) return undefined
+async function findMissingOnServers(settings: ClientSettings, grants: GrantPause): Promise<string | undefined> {
+  const ask = (address: ServerAddress): Promise<string | undefined> => findMissingOnServer(address, settings, grants)
+  const ofNames = await Promise.all(settings.servers.map(listed => findMissingOnName(listed, ask).catch(reasonToWait)))
+  const reasons = ofNames.flat()
+  if (reasons.length === 0) return undefined
   await pause(RECONNECT_MS)
-  return reasons.filter(Boolean).join('; ')
+  return joinServerReasons(reasons)
 }
 
-async function findMissingOnName(listed: ServerAddress, settings: ClientSettings): Promise<string | undefined> {
+async function findMissingOnName(
+  listed: ServerAddress,
+  ask: (address: ServerAddress) => Promise<string | undefined>,
+): Promise<readonly string[]> {
   const { byIpVersion, resolveServer } = await import('../../library/network-client/addresses.js')
   const servers = await Promise.all(
-    (await resolveServer(listed)).map(async address => ({
-      address,
-      missing: await findMissingOnServer(address, settings).catch(reasonToWait),
-    })),
+    (await resolveServer(listed)).map(async address => ({ address, missing: await ask(address).catch(reasonToWait) })),
   )
-  if (byIpVersion(servers).some(ofVersion => ofVersion.every(({ missing }) => missing === undefined))) return undefined
-  return servers.flatMap(({ missing }) => missing ?? []).join('; ')
+  if (byIpVersion(servers).some(ofVersion => ofVersion.every(({ missing }) => missing === undefined))) return []
+  return servers.flatMap(({ missing }) => missing ?? [])
 }
 
-async function findMissingOnServer(address: ServerAddress, settings: ClientSettings): Promise<string | undefined> {
-  const missing = await withServer({ ...settings, servers: [address] }, askServer, { connectMs: CONNECT_MS })
+async function findMissingOnServer(
+  address: ServerAddress,
+  settings: ClientSettings,
+  grants: GrantPause,
+): Promise<string | undefined> {
+  const ask = (server: CallClient): Promise<string | undefined> => askServer(server, grants)
+  const missing = await withServer({ ...settings, servers: [address] }, ask, { connectMs: CONNECT_MS })
   return missing && `${address.text}: ${missing}`
 }
 
-async function askServer(server: CallClient): Promise<string | undefined> {
+async function askServer(server: CallClient, grants: GrantPause): Promise<string | undefined> {
   const { hasStarted, services } = await nodeStatusOf(server)
   if (!hasStarted) return 'the node is starting'
-  return server.call<HealthCheck>('node.checkRestart').then(reasonOf, error => {
+  const missing = await server.call<HealthCheck>('node.checkRestart').then(reasonOf, error => {
     // The status is all that a server of an older release can report.
     if (error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED) return whatIsMissing(services)
     throw error
   })
+  if (missing !== undefined) return missing
+  // The pause may have begun during the check.
+  const { grantPauseMs } = await nodeStatusOf(server)
+  if (grantPauseMs !== undefined) grants.endsAt = Math.max(grants.endsAt, performance.now() + grantPauseMs)
+  return undefined
 }
 
 function reasonOf({ isOk, reasons }: HealthCheck): string | undefined {

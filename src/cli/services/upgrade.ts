@@ -1,15 +1,22 @@
 // `corosync-services --versions` and `--finalize-upgrade`, and the listing's lines about an upgrade. In: a cluster, or
 // the upgrade status of its services. Out: lines of text.
 
+import { checkServerRelease } from '../../library/coordination/lifecycle/finalize.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
 import type { UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
-import { isUpgrade } from '../../library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, isUpgrade } from '../../library/replication/consensus/feature-rules.js'
 import type { Terminal } from '../tool.js'
 import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'
 
 export async function finalizeCommand(cluster: ClusterAdministration, terminal: Terminal): Promise<void> {
+  checkServerRelease(await cluster.upgradeStatus())
   const switched = await cluster.finalizeUpgrade()
+  // A server reports no levels during an election, so the first check may have seen nothing.
+  const services = await cluster.upgradeStatus()
+  checkServerRelease(services)
+  if (services.length === 0 || services.some(({ featureLevel }) => isUpgrade(featureLevel, FEATURE_LEVEL)))
+    throw servicesFailure('the server does not confirm that the upgrade is finalized; do not roll back, and try again')
   terminal.out(switched.length === 0 ? 'the upgrade is already finalized' : `finalized: ${switched.join(', ')}`)
 }
 

@@ -8,6 +8,7 @@ import type { Cluster } from '../cluster/cluster.js'
 import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
+import { grantPauseMs } from '../coordination/replica/grant-keeper.js'
 import type { ServerStatus, UpgradeStatus } from '../coordination/server-connection/server-requests.js'
 import { ClusterError, withFate } from '../core/errors.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
@@ -17,7 +18,7 @@ import { membershipOf } from '../membership/lookup.js'
 import { normalAddress } from '../membership/member-checks.js'
 import { type ClusterMember, findNode } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
-import { forceQuorum } from '../operations/services.js'
+import { blockedServices, forceQuorum, isServiceUnused } from '../operations/services.js'
 import { nodeListing } from './node-listing.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
@@ -26,6 +27,8 @@ export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   /** False while a voter listens, but has not yet started its replicas. */
   readonly hasStarted: boolean
   readonly hasMajority: boolean
+  /** How much longer no lock is granted. Absent if there is no such pause, or the release is older than 0.5.0. */
+  readonly grantPauseMs?: number
 }
 
 interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
@@ -81,7 +84,9 @@ export const ADMIN_CALLS: CallTable = {
       const isLoaded = (name: string): boolean => services.some(({ service }) => service === name)
       const hasStarted = lists?.voters.includes(nodeId) === false || ['locks', 'maps', 'queues'].every(isLoaded)
       const hasMajority = mapsOf(cluster).replica.isActive
-      return { nodeId, hasStarted, hasMajority, services, upgrade: await cluster.upgradeStatus() }
+      const pauseMs = grantPauseMs(loadedReplicas(cluster).get('locks')?.clients.replica?.gate)
+      const pause = pauseMs > 0 && { grantPauseMs: pauseMs }
+      return { nodeId, hasStarted, hasMajority, services, ...pause, upgrade: await cluster.upgradeStatus() }
     },
   }),
   ...defineCall('node.checkRestart', { run: (_, { session }) => (session.cluster as Cluster).health.checkRestart() }),
@@ -108,10 +113,13 @@ export const ADMIN_CALLS: CallTable = {
   ...adminCall('cluster.forceRecovery', {
     isChange: true,
     async run(cluster, _, isRemote) {
-      // A recovered availability manager starts programs and fences nodes, unless it has never had a command.
-      const isUnused = (name: string): boolean => loadedReplicas(cluster).get(name)?.identity?.isUsed === false
-      const omitted = REPLICATED_SERVICES.filter(name => isRemote && traitsOf(name).isPrivileged && !isUnused(name))
-      return { services: await forceQuorum(cluster, omitted), omitted }
+      // A recovered availability manager starts programs and fences nodes, unless it has no model.
+      const omitted = REPLICATED_SERVICES.filter(
+        name => isRemote && traitsOf(name).isPrivileged && !isServiceUnused(cluster, name),
+      )
+      const services = await forceQuorum(cluster, omitted)
+      const blocked = await blockedServices(cluster, omitted)
+      return { services, omitted, ...(blocked.length > 0 && { blocked }) }
     },
   }),
 }

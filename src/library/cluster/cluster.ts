@@ -194,7 +194,8 @@ export class Cluster extends ClusterHandle {
   /**
    * Forced recovery of locks, maps, queues and other coordination services that wait for nodes which will not return.
    * They continue with the available state, and the present nodes become the voters. Writes that only the missing nodes
-   * have are lost, even if these nodes return. Resolves with the names of the services that needed it.
+   * have are lost, even if these nodes return. Resolves with the names of the services that needed it, when a majority
+   * has confirmed a write of every running service. Rejects with CS_ERR_TRY_AGAIN if that takes more than 30 s.
    */
   forceRecovery(): Promise<readonly string[]> {
     return forceQuorum(this)

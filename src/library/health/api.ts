@@ -3,6 +3,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
+import { inProgramWording } from '../../base/program-wording.js'
 import { lazyModule } from '../../base/sys/lazy-module.js'
 import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import {
@@ -97,7 +98,7 @@ export class Health {
     )
     // A shutdown may have begun meanwhile.
     const late = this.#localProblem()
-    return late === undefined ? { isOk: reasons.length === 0, reasons } : checkOf(late)
+    return late === undefined ? checkOfAll(reasons) : checkOf(late)
   }
 
   /**
@@ -119,7 +120,7 @@ export class Health {
     const reasons = [this.#localProblem(), source.listenerProblem, source.monitor?.ringIdProblem, ...found].filter(
       reason => reason !== undefined,
     )
-    return { isOk: reasons.length === 0, reasons }
+    return checkOfAll(reasons)
   }
 
   /** The metrics for Prometheus. Rejects if the node has stopped or does not respond. */
@@ -167,7 +168,7 @@ export class Health {
       const majority =
         topic === undefined || topic === 'quorum' ? explainMajority(await nodeReply(this.#source.ring())) : []
       const { text, json } = joinParts(explained, ...majority)
-      return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
+      return { text: inProgramWording(text), json: { schema: EXPLAIN_SCHEMA, ...json } }
     } finally {
       this.#explanations--
     }
@@ -195,6 +196,10 @@ export class Health {
     const ms = this.#source.monitor?.stalledMs ?? 0
     return ms >= minMs ? `the ring's thread has not run for ${Math.round(ms)} ms` : undefined
   }
+}
+
+function checkOfAll(reasons: readonly string[]): HealthCheck {
+  return { isOk: reasons.length === 0, reasons: reasons.map(inProgramWording) }
 }
 
 function checkOf(reason: string | undefined): HealthCheck {

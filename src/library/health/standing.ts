@@ -2,7 +2,6 @@
 // Readiness describes this node only. If it required every other node too, the loss of one pod would make all pods
 // unready, and take a working cluster out of its load balancer.
 
-import { REPLICATED_SERVICES } from '../../base/service-traits.js'
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import { ringStallText } from '../../runtime/observe/ring-stall.js'
 import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
@@ -42,18 +41,7 @@ export function reasonLines(replicas: readonly Pick<ReplicaReading, 'name' | 'no
   const waiting = replicas.flatMap(({ name, notReadyReason }) =>
     notReadyReason === undefined ? [] : [[name, notReadyReason] as const],
   )
-  return linesByText(withServicesMerged(waiting))
-}
-
-type NamedReason = readonly [name: string, reason: string]
-
-/** A reason that all built-in services share needs no list of names, most of which a user has never seen. */
-function withServicesMerged(waiting: readonly NamedReason[]): readonly NamedReason[] {
-  const others = new Map(waiting)
-  const [reason, ...different] = new Set(REPLICATED_SERVICES.map(name => others.get(name)))
-  if (reason === undefined || different.length > 0) return waiting
-  for (const name of REPLICATED_SERVICES) others.delete(name)
-  return [['all services', reason], ...others]
+  return linesByText(waiting)
 }
 
 /** Without a quorum provider every ring is quorate, which would suggest that every ring can write. */

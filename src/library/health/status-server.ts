@@ -9,6 +9,7 @@ import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import type { LogSink } from '../../base/log-types.js'
 import { printableJson } from '../../base/printable.js'
+import { inProgramWording } from '../../base/program-wording.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
 import type { StatusListen } from '../../engine/config/status.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
@@ -258,8 +259,8 @@ export class StatusServer {
   async #readStatus(): Promise<object> {
     const changes = this.#options.monitor.records.map(record => ({
       time: record.time,
-      summary: membershipSentence(record),
-      evidence: membershipEvidence(record),
+      summary: inProgramWording(membershipSentence(record)),
+      evidence: membershipEvidence(record).map(inProgramWording),
     }))
     const availability = this.#options.availability !== undefined
     const node = await this.#options.monitor.snapshot()

@@ -12,6 +12,7 @@ import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './a
 import { Contacts, type KnownContacts } from './contacts.js'
 import { dialInTurn } from './dial-turns.js'
 import { type Server, ServerList } from './server-list.js'
+import { joinServerReasons } from './server-reasons.js'
 import type { ClientSettings } from './settings.js'
 
 /** While an attempt is pending, the next server is tried after about this long. */
@@ -90,10 +91,7 @@ export function openCallClient(
 /** A missing majority comes first, because it sums up the failures of the other servers. */
 export function joinFailures(failures: readonly Pick<Error, 'message' | 'cause'>[]): string {
   const rank = ({ cause }: Pick<Error, 'cause'>): number => (conditionOf(cause) === 'no_majority' ? 0 : 1)
-  return failures
-    .toSorted((a, b) => rank(a) - rank(b))
-    .map(({ message }) => message)
-    .join('; ')
+  return joinServerReasons(failures.toSorted((a, b) => rank(a) - rank(b)).map(({ message }) => message))
 }
 
 export class Connector {

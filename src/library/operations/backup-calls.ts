@@ -23,14 +23,20 @@ import { ClusterError } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
 import { checkBoolean } from '../core/validation/arguments.js'
 import { type BackupOptions, configuredServices, replicasNamed } from './backup.js'
+import { isServiceUnused } from './services.js'
 
 /** A backup that is not read for this long is dropped, because its views retain old data. */
 const UNREAD_MS = 60_000
 
-interface BackupStart {
+export interface BackupOmissions {
+  readonly omitted: readonly string[]
+  /** The omitted services that have no data. Absent in the replies of releases before 0.5.0. */
+  readonly unused?: readonly string[] | undefined
+}
+
+interface BackupStart extends BackupOmissions {
   readonly takenAtMicros: number
   readonly snapshots: readonly SnapshotOrigin[]
-  readonly omitted: readonly string[]
 }
 
 interface BackupPart {
@@ -114,10 +120,12 @@ export const BACKUP_CALLS: CallTable = {
         closeSnapshots(snapshots)
         throw error
       }
+      const omitted = all.filter(name => !names.includes(name))
       return {
         takenAtMicros: clock(),
         snapshots: snapshots.map(({ state: _, ...origin }) => origin),
-        omitted: all.filter(name => !names.includes(name)),
+        omitted,
+        unused: omitted.filter(name => isServiceUnused(cluster, name)),
       }
     },
   }),
@@ -136,18 +144,18 @@ export async function backupByCalls(
   server: Pick<CallClient, 'call'>,
   path: string,
   { diverged }: BackupOptions = {},
-): Promise<BackupInfo & Pick<BackupStart, 'omitted'>> {
+): Promise<BackupInfo & BackupOmissions> {
   checkBackupPath(path)
-  let omitted: readonly string[] = []
+  let omissions: BackupOmissions = { omitted: [] }
   const info = await writeBackupFile(path, async sink => {
     // Older servers refuse the argument.
     const start = await server.call<BackupStart>('backup.start', diverged ? { diverged } : {})
-    omitted = start.omitted
+    omissions = { omitted: start.omitted, unused: start.unused }
     sink.start(start.snapshots.map(({ service }) => service))
     for (const origin of start.snapshots) await sink.add(origin, readSnapshot(server))
     return start.takenAtMicros
   })
-  return { ...info, omitted }
+  return { ...info, ...omissions }
 }
 
 async function* readSnapshot(server: Pick<CallClient, 'call'>): AsyncGenerator<Uint8Array> {

@@ -3,10 +3,12 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
-import type { ReplicatedService } from '../../base/service-traits.js'
+import { type ReplicatedService, traitsOf } from '../../base/service-traits.js'
 import { lazyModule } from '../../base/sys/lazy-module.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import type { AmfManager } from '../availability/manager/manager.js'
 import { channelsOf } from '../coordination/channels/replica.js'
+import { ProbeWrite } from '../coordination/lifecycle/force-quorum.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { locksOf } from '../coordination/locks/replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
@@ -34,6 +36,8 @@ const JOIN_MS = 1000
 const FIRST_JOIN_MS = 15_000
 /** A forced recovery waits this long for the services that are still reading their directories. */
 const RECOVERY_JOIN_MS = 60_000
+/** How long a service that a forced recovery has omitted may take to confirm a write. */
+const OMITTED_WRITE_MS = 5000
 
 interface Service {
   readonly replica: AnyServiceReplica
@@ -162,4 +166,23 @@ export async function forceQuorum(cluster: ClusterHandle, omitted: readonly stri
     `The forced recovery is incomplete. Still starting after ${RECOVERY_JOIN_MS / 1000} s: ${late.join(', ')}. ` +
       `Recovered: ${forced.join(', ') || 'none'}. Repeat it when these services have started`,
   )
+}
+
+/** Returns the named services that run in this process, and of which no majority confirms a write. */
+export async function blockedServices(cluster: ClusterHandle, names: readonly string[]): Promise<readonly string[]> {
+  const probe = async (name: string): Promise<readonly string[]> => {
+    const driver = loadedReplicas(cluster).get(name)?.driver
+    return driver === undefined || (await new ProbeWrite(driver).isConfirmedWithin(OMITTED_WRITE_MS)) ? [] : [name]
+  }
+  return (await Promise.all(names.map(probe))).flat()
+}
+
+/** True if this process has the state of the service, and that state is known to be empty. */
+export function isServiceUnused(cluster: ClusterHandle, name: string): boolean {
+  const replica = loadedReplicas(cluster).get(name)
+  if (replica?.identity === undefined) return false
+  if (!replica.identity.isUsed) return true
+  // A restored state counts as used, even if it is empty.
+  const isManager = traitsOf(name).kind === 'availability' && replica.driver !== undefined
+  return isManager && (replica.machine as AmfManager).state === undefined
 }

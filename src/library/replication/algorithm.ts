@@ -2,6 +2,7 @@
 // (majority/). With a smaller quorum or none, it is acknowledged when it is applied locally (optimistic/).
 
 import { randomInt } from 'node:crypto'
+import { inProgramWording } from '../../base/program-wording.js'
 import { PACKAGE_VERSION } from '../../base/version.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { KeptOutWatch } from '../core/kept-out-watch.js'
@@ -61,6 +62,7 @@ export function createAlgorithm<Result>(
     ...common,
     configured: cluster.nodes,
     recoveryHint,
+    reword: inProgramWording,
     keptOut: KeptOutWatch.of(cluster),
     configuration: () => configured?.lists,
     changing: configured?.changing,

@@ -107,7 +107,9 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
 
     await daemon.call(servicesTool, 'restore', backup, '--config', config, '--state-dir', join(daemon.folder, 'trial'))
     assert.match(readFileSync(marker, 'utf8'), /"folders":.*data\/services-shop-7.*trial\/services-shop-7"]/)
-    assert.match((await daemon.call(servicesTool, '--force-recovery')).stdout, /start the coordination server first/)
+    const { code, stderr } = await daemon.call(servicesTool, '--force-recovery')
+    assert.equal(code, 1)
+    assert.match(stderr, /start the coordination server first/)
 
     writeFileSync(marker, '{"fol')
     await run(undefined, async client => {

@@ -2,14 +2,16 @@
 // this process, or the coordination server. Out: the services that have switched, or a refusal that names the nodes.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { PACKAGE_VERSION } from '../../../base/version.js'
 import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { nodesInWords } from '../../core/members.js'
 import { FEATURE_LEVEL, isUpgrade } from '../../replication/consensus/feature-rules.js'
 import type { MajorityControl } from '../../replication/machine/types.js'
-import { UNREPORTED_VERSION } from '../../replication/majority/upgrade-status.js'
+import { UNKNOWN_VERSION, UNREPORTED_VERSION } from '../../replication/majority/upgrade-status.js'
 import { FINALIZE_QUERY, SERVER_VERSION } from '../common/server-frames.js'
 import { linesByText } from '../replica/service-status.js'
-import { askServer, type ServerStatus } from '../server-connection/server-requests.js'
+import { askServer, type ServerStatus, type UpgradeStatus } from '../server-connection/server-requests.js'
 import { SERVER_IS_DOWN } from './server-choice.js'
 import type { AnyServiceReplica } from './service-replica.js'
 
@@ -28,10 +30,29 @@ export async function finalizeOnServer(
   if (status.upgrade === undefined) {
     throw refusal(`the coordination server on node ${cluster.nodeId} runs version ${UNREPORTED_VERSION}`)
   }
+  checkServerRelease(status.upgrade)
   const request = { kind: 'open', version: SERVER_VERSION, service: FINALIZE_QUERY } as const
   const reply = await askServer(cluster.context.serverSocket!, request, AbortSignal.timeout(2 * SWITCH_MS))
   if (reply?.kind === 'finalized') return reply.services
   throw reply?.kind === 'failed' ? reply.error : new ConnectionLostError(SERVER_IS_DOWN)
+}
+
+/**
+ * Throws if this is the status of a server of an older release. It knows no higher level, so it would report success,
+ * or switch to its own level.
+ */
+export function checkServerRelease(services: readonly UpgradeStatus[]): void {
+  if (!services.some(({ supportedLevel }) => isUpgrade(supportedLevel, FEATURE_LEVEL))) return
+  const nodesByVersion = new Map<string, Set<number>>()
+  for (const { nodeId, version } of services.flatMap(({ nodes }) => nodes))
+    if (version !== PACKAGE_VERSION) nodesByVersion.set(version, (nodesByVersion.get(version) ?? new Set()).add(nodeId))
+  const facts = Array.from(nodesByVersion, ([version, ids]) => {
+    const nodes = nodesInWords([...ids].sort((a, b) => a - b))
+    if (version === UNKNOWN_VERSION) return `the version of ${nodes}, which may be down, is unknown`
+    return `${nodes} ${ids.size === 1 ? 'runs' : 'run'} version ${version}`
+  })
+  const advice = `every node must run version ${PACKAGE_VERSION}`
+  throw refusal(`${facts.join('; ') || 'the server runs an older release'}; ${advice}`)
 }
 
 /** Resolves with the services that have switched, once that is committed and stored. */

@@ -3,6 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
+import { syncReplica } from '../../replication/commands.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { askServer } from '../server-connection/server-requests.js'
 
@@ -10,6 +11,8 @@ import { askServer } from '../server-connection/server-requests.js'
 const TIMEOUT_MS = 30_000
 /** Replicas that have not answered yet may have a majority, and a needless recovery would replace the voters. */
 const ANSWER_MS = 5000
+/** A service that has just been active may be blocked only for the moment of an election. */
+const ELECTION_MS = 2000
 const RETRY_MS = 100
 
 /** Resolves with whether a recovery was needed, or with undefined if no server listens on the socket. */
@@ -20,20 +23,66 @@ export async function forceQuorumOnServer(path: string, service: string): Promis
 }
 
 /**
- * Resolves when commands are committed, with false if that needed no recovery. It retries, because replicas that have
- * just joined must first find out which nodes are missing.
+ * Resolves when a majority has confirmed a write, with false if that needed no recovery. An active replica proves
+ * nothing: the ring notices a loss only after seconds. Replicas that have just joined must first find out which nodes
+ * are missing.
  */
 export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promise<boolean> {
+  const write = new ProbeWrite(driver)
   let isForced = false
+  let wasActive = false
+  let blockedMs = 0
   for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += RETRY_MS) {
     const { algorithm } = driver
-    if (algorithm.state === 'active' || algorithm.state === 'closed') return isForced
+    if (algorithm.state === 'closed') throw driver.closeError()
+    if (algorithm.state === 'active') {
+      wasActive = true
+      blockedMs = 0
+      if (await write.isConfirmedWithin(RETRY_MS)) return isForced
+      continue
+    }
     // The state that a recovery would give up may still be there.
     if (algorithm.blockingReason !== undefined && algorithm.control?.primary?.withOtherFolder.length) break
-    const isEarly = algorithm.blockingReason?.kind === 'answers' && waitedMs < ANSWER_MS
+    const isEarly = blockedMs < (algorithm.blockingReason?.kind === 'answers' ? ANSWER_MS : wasActive ? ELECTION_MS : 0)
     if (!isEarly && algorithm.forceRecovery?.()) isForced = true
     await driver.timers.pause(RETRY_MS)
+    blockedMs += RETRY_MS
   }
-  const reason = driver.algorithm.blockingReason?.text ?? 'the replicas have not agreed on a state'
+  const { state, blockingReason } = driver.algorithm
+  const reason =
+    state === 'active'
+      ? `a majority has not confirmed a write within ${TIMEOUT_MS / 1000} s: a node may be frozen, or a disk may hang`
+      : (blockingReason?.text ?? 'the replicas have not agreed on a state')
   throw new ClusterError(CsError.TRY_AGAIN, `'${driver.name}' cannot continue, even with a forced recovery: ${reason}`)
+}
+
+/** A write that changes no state. It is repeated if it fails. */
+export class ProbeWrite {
+  readonly #driver: ReplicaDriver<unknown>
+  #pending: Promise<void> | undefined
+  #isConfirmed = false
+
+  constructor(driver: ReplicaDriver<unknown>) {
+    this.#driver = driver
+  }
+
+  /** False only after the whole time. */
+  isConfirmedWithin(ms: number): Promise<boolean> {
+    this.#pending ??= syncReplica(this.#driver).then(
+      () => {
+        this.#isConfirmed = true
+      },
+      () => {
+        this.#pending = undefined
+      },
+    )
+    return new Promise(resolve => {
+      const timer = this.#driver.timers.after(ms, () => resolve(false))
+      this.#pending?.then(() => {
+        if (!this.#isConfirmed) return
+        timer.cancel()
+        resolve(true)
+      })
+    })
+  }
 }

@@ -333,7 +333,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     if (isNeeded !== undefined) return isNeeded
     await this.lifecycle.open()
     const { driver } = this
-    return driver !== undefined && forceReplicaQuorum(driver)
+    if (driver !== undefined) return forceReplicaQuorum(driver)
+    // The replica has closed, or a server has started meanwhile.
+    await this.sync()
+    return false
   }
 
   /** Marks the service as in use and keeps its replica running, like `hold`. */

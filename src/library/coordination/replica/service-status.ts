@@ -1,6 +1,7 @@
 // Whether a coordination service is ready on this node, and where its state is kept. In: the driver of a replica. Out:
 // a plain object for applications, for the clients of the coordination server, and for the command line.
 
+import { REPLICATED_SERVICES, SESSION_SERVICES } from '../../../base/service-traits.js'
 import { nodesInWords } from '../../core/members.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
@@ -88,9 +89,27 @@ function whyNoNodeMayStop(driver: ReplicaDriver<unknown>, expected: ReplicaExpec
   return joining.length === 0 ? undefined : `${nodesInWords(joining)} must vote before another node may stop`
 }
 
+export const ALL_SERVICES = 'all services'
+
+/**
+ * Names the services that share one cause. Most users have never seen the availability manager and the SA Forum
+ * services, so several of those are named only if the cause is theirs alone. Other names, such as those of an
+ * application's replicas, are kept. `all` are the services that were examined.
+ */
+export function servicesInWords(names: readonly string[], all: readonly string[] = REPLICATED_SERVICES): string {
+  if (all.every(name => names.includes(name)))
+    return [ALL_SERVICES, ...names.filter(name => !all.includes(name))].join(', ')
+  const rare = names.filter(name => all.includes(name) && !SESSION_SERVICES.includes(name))
+  if (rare.length < 2 || !names.some(name => SESSION_SERVICES.includes(name))) return names.join(', ')
+  return `${names.filter(name => !rare.includes(name)).join(', ')} and ${rare.length} other services`
+}
+
 /** One line for each text, with the services that it is about: `locks, maps: TEXT`. */
-export function linesByText(texts: readonly (readonly [service: string, text: string])[]): readonly string[] {
+export function linesByText(
+  texts: readonly (readonly [service: string, text: string])[],
+  all?: readonly string[],
+): readonly string[] {
   const services = new Map<string, string[]>()
   for (const [service, text] of texts) services.set(text, [...(services.get(text) ?? []), service])
-  return Array.from(services, ([text, names]) => `${names.join(', ')}: ${text}`)
+  return Array.from(services, ([text, names]) => `${servicesInWords(names, all)}: ${text}`)
 }

@@ -32,6 +32,8 @@ export interface ReplicaObstacle {
 interface BlockingAdvice {
   /** How an administrator forces a recovery. */
   readonly recoveryHint?: string | undefined
+  /** Adapts the text to the settings that the program offers. */
+  readonly reword?: ((text: string) => string) | undefined
   /** The nodes of the ring. */
   readonly ring: readonly number[]
   /** The advice while the other nodes keep this node out of their ring. */
@@ -73,7 +75,8 @@ export function toBlockingReason(
       ? unheard.length === nodes.length
       : kind !== 'states' && kind !== 'restored' && kind !== 'diverged'
   if (unheard.length > 0 && isCause) return { kind: 'answers', nodes: unheard, text: unresponsive(unheard) }
-  return { kind, nodes, text: textOf(kind, nodes, advice) }
+  const text = textOf(kind, nodes, advice)
+  return { kind, nodes, text: advice.reword?.(text) ?? text }
 }
 
 function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: BlockingAdvice): string {

@@ -76,6 +76,8 @@ export interface MajorityReplicaOptions<Result> {
   readonly stepBytes?: number | undefined
   /** How an administrator forces a recovery, as text. The default names `forceRecovery()`. */
   readonly recoveryHint?: string | undefined
+  /** Adapts the text of a blocking reason to the settings that the program offers. */
+  readonly reword?: ((text: string) => string) | undefined
   /** Has advice for the operator while the other nodes keep this node out. */
   readonly keptOut?: { readonly advice: string | undefined }
   /** Set for a coordination service. */
@@ -299,6 +301,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { followsQuorum, memory } = this.#core
     return toBlockingReason(blockingReason, {
       recoveryHint,
+      reword: this.#options.reword,
       ring: this.#ringNodes,
       diskError: this.#diskFailure?.message,
       keptOut: this.#options.keptOut?.advice,

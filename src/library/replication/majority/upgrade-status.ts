@@ -9,7 +9,7 @@ import type { NodeVersion, UpgradeState } from '../machine/types.js'
 
 /** All releases that do not report their version have this one. */
 export const UNREPORTED_VERSION = '0.1.0'
-const UNKNOWN = 'unknown'
+export const UNKNOWN_VERSION = 'unknown'
 const FINALIZE_HINT = 'finalize the upgrade (corosync-services --finalize-upgrade, or cluster.finalizeUpgrade())'
 
 export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
@@ -28,7 +28,7 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
 
 export function versionOfMember({ group, memory }: ConsensusCore, member: ReplicaAddress): string {
   const level = group.statusOf(member)?.report.supportedLevel ?? memory.log.features.level
-  return group.releaseOf(member)?.version ?? (hasRule(level, 'reportedVersion') ? UNKNOWN : UNREPORTED_VERSION)
+  return group.releaseOf(member)?.version ?? (hasRule(level, 'reportedVersion') ? UNKNOWN_VERSION : UNREPORTED_VERSION)
 }
 
 /** The versions of the members, and of the daemons on voters without one. */
@@ -37,7 +37,7 @@ function nodeVersions(core: ConsensusCore): readonly NodeVersion[] {
   const versions = group.members.map(member => ({ nodeId: member.nodeId, version: versionOfMember(core, member) }))
   for (const nodeId of options.voters) {
     if (versions.some(each => each.nodeId === nodeId)) continue
-    versions.push({ nodeId, version: options.service?.hosts?.of(nodeId)?.version ?? UNKNOWN })
+    versions.push({ nodeId, version: options.service?.hosts?.of(nodeId)?.version ?? UNKNOWN_VERSION })
   }
   const distinct = new Map(versions.map(each => [`${each.nodeId} ${each.version}`, each]))
   return [...distinct.values()].sort((a, b) => a.nodeId - b.nodeId)
@@ -59,7 +59,7 @@ function limitText(core: ConsensusCore, limit: LevelLimit): string {
     case 'no replica': {
       const host = core.options.service?.hosts?.of(limit.nodeId)
       if (host?.hasStoredState) return `${node} has stored state, but runs no replica`
-      return `${node} has no replica, and its version is ${host?.version ?? UNKNOWN}`
+      return `${node} has no replica, and its version is ${host?.version ?? UNKNOWN_VERSION}`
     }
   }
 }

@@ -52,7 +52,7 @@ async function site(t: TestContext, count: number) {
   const ready = (node: Cluster, waitMs: number): Promise<void> =>
     waitUntilReady({ servers: [node.listenAddress!], credentialFile: secrets.app.file }, waitMs, {
       out: () => {},
-      err: assert.fail,
+      err: line => assert.match(line, /no lock is granted/),
     })
   return { start, ready, secrets, path: (name: string) => join(stateDir, 'secrets', name) }
 }

@@ -121,7 +121,7 @@ describe('connect() of the network client', () => {
       timeoutMs *= 2
       const error = await open({ servers: [address, `tcp://${address}`], timeoutMs }).catch(each => each)
       assert.equal(error.name, 'WaitTimeoutError')
-      return /within \d+ ms: 127.0.0.1:\d+: ECONNREFUSED; tcp:.*: ECONNREFUSED/.test(error.message)
+      return /within \d+ ms: 127.0.0.1:\d+, tcp:.*: ECONNREFUSED/.test(error.message)
     })
     const signal = AbortSignal.timeout(50)
     await assert.rejects(open({ servers: [address], timeoutMs: Infinity, signal }), { name: 'TimeoutError' })

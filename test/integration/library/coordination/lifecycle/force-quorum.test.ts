@@ -59,15 +59,48 @@ function begin(cluster: Cluster): Promise<boolean> {
 describe('a forced recovery while other replicas have not replied', () => {
   function forceWithAnswerAfter(answerMs: number): Promise<boolean> {
     let now = 0
-    const algorithm = { state: 'joining', blockingReason: { kind: 'answers' }, forceRecovery: () => true }
+    const algorithm = {
+      state: 'joining',
+      blockingReason: { kind: 'answers' },
+      forceRecovery: () => true,
+      sync: (resolve: () => void) => resolve(),
+    }
     const pause = async (ms: number) => {
       now += ms
       if (now >= answerMs) algorithm.state = 'active'
     }
-    return forceReplicaQuorum({ algorithm, timers: { pause } } as never)
+    return forceReplicaQuorum({ algorithm, timers: { pause, after: () => ({ cancel() {} }) } } as never)
   }
 
   it('is skipped if the missing reply arrives late and makes the recovery unnecessary', async () => {
     assert.deepEqual([await forceWithAnswerAfter(2000), await forceWithAnswerAfter(8000)], [false, true])
   })
+})
+
+describe('a forced recovery of a replica that is active', () => {
+  /** The replica confirms no write until it has been recovered. It notices the loss at `noticedAtMs`. */
+  function force(noticedAtMs: number): Promise<boolean> {
+    let now = 0
+    let isRecovered = false
+    const algorithm = {
+      get state() {
+        return isRecovered || now < noticedAtMs ? 'active' : 'readonly'
+      },
+      forceRecovery: () => (isRecovered = true),
+      sync: (resolve: () => void, reject: (error: Error) => void) => (isRecovered ? resolve() : reject(new Error())),
+    }
+    const pause = async (ms: number) => {
+      now += ms
+    }
+    const after = (ms: number, act: () => void) => {
+      const immediate = setImmediate(() => pause(ms).then(act))
+      return { cancel: () => clearImmediate(immediate) }
+    }
+    return forceReplicaQuorum({ name: 'maps', algorithm, timers: { pause, after } } as never)
+  }
+
+  it('waits until the ring has noticed the loss', async () => assert.equal(await force(8000), true))
+
+  it('fails if no majority confirms a write', () =>
+    assert.rejects(force(Number.POSITIVE_INFINITY), { code: 'CS_ERR_TRY_AGAIN', message: /not confirmed a write/ }))
 })

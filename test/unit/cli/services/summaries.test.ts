@@ -1,0 +1,93 @@
+// What a user of locks, maps and queues reads when several services or servers report one cause.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { REPLICATED_SERVICES } from '../../../../src/base/service-traits.js'
+import { finalizeCommand } from '../../../../src/cli/services/upgrade.js'
+import { withOptionNames } from '../../../../src/cli/standalone/option-names.js'
+import { ServiceLog } from '../../../../src/cli/standalone/service-log.js'
+import { servicesInWords } from '../../../../src/library/coordination/replica/service-status.js'
+import { joinServerReasons } from '../../../../src/library/network-client/server-reasons.js'
+import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { explainMtu } from '../../../../src/runtime/observe/explain-mtu.js'
+import { explainTimers } from '../../../../src/runtime/observe/explain-timers.js'
+
+describe('a cause that several services share', () => {
+  it('names the rarely used ones only if it is theirs alone', () => {
+    assert.equal(servicesInWords(REPLICATED_SERVICES), 'all services')
+    assert.equal(
+      servicesInWords(['amf', 'maps', 'replica:cart', 'sa locks']),
+      'maps, replica:cart and 2 other services',
+    )
+    assert.equal(servicesInWords(['amf', 'sa locks']), 'amf, sa locks')
+  })
+
+  it('takes one line in the log of corosync-node, without the services that are not in use', () => {
+    const lines: string[] = []
+    const log = new ServiceLog(
+      (level, message) => lines.push(`${level}: ${message}`),
+      service => service === 'sa locks',
+    )
+    for (const service of REPLICATED_SERVICES) log.write('warning', `The replicas 'corosync-ts ${service}' wait: why.`)
+    log.write('error', "The replica 'corosync-ts amf' cannot write.")
+    log.write('notice', 'Something else.')
+    assert.deepEqual(lines, [
+      'warning: The replicas of events, locks, maps, queues, sa locks wait: why.',
+      'error: The replica of amf cannot write.',
+      'notice: Something else.',
+    ])
+  })
+})
+
+describe('a cause that several servers share', () => {
+  it('is stated once', () => {
+    const reasons = [
+      'a:1: behind',
+      'cannot connect: [::1]:2: refused',
+      'b:1 (::2): behind',
+      'cannot connect: /c: refused',
+    ]
+    assert.equal(
+      joinServerReasons([...reasons, 'no address']),
+      'a:1, b:1 (::2): behind; cannot connect: [::1]:2, /c: refused; no address',
+    )
+  })
+})
+
+describe('the advice of corosync-node', () => {
+  it('has no totem key', () => {
+    const effective = { token: 1000, consensus: 1200 }
+    const slow = { effective, given: {}, file: {}, nodes: 3, rotationMs: 200, latencyMs: 100, standstillMs: 900 }
+    const paths = [{ nodeId: 2, address: 'b', mtu: 1200 }]
+    const mtuReports = [{ fits: 1100 }, { fits: 1100, adapts: true }, { fits: 100 }, { paths: [], stall: 'lasting' }]
+    for (const explanation of [
+      explainTimers(slow),
+      ...mtuReports.map(more => explainMtu({ key: 'totem.knet_mtu', adapts: false, paths, ...more } as never)!),
+    ]) {
+      const text = [explanation.summary, ...explanation.details].join('\n')
+      assert.match(text, /totem/)
+      assert.doesNotMatch(withOptionNames(text), /totem/)
+      assert.equal(withOptionNames(withOptionNames(text)), withOptionNames(text))
+    }
+  })
+})
+
+describe('--finalize-upgrade', () => {
+  function finalize(...replies: object[][]): Promise<void> {
+    const cluster = { upgradeStatus: async () => replies.shift(), finalizeUpgrade: async () => [] }
+    return finalizeCommand(cluster as never, { out: assert.fail, err: assert.fail })
+  }
+  const nodes = ['unknown', '0.3.0', '0.3.0'].map((version, at) => ({ nodeId: at + 1, version }))
+  const older = [{ service: 'maps', featureLevel: 6, supportedLevel: 6, nodes }]
+
+  it('names the old and the absent nodes if it reaches an old server, even during an election', async () => {
+    const message = /the version of node 1, which may be down, is unknown; nodes 2 3 run version 0.3.0/
+    await assert.rejects(finalize(older), message)
+    await assert.rejects(finalize([], older), message)
+  })
+
+  it('fails unless the server reports the level of this release afterwards', async () => {
+    await assert.rejects(finalize([], []), /does not confirm/)
+    await assert.rejects(finalize([], [{ ...older[0], supportedLevel: FEATURE_LEVEL }]), /does not confirm/)
+  })
+})
