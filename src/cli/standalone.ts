@@ -8,7 +8,7 @@ import { disk } from '../base/sys/disk.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
 import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../base/sys/jit.js'
 import { tuneForMemory } from '../base/sys/memory-tuning.js'
-import { hostSettingsOf } from '../library/access/node-listing.js'
+import { setHostSettings } from '../library/access/node-listing.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { loadedReplicas } from '../library/coordination/lifecycle/service-replica.js'
 import { memoryOf } from '../library/core/node-memory.js'
@@ -101,12 +101,12 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => stop.abort())
   stopped.then(() => setTimeout(exitIfStarting, LATE_START_MS).unref())
   optimiseSooner()
+  setHostSettings(options.shared)
   cluster = await launchStandalone(options, log, stop.signal).catch(error => {
     if (error === stop.signal.reason) return undefined
     throw error
   })
   if (cluster === undefined) return
-  hostSettingsOf(cluster).variables = options.shared
   prepareQuickCompiler()
   tuneForMemory(memoryOf(cluster).bytes, cluster.engine !== 'dgram')
   let failure: Error | undefined

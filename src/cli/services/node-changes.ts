@@ -103,7 +103,8 @@ export function addNode(request: AdminRequest): Promise<AdminOutput> {
       throw servicesFailure('the server runs a release before 0.5.0, which does not choose ids; use node add ID HOST')
     refuseOtherMember(host, found, nodeId)
     if (found?.isLeaving === false) {
-      requireMajority(view)
+      // The list may be outdated, or this server has no vote. The call checks it against the committed one.
+      if (!view.hasMajority) await changeOn(server, 'node.add', { nodeId, address: found.address })
       const state = found.isRunning ? 'and is running' : 'but is not running'
       return { ...found, result: `${nodeText(found)} is a member already, ${state}; nothing was changed` }
     }
@@ -203,7 +204,7 @@ export async function removeNodes({ operands: [list], settings, terminal }: Admi
         `this server is node ${view.serverId}, and would stop before it replies; remove it through another node`,
       )
     const listed = idsOf(removals.filter(({ isListed }) => isListed))
-    if (listed.length === 0) requireMajority(view)
+    if (ids.length === 0) requireMajority(view)
     const timer = setTimeout(() => note(removalNotice(ids, view.listing.nodes)), SLOW_REMOVAL_MS)
     // The removals overlap, because one of them may need a majority without the other absent nodes.
     const calls = ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))

@@ -73,7 +73,11 @@ export class NodeHosts {
     }
     const listed = nodes.filter(({ address }) => isSameName(address, text))
     const named = listed.length > 0 ? listed : nodes.filter(({ name }) => name === text)
-    const fits = (node: ListedNode): Promise<boolean> => this.isAmong(text, [node.address, node.currentAddress])
+    const fits = async ({ address, currentAddress, isRunning }: ListedNode): Promise<boolean> => {
+      // Another host may have got the last address of a node that is down, so its name wins if that resolves.
+      const isStale = !isRunning && (await this.addressesOf(address)).length > 0
+      return this.isAmong(text, isStale ? [address] : [address, currentAddress])
+    }
     const found = named.length > 0 ? named : await filterAsync(nodes, fits)
     if (found.length <= 1) return found[0]
     const ids = nodesInWords(found.map(({ nodeId }) => nodeId))

@@ -70,7 +70,7 @@ this node:
 The other options can also come from the environment: COROSYNC_NODE_STATE_DIR for --state-dir, and so on, but
 COROSYNC_NODE_ID for --node-id. Switches take true or false. The command line wins.
 
-exit status: 0 after a signal; 1 after an error, or if the node was removed from its cluster`
+exit status: 0 after a signal; 1 after an error or a refusal, or if the node was removed from its cluster`
 
 /** Each option needs one of the listed ones. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {

@@ -4,14 +4,12 @@
 import type { Cluster } from '../cluster/cluster.js'
 import { engineControlOf, type MemberStatus, type RemovedNode, removedNodes } from '../cluster/cluster-membership.js'
 import { haltedServices } from '../coordination/lifecycle/halt-notice.js'
-import { FeatureKey } from '../core/context.js'
-import type { ClusterHandle } from '../core/handle.js'
 import { unusedNodeId } from '../membership/changes.js'
 import { membershipOf } from '../membership/lookup.js'
 
 type Variables = Readonly<Record<string, string>>
 
-const HOST_SETTINGS = new FeatureKey<{ variables?: Variables }>()
+let hostSettings: Variables | undefined
 
 export interface ListedNode extends MemberStatus {
   /** Absent if there are none, or if the node runs a release before 0.5.0. */
@@ -31,8 +29,9 @@ export interface NodeListing {
   readonly settings?: Variables | undefined
 }
 
-export function hostSettingsOf({ context }: ClusterHandle): { variables?: Variables } {
-  return context.feature(HOST_SETTINGS, () => ({}))
+/** For `corosync-node`, which has one node. It calls this before the start, because that already serves calls. */
+export function setHostSettings(variables: Variables): void {
+  hostSettings = variables
 }
 
 export async function nodeListing(cluster: Cluster): Promise<NodeListing> {
@@ -51,6 +50,6 @@ export async function nodeListing(cluster: Cluster): Promise<NodeListing> {
     nodes,
     removed: removedNodes(cluster),
     unusedNodeId: unusedNodeId(gossip.list, editor.limits.nodeIdMax),
-    settings: hostSettingsOf(cluster).variables,
+    settings: hostSettings,
   }
 }

@@ -26,7 +26,7 @@ export function diskVerdict(own: StoppedDisk, replies: readonly Standing[]): Dis
   if (latest !== undefined) {
     if (!latest.isListed) return 'removed'
     const recorded = recordedDisk(latest.report, own.nodeId)
-    // Damage makes a replica start over under another identity, and a log that is not durable records no disk.
+    // Without both ids, nothing shows that the listed node has another disk.
     if (own.disk === undefined || recorded === undefined) return 'counted'
     return recorded === own.disk ? 'counted' : 'superseded'
   }

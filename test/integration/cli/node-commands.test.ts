@@ -2,15 +2,18 @@
 
 import assert from 'node:assert/strict'
 import {
+  chownSync,
   cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { Child } from '../../support/processes/child.js'
@@ -165,12 +168,32 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
     assert.deepEqual(readFileSync(path('copy.json')), readFileSync(path('s/app.json')))
   })
 
+  it('leave no credential file if they are interrupted while they wait for the server', async t => {
+    let isAdding = false
+    const relay = createServer(client => {
+      const server = connect(path('d1/corosync-ts.sock'))
+      server.on('error', () => {}).pipe(client)
+      client.on('error', () => {}).on('close', () => server.destroy())
+      client.on('data', bytes => {
+        isAdding ||= bytes.includes('credential.add')
+        if (!isAdding) server.write(bytes)
+      })
+    }).listen(path('relay.sock'))
+    t.after(() => relay.close())
+    const command = site.spawn('services --server ./relay.sock credential add late late.json')
+    await eventually('the call', () => isAdding)
+    assert(existsSync(path('late.json')))
+    command.kill('SIGINT')
+    await command.ended
+    assert(!existsSync(path('late.json')))
+  })
+
   it('neither replace a node nor set its disk aside without a majority', async () => {
     await stop(2)
     await stop(4)
     await eventually('the loss of the majority', async () => /^3 .* absent/m.test(await tool('node list')))
     for (const line of ['replace 2 127.0.0.5', 'add 127.0.0.2', 'remove 4'])
-      assert.match(await tool(`node ${line}`, 1), /has no majority/, line)
+      assert.match(await tool(`node ${line}`, 1), /majority|quorum/, line)
     assert.match(await setAside(2, 1), /may still count this disk as node 2: .* no majority/)
   })
 
@@ -197,5 +220,54 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
     await site.startNode(options)
     assert.equal(await tool('--server d1/corosync-ts.sock get m k'), 'v\n')
     assert.match(await setAside(2), /has been restored/)
+  })
+})
+
+describe('a command that writes files, without a cluster', () => {
+  /** Runs `action` in the command, before its second call of that function of node:fs. */
+  function siteThat(action: string, name: string): StandaloneSite {
+    const site = new StandaloneSite()
+    const hook = `const fs = require('fs'), real = fs.${name}; let calls = 0
+      fs.${name} = (...args) => { if (++calls === 2) { ${action} } return real(...args) }
+      require('module').syncBuiltinESMExports()`
+    writeFileSync(`${site.home}/hook.cjs`, hook)
+    site.env.NODE_OPTIONS = `--require ${site.home}/hook.cjs`
+    return site
+  }
+
+  it('completes init before it obeys a signal', async t => {
+    const site = siteThat("process.kill(process.pid, 'SIGINT')", 'writeFileSync')
+    t.after(() => site.end())
+    assert.equal((await site.spawn('services init s --host a').ended).signal, 'SIGINT')
+    assert.equal(JSON.parse(readFileSync(`${site.home}/s/node/credentials.json`, 'utf8')).credentials.length, 2)
+  })
+
+  it('leaves a folder in which init can be repeated if the disk is full', async t => {
+    const site = siteThat("throw new Error('ENOSPC')", 'writeFileSync')
+    t.after(() => site.end())
+    assert.match(await site.run('services init s --host a', 1), /ENOSPC/)
+    assert.deepEqual(readdirSync(`${site.home}/s`), [])
+  })
+
+  it("sets all data aside in one step, and leaves only files of the directory's owner if it is killed", async t => {
+    const site = siteThat("process.kill(process.pid, 'SIGKILL')", 'renameSync')
+    t.after(() => site.end())
+    const state = `${site.home}/state`
+    mkdirSync(`${state}/services-corosync-ts-1/maps`, { recursive: true })
+    writeFileSync(`${state}/ringid_1`, '')
+    if (process.geteuid?.() === 0) chownSync(state, 65534, 65534)
+    assert.equal((await site.spawn('node --set-aside --force --state-dir state').ended).signal, 'SIGKILL')
+    const names = readdirSync(state).filter(name => name !== 'ringid_1')
+    assert.match(names.sort().join(' '), /^lock lock-holder set-aside-\S+$/)
+    for (const name of names) assert.equal(statSync(join(state, name)).uid, statSync(state).uid, name)
+    assert.match(await site.run('node --set-aside --state-dir state'), /it had no data/)
+  })
+
+  it('does not take a link to a missing volume for an empty state directory', async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    symlinkSync('unmounted', `${site.home}/state`)
+    assert.match(await site.run('node --set-aside --state-dir state', 1), /ENOENT/)
+    assert.match(await site.run('node --force', 1), /--force needs --set-aside/)
   })
 })
