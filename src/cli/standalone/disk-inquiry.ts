@@ -30,7 +30,7 @@ const LATER_REPLY_MS = 750
 
 export interface DiskFinding {
   readonly verdict: DiskVerdict
-  /** What the verdict rests on. */
+  /** The evidence, as text. */
   readonly observed: string
 }
 

@@ -15,7 +15,8 @@ import type { SetAsideOptions } from './options.js'
 
 /** All that a node stores in its state directory. Anything else there is the user's, and stays. */
 const STATE_NAME = /^(services-|marker-services-|ringid_)/
-const RUNNING = 'a node is running on it. Stop that first, as with: systemctl disable --now corosync-node'
+const RUNNING =
+  'a node is running on it. Check that this is the right host, and stop its node only if the cluster can spare it'
 const FORCE =
   'Add --force only if this disk is damaged, or if a restore or a forced recovery gives up its cluster: ' +
   'otherwise that can cost the majority and acknowledged writes'
