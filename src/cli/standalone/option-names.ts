@@ -41,6 +41,7 @@ export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: st
 const OPTION_PATTERNS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/\b(?:system\.)?status_(token|cert|key)_file\b/g, '--status-$1-file'],
   [/\bcall removeNode\((\d+)\) on a member/g, `run '${SERVICES} node remove $1'`],
+  [/\bcall setNodeAddress\((\d+), '([^']+)'\)(?: on a member)?/g, `run '${SERVICES} node set-address $1 $2'`],
   [/\bencryption\.nextKeyFile\b/g, '--next-key-file'],
   [/\bencryption\.keyFile\b/g, 'the ring key of --secrets-dir'],
   [/, or give (?:it|them) shared_state: no/g, ''],

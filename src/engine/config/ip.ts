@@ -110,6 +110,12 @@ function parseWords(text: string, mayEndInV4: boolean): number[] | undefined {
   return words
 }
 
+/** False for a host name. */
+export function isLoopbackAddress(address: string): boolean {
+  const ip = parseIp(address)
+  return ip !== undefined && isLoopback(ip)
+}
+
 export function isLoopback({ family, text }: IpAddress): boolean {
   return family === 4 ? text.startsWith('127.') : text === '::1'
 }

@@ -6,17 +6,19 @@ import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { PeerControl } from '../core/peer-control.js'
 import { unusedNodeId } from './changes.js'
-import { NotAMemberError } from './errors.js'
+import { NotAMemberError, retiredReason } from './errors.js'
 import type { ListGossip } from './gossip.js'
 import type { ListEditor } from './list-editor.js'
 import { checkAddress, checkedMember } from './member-checks.js'
-import type { MessageOfKind } from './messages.js'
-import { findNode, type NodeEntry, type NodeList } from './node-list.js'
+import { type MessageOfKind, WITH_STATE } from './messages.js'
+import { findNode, type NodeEntry, type NodeList, retiredAddresses } from './node-list.js'
+import type { Standing } from './places.js'
 import type { ClusterSettings } from './settings.js'
 
 /** A member adds at most this many nodes at a time. Further requests get `wait`. */
 const ADDING_MAX = 8
 const OTHER_CLUSTER = 'its state directory belongs to another cluster'
+const OTHERS_JOIN = 'other nodes are joining'
 
 type JoinRequest = MessageOfKind<'join'>
 export type JoinReply = MessageOfKind<'welcome' | 'wait' | 'refused'>
@@ -43,23 +45,28 @@ export class Admission {
   receive(source: string, join: JoinRequest, reply: (reply: JoinReply) => void): void {
     if (this.#adding.has(join.request)) return
     const answer = this.#answer(source, join)
-    if (answer !== 'add') {
+    if (typeof answer === 'object') {
       reply(answer)
       return
     }
     this.#adding.add(join.request)
-    this.#add(source, join).then(result => {
+    const outcome = answer === 'add' ? this.#add(source, join) : this.#refuseRetired(source, join)
+    outcome.then(result => {
       this.#adding.delete(join.request)
       if (!this.#cluster.context.departure.isClosed) reply(result)
     })
   }
 
-  #answer(source: string, join: JoinRequest): JoinReply | 'add' {
+  #answer(source: string, join: JoinRequest): JoinReply | 'add' | 'retired' {
     const { gossip, editor, isAuthenticated } = this.#parts
     const { list } = gossip
     if (join.clusterId !== '' && list.id.clusterId !== '' && join.clusterId !== list.id.clusterId) {
       return refused(join, OTHER_CLUSTER)
     }
+    const standing = this.#standingOf(source, join)
+    if (standing.kind === 'unknown') return wait(join, `the host names of node ${join.nodeId} are being looked up`)
+    // rule: retired-address-may-not-join
+    if (standing.kind === 'retired') return this.#adding.size < ADDING_MAX ? 'retired' : wait(join, OTHERS_JOIN)
     const known = this.#find(list, join)
     if (known !== undefined) return this.#answerListed(source, join, known)
     // This node may have missed the addition.
@@ -67,9 +74,25 @@ export class Admission {
     const wasRemoved = list.removed.includes(join.nodeId)
     if (wasRemoved && !join.rejoin) return { ...refused(join, ''), wasRemoved }
     if (!isAuthenticated) return refused(join, 'the cluster has no encryption, so a member must call addNode first')
-    if (this.#adding.size >= ADDING_MAX) return wait(join, 'other nodes are joining')
+    if (this.#adding.size >= ADDING_MAX) return wait(join, OTHERS_JOIN)
     const { version } = list.id
     return join.version === version ? 'add' : { ...wait(join, 'the node list has changed'), version }
+  }
+
+  /** A node with a state is let through, because only its greetings show whether that is the current disk. */
+  #standingOf(source: string, { nodeId, address, clusterId, request }: JoinRequest): Standing {
+    if (clusterId !== '' || request.endsWith(WITH_STATE)) return { kind: 'allowed' }
+    return this.#parts.gossip.standingOf(nodeId, { source, stated: address })
+  }
+
+  /** The address may have been cleared by a list that this node has yet to receive. */
+  async #refuseRetired(source: string, join: JoinRequest): Promise<JoinReply> {
+    const { gossip, editor } = this.#parts
+    const isCurrent = await editor.catchUp()
+    const standing = this.#standingOf(source, join)
+    if (standing.kind !== 'retired') return wait(join, 'the node list has changed')
+    gossip.logRetiredHost(this.#cluster.context.timers.now(), join.nodeId, source, standing.address)
+    return (isCurrent ? refused : wait)(join, retiredReason(join.nodeId, standing.address))
   }
 
   /** Finds the node by its id or, if the request has none, by its address. */
@@ -112,8 +135,11 @@ export class Admission {
       }
     }
     if (nodeId === this.#cluster.nodeId) return refused(join, `node ${nodeId} is already running at ${current}`)
-    // Pass on the addresses that this node uses, because those that it was given win over the stored ones.
-    const nodes = gossip.list.nodes.map(each => ({ ...each, address: gossip.addressFor(each) }))
+    // Pass on the addresses that this node uses, because those that it was given may win over the stored ones.
+    const nodes = gossip.list.nodes.map(each => {
+      const address = gossip.addressFor(each)
+      return retiredAddresses(gossip.list, each.nodeId).includes(address) ? each : { ...each, address }
+    })
     const list = { ...gossip.list, nodes }
     return { kind: 'welcome', request: join.request, nodeId, settings: JSON.stringify(settings), list }
   }

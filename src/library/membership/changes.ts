@@ -17,6 +17,8 @@ export type ListChange =
   | { readonly kind: 'add'; readonly node: ClusterMember; readonly isRunning?: boolean }
   /** With `isRunning`, the node itself reports the address, so another node that is listed there has left it. */
   | { readonly kind: 'move'; readonly nodeId: number; readonly address: string; readonly isRunning?: boolean }
+  /** A move that the members have followed. It applies only to a list that has never changed. */
+  | { readonly kind: 'follow'; readonly nodeId: number; readonly address: string }
   /** The first step of a removal, which takes the node's vote. */
   | { readonly kind: 'remove'; readonly nodeId: number }
   /** The second step. It applies only to the list for which `droppableNodes` has returned these nodes. */
@@ -56,6 +58,8 @@ function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, v
     case 'move':
       if (!change.isRunning) checkFree(list, change.nodeId, change.address)
       return moved(list, change.nodeId, change.address, version)
+    case 'follow':
+      return list.id.version === 0 ? moved(list, change.nodeId, change.address, version) : undefined
     case 'remove':
       return leaving(list, change.nodeId, facts)
     case 'drop':

@@ -33,7 +33,7 @@ export type DiskReport = Decoded<typeof REPORT>
 
 type Hello = MessageOfKind<'hello'>
 /** A greeting has its report as the address of this node, which no list has. Releases up to 0.3.0 skip it. */
-const NO_NODE = 0
+export const NO_NODE = 0
 
 /** The log never forgets the directory of a removed node, so only those for which `isListed` holds are reported. */
 export function diskReportOf(

@@ -2,7 +2,9 @@
 // In: the node's description, and events of the cluster. Out: calls of the engine. list-editor.ts changes the list, and
 // admission.ts answers nodes that join.
 
+import { escapeControls } from '../../base/printable.js'
 import { Disk } from '../../base/sys/disk.js'
+import { isLoopbackAddress } from '../../engine/config/ip.js'
 import { mapsOf } from '../coordination/maps/replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -13,7 +15,7 @@ import { settledWithin } from '../core/validation/wait-options.js'
 import { Admission } from './admission.js'
 import { MembershipDatagrams } from './datagrams.js'
 import { editorHostOf } from './editor-host.js'
-import { NotAMemberError, supersededError } from './errors.js'
+import { NotAMemberError, retiredError, supersededError } from './errors.js'
 import { REPLIES_MS } from './first-contact.js'
 import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
 import { Inquiries } from './inquiries.js'
@@ -23,6 +25,7 @@ import { ListWriter } from './list-writer.js'
 import { membershipSlotOf } from './lookup.js'
 import type { MembershipMessage } from './messages.js'
 import { findNode, leavingVoters, type NodeList } from './node-list.js'
+import { RecentNames } from './recent-names.js'
 import { Seeds } from './seeds.js'
 import type { ClusterSettings } from './settings.js'
 
@@ -74,6 +77,7 @@ export class MembershipDriver {
   #applied: Promise<void> = Promise.resolve()
   readonly #writer: ListWriter | undefined
   #exclusion: NotAMemberError | undefined
+  #hasWarnedOfLoopback = false
 
   constructor(cluster: ClusterHandle, setup: MembershipSetup) {
     const { peers, given, hasJoined, stored, clusterName, ringKey, settings, nodeIdMax } = setup
@@ -89,6 +93,7 @@ export class MembershipDriver {
       given: hasJoined ? { ...given, nodes: given.nodes.filter(node => node.nodeId === nodeId) } : given,
       stored,
       isAuthenticated,
+      hasFolder: setup.folder !== undefined,
       output: this.#output,
     })
     const limits = { nodeIdMax, ownAddress: peers.addressOf(nodeId) ?? '' }
@@ -213,9 +218,13 @@ export class MembershipDriver {
       context.log('notice', `${lists} A higher totem.config_version would override it.`)
     }
     for (const { nodeId, address } of given.nodes) {
-      const stored = findNode(list, nodeId)?.address ?? address
-      if (stored === address) continue
-      context.log('notice', `The given address ${address} of node ${nodeId} wins over the stored one, ${stored}.`)
+      const node = findNode(list, nodeId)
+      if (node === undefined || node.address === address) continue
+      const line =
+        this.gossip.addressFor(node) === address
+          ? `The given address ${address} of node ${nodeId} wins over the stored one, ${node.address}.`
+          : `The stored address ${node.address} of node ${nodeId} wins over the given one, ${address}.`
+      context.log('notice', line)
     }
   }
 
@@ -230,13 +239,23 @@ export class MembershipDriver {
   get #output(): GossipOutput {
     const { peers, port, stop } = this.#setup
     const seeds = new Seeds(this.#setup.seeds)
-    this.#cluster.once('end', () => seeds.close())
+    const names = new RecentNames(() => this.#now)
+    this.#cluster.once('end', () => {
+      seeds.close()
+      names.close()
+    })
+    const stopAtOnce = (exclusion: NotAMemberError): void => {
+      this.#exclusion = exclusion
+      this.#cluster.context.departure.handOverMs = 0
+      stop(exclusion)
+    }
     return {
       send: (address, message) => this.#send(address, port, message),
       addressOf: nodeId => peers.addressOf(nodeId),
       seeds: () => seeds.addresses().filter(address => this.editor.isNumeric(address)),
       hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
       lookUp: nodeId => peers.lookUpNow(nodeId),
+      resolve: name => names.resolve(name),
       block: nodeIds => peers.block(nodeIds),
       connect: () => {
         this.#applied.then(() => this.#isClosed || peers.connect())
@@ -255,11 +274,8 @@ export class MembershipDriver {
           stop(exclusion)
         })
       },
-      superseded: by => {
-        this.#exclusion = supersededError(this.#cluster.nodeId, by, this.#setup.folder)
-        this.#cluster.context.departure.handOverMs = 0
-        stop(this.#exclusion)
-      },
+      superseded: by => stopAtOnce(supersededError(this.#cluster.nodeId, by, this.#setup.folder)),
+      retired: address => stopAtOnce(retiredError(this.#cluster.nodeId, escapeControls(address))),
       log: (level, message) => this.#cluster.context[level === 'error' ? 'alert' : 'log'](level, message),
     }
   }
@@ -281,7 +297,7 @@ export class MembershipDriver {
     if (message?.kind === 'join') this.#admission.receive(address, message, reply => this.#send(address, port, reply))
     if (message?.kind === 'inquiry' || message?.kind === 'standing')
       this.inquiries.receive(message, reply => this.#send(address, port, reply))
-    if (message?.kind !== 'hello' && message?.kind !== 'excluded') return
+    if (message?.kind !== 'hello' && message?.kind !== 'excluded' && message?.kind !== 'retired') return
     this.gossip.receive(this.#now, address, message)
     this.#schedule()
   }
@@ -291,7 +307,24 @@ export class MembershipDriver {
     this.#writer?.retry()
     if (this.#writer?.storing === undefined) this.editor.review()
     this.gossip.expire(this.#now)
+    this.#warnOfLoopback()
     this.#schedule(true)
+  }
+
+  /** The start avoids a loopback address if it can, but a peer may be added or resolved later. */
+  #warnOfLoopback(): void {
+    const { nodeId: self, members, context } = this.#cluster
+    const { peers } = this.#setup
+    const own = peers.addressOf(self) ?? ''
+    if (this.#hasWarnedOfLoopback || !isLoopbackAddress(own)) return
+    const isOutOfReach = (nodeId: number): boolean =>
+      !members.includes(nodeId) && !isLoopbackAddress(peers.addressOf(nodeId) ?? own)
+    const peer = this.gossip.list.nodes.find(({ nodeId }) => isOutOfReach(nodeId))?.nodeId
+    if (peer === undefined) return
+    this.#hasWarnedOfLoopback = true
+    const fault = `This node runs at the loopback address ${own}, so it cannot reach node ${peer} at ${peers.addressOf(peer)}`
+    const advice = 'Restart it with an address of its network, or with a name that /etc/hosts resolves to one'
+    context.log('warning', `${fault} if that is another host. ${advice}.`)
   }
 
   #schedule(isIdle = false): void {

@@ -8,7 +8,7 @@ export class NotAMemberError extends ClusterError {
   readonly nodeId: number
   /** False if the node was never a member, or if it is superseded. */
   readonly wasRemoved: boolean
-  /** True if the node is listed, but the cluster has recorded another disk for it. */
+  /** True if the node is listed, but the cluster has recorded another disk for it, or retired its address. */
   readonly isSuperseded: boolean = false
 
   constructor(nodeId: number, wasRemoved: boolean) {
@@ -29,6 +29,22 @@ export function supersededError(nodeId: number, by: number, folder: string | und
     `the disk of this host is superseded: node ${by} reports that another disk has replaced it as node ${nodeId}, ` +
     `so the state in ${folder} is outdated. To use this host again, move that folder away, and add it ` +
     'as a new node with joinCluster. Only if all other nodes are lost, start it alone and call forceRecovery'
+  return replacedError(nodeId, message)
+}
+
+export function retiredError(nodeId: number, address: string): NotAMemberError {
+  return replacedError(nodeId, retiredReason(nodeId, address))
+}
+
+export function retiredReason(nodeId: number, address: string): string {
+  return (
+    `the address ${address} is retired for node ${nodeId}, which has moved to another host, and this host lacks the ` +
+    `state of the cluster. If it is to be node ${nodeId} again, stop that node, and call ` +
+    `setNodeAddress(${nodeId}, '${address}') on a member. Otherwise add it as a new node with joinCluster, without an id`
+  )
+}
+
+function replacedError(nodeId: number, message: string): NotAMemberError {
   const error = new NotAMemberError(nodeId, false)
   return Object.assign(error, {
     message,

@@ -2,6 +2,7 @@
 // committed lists, messages of peers, ring changes, and the time. Out: messages, the nodes for the engine, and what to
 // store. It changes no list itself (changes.ts), and knows no sockets, keys or files.
 
+import { parseIp } from '../../engine/config/ip.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { RecordedDirectories } from '../replication/machine/types.js'
@@ -9,12 +10,14 @@ import {
   type DiskReport,
   diskReportOf,
   isSuperseded,
+  NO_NODE,
   recordedDisk,
   reportEntry,
   reportIn,
   restoreTimeOf,
 } from './disks.js'
 import { FirstContact } from './first-contact.js'
+import { GivenAddresses, type GivenEntry } from './given-addresses.js'
 import type { MessageOfKind } from './messages.js'
 import {
   areForeign,
@@ -30,6 +33,8 @@ import {
   type NodeList,
   restoredClusterId,
 } from './node-list.js'
+import { isAt, type Place, type Resolve, type Standing, statedEntry, statedIn } from './places.js'
+import { RetiredHosts } from './retired-hosts.js'
 
 /** The interval between greetings doubles from the first to the second value, and restarts at every change. */
 const HELLO_MIN_MS = 100
@@ -45,13 +50,22 @@ const SILENT_MS = 5000
 /** For this long after a ring has formed, members whose disks have not been compared with this one are greeted. */
 const COMPARE_MS = 1000
 
-export type GossipMessage = MessageOfKind<'hello' | 'excluded'>
+export type GossipMessage = MessageOfKind<'hello' | 'excluded' | 'retired'>
 
 /** The state that a node keeps across restarts. */
 export interface KnownList {
   readonly list: NodeList
   /** The id of the list that has removed this node. Only a newer list brings it back. */
   readonly removedAt: ListId | undefined
+  /** The addresses in the options of the last start that has reached a majority. */
+  readonly given?: readonly GivenEntry[] | undefined
+}
+
+/** What a peer has said about itself in its last greeting. */
+interface Announcement extends Place {
+  readonly at: number
+  /** True if it is in contact with a node that this node does not list. */
+  readonly knowsOthers: boolean
 }
 
 export interface GossipOutput {
@@ -65,6 +79,7 @@ export interface GossipOutput {
   hint(nodeId: number, address: string): void
   /** A message suggests that the name of this node has a new address. */
   lookUp(nodeId: number): void
+  readonly resolve: Resolve
   /** The addresses of these nodes belong to another cluster now, so the engine must not form a ring with them. */
   block(nodeIds: readonly number[]): void
   /** Ends the isolation of the engine, once it has the `nodes` of all earlier calls of `nodesChanged`. */
@@ -84,6 +99,8 @@ export interface GossipOutput {
   excluded(wasRemoved: boolean): void
   /** The log of node `by` shows that another disk has replaced that of this node, which must stop. */
   superseded(by: number): void
+  /** This node has an empty disk at an address that is retired for its id, and must stop. */
+  retired(address: string): void
   log(level: 'notice' | 'warning' | 'error', message: string): void
 }
 
@@ -95,6 +112,8 @@ export interface GossipOptions {
   readonly stored: KnownList | undefined
   /** True if only holders of the cluster's key can send messages. Otherwise their source address has to be known. */
   readonly isAuthenticated: boolean
+  /** False if the node keeps its state in memory only. */
+  readonly hasFolder: boolean
   readonly output: GossipOutput
 }
 
@@ -104,11 +123,11 @@ export class ListGossip {
   #removedAt: ListId | undefined
   #present: readonly number[] = []
   #ringChangedAt = 0
-  /** Addresses that the application has given. Each wins until a list above its version sets another. */
-  readonly #addresses = new Map<number, { readonly address: string; version: number }>()
+  readonly #addresses: GivenAddresses
+  readonly #retiredHosts: RetiredHosts
   /** The list that each peer has reported last. */
   readonly #peers = new Map<number, ListId>()
-  readonly #heard = new Map<number, { readonly address: string; readonly at: number }>()
+  readonly #heard = new Map<number, Announcement>()
   #parting: readonly { readonly node: NodeEntry; readonly until: number }[] = []
   readonly #foreign = new Set<number>()
   /** When each blocked node last showed the id of another cluster. */
@@ -127,7 +146,7 @@ export class ListGossip {
   #doubtsUntil: number | undefined
 
   constructor(options: GossipOptions) {
-    const { given, stored } = options
+    const { nodeId, given, stored, hasFolder, output } = options
     this.#options = options
     // rule: stored-list-wins
     const isStoredNewer = stored !== undefined && compareLists(stored.list.id, given.id) >= 0
@@ -135,9 +154,10 @@ export class ListGossip {
     this.#list = isStoredNewer ? stored.list : { ...given, id: { ...given.id, clusterId } }
     const removedAt = stored?.removedAt
     this.#removedAt = removedAt !== undefined && compareLists(removedAt, this.#list.id) > 0 ? removedAt : undefined
-    for (const { nodeId, address } of given.nodes) {
-      this.#addresses.set(nodeId, { address, version: Number.POSITIVE_INFINITY })
-    }
+    const addresses = new GivenAddresses(nodeId, given.nodes, isStoredNewer ? stored.given : undefined)
+    const warn = (message: string): void => output.log('warning', message)
+    this.#addresses = addresses
+    this.#retiredHosts = new RetiredHosts({ addresses, hasFolder, resolve: output.resolve, warn })
   }
 
   get list(): NodeList {
@@ -172,11 +192,39 @@ export class ListGossip {
   }
 
   /** The address or name of a node on this node. */
-  addressFor({ nodeId, address, movedAt }: NodeEntry): string {
-    const given = this.#addresses.get(nodeId)
-    return given !== undefined && (nodeId === this.#options.nodeId || movedAt <= given.version)
-      ? given.address
-      : address
+  addressFor(node: NodeEntry): string {
+    return this.#addresses.addressFor(this.#list, node)
+  }
+
+  /** Whether an empty disk may run as this node at that place. */
+  standingOf(nodeId: number, place: Place): Standing {
+    return this.#retiredHosts.standingOf(this.#list, nodeId, place)
+  }
+
+  logRetiredHost(now: number, nodeId: number, source: string, address: string): void {
+    this.#retiredHosts.logRefusal(now, nodeId, source, address)
+  }
+
+  /**
+   * A member of the ring that this node has followed to another address before the first change of the list. Only its
+   * peers know its previous address, so one of them must commit the move. They wait while a member is silent, as a C
+   * daemon is, or lists further nodes, because from then on the stored ids win over the given ones.
+   */
+  get firstMove(): GivenEntry | undefined {
+    const { nodeId: self, output } = this.#options
+    if (this.#list.id.version > 0) return undefined
+    const peers = this.#list.nodes.filter(({ nodeId }) => nodeId !== self && this.#present.includes(nodeId))
+    const isAlike = ({ nodeId }: NodeEntry): boolean =>
+      this.listOf(nodeId)?.configVersion === this.#list.id.configVersion && !this.#heard.get(nodeId)?.knowsOthers
+    if (!peers.every(isAlike)) return undefined
+    for (const { nodeId, address: listed } of peers) {
+      const place = this.#heard.get(nodeId)
+      if (place === undefined || place.source !== output.addressOf(nodeId)) continue
+      // An older release does not state its name, and may still have the listed one.
+      const address = place.stated ?? (parseIp(listed) && place.source)
+      if (address && isAt(place, listed, output.resolve) === false) return { nodeId, address }
+    }
+    return undefined
   }
 
   /** The list that a peer has reported since it last left the ring. */
@@ -232,12 +280,12 @@ export class ListGossip {
 
   /** The start is complete. Later changes of address win over the given addresses. */
   started(): void {
-    for (const given of this.#addresses.values()) given.version = Math.min(given.version, this.#list.id.version)
+    this.#addresses.started(this.#list.id.version)
   }
 
   /** Uses that address on this node at once, with or without a majority. */
   giveAddress(now: number, nodeId: number, address: string): void {
-    this.#addresses.set(nodeId, { address, version: this.#list.id.version })
+    this.#addresses.set(nodeId, address, this.#list.id.version)
     this.#heard.delete(nodeId)
     this.#options.output.nodesChanged()
     this.#greetSoon(now)
@@ -261,7 +309,8 @@ export class ListGossip {
     this.#present = members
     this.#ringChangedAt = now
     // A node that has restarted elsewhere may have announced that before the ring lost it.
-    for (const [nodeId, { address, at }] of this.#heard) if (now - at < HEARD_MS) this.#follow(nodeId, address)
+    for (const [nodeId, { source, at }] of this.#heard) if (now - at < HEARD_MS) this.#follow(nodeId, source)
+    if (this.#hasMajority && this.#addresses.reachedMajority() && this.#list.id.version > 0) this.#store()
     this.#part(now)
     this.#greetSoon(now)
   }
@@ -321,6 +370,10 @@ export class ListGossip {
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster
     if (isTrusted) this.#unblock(nodeId)
+    if (message.kind === 'retired') {
+      if (message.target === self && isTrusted) this.#hearRetirement(message)
+      return
+    }
     if (message.kind === 'excluded') {
       if (message.target === self && (isAtAddress || isOfCluster)) this.#hearExclusion(message)
       return
@@ -332,6 +385,8 @@ export class ListGossip {
     if (message.list !== undefined && mayAdopt && this.#isNews(message.list.id)) {
       if (findNode(message.list, self) !== undefined) this.#adopt(now, message.list)
     }
+    // rule: retired-address-is-refused
+    if (this.#refusesAddress(now, source, message, isTrusted)) return
     if (findNode(this.#list, nodeId) === undefined) this.#answerUnlisted(now, source, message, isTrusted)
     else if (isTrusted) this.#answerPeer(now, source, message, isAtAddress || isAuthenticated)
     else this.#contact.peerSeen(now)
@@ -360,6 +415,41 @@ export class ListGossip {
     return true
   }
 
+  /** True if the sender may be an empty disk at a retired address. It is then not followed, and gets no list. */
+  #refusesAddress(now: number, source: string, hello: MessageOfKind<'hello'>, isTrusted: boolean): boolean {
+    const { nodeId, clusterName, output } = this.#options
+    const standing = (): Standing => {
+      const own = this.#contact.state === 'opening' ? 'opening' : this.#report
+      return this.#retiredHosts.standingOfSender(this.#list, own, source, hello)
+    }
+    const first = standing()
+    if (first.kind === 'allowed') return false
+    if (compareLists(hello.id, this.#list.id) > 0) {
+      // The reply shows that this node is behind, so the sender passes its list on.
+      if (isTrusted && !hello.isReply) output.send(source, this.#hello(now, true))
+    } else if (first.kind === 'retired') {
+      this.#retiredHosts.logRefusal(now, hello.nodeId, source, first.address)
+      if (this.#addresses.discard(hello.nodeId, first.address)) output.nodesChanged()
+      // The address may have been cleared by a list that this node has yet to receive.
+      this.#whenCurrent(() => {
+        const id = isTrusted ? this.#list.id : { ...this.#list.id, clusterId: '' }
+        if (standing().kind !== 'retired') return
+        output.send(source, { kind: 'retired', clusterName, nodeId, id, target: hello.nodeId, address: first.address })
+      })
+    }
+    return true
+  }
+
+  #hearRetirement({ id, address }: MessageOfKind<'retired'>): void {
+    if (compareLists(id, this.#list.id) < 0) return
+    this.#hasStopped = true
+    this.#options.output.retired(address)
+  }
+
+  #store(): void {
+    this.#options.output.store({ list: this.#list, removedAt: this.#removedAt, given: this.#addresses.record })
+  }
+
   get #report(): DiskReport | undefined {
     const directories = this.#options.output.directories()
     return directories && diskReportOf(directories, nodeId => findNode(this.#list, nodeId) !== undefined)
@@ -375,7 +465,7 @@ export class ListGossip {
     const isLater = isProvisional(id) && (own.clusterId === '' || (isProvisional(own) && id.clusterId > own.clusterId))
     if (!isLater && !(isProvisional(own) && id.version > 0)) return
     this.#list = { ...this.#list, id: { ...own, clusterId: id.clusterId } }
-    this.#options.output.store({ list: this.#list, removedAt: this.#removedAt })
+    this.#store()
   }
 
   /**
@@ -403,22 +493,28 @@ export class ListGossip {
   }
 
   #answerUnlisted(now: number, source: string, hello: MessageOfKind<'hello'>, isTrusted: boolean): void {
-    const { nodeId, output } = this.#options
+    const { output } = this.#options
     const list = this.#list
     if (compareLists(hello.id, list.id) > 0) {
       // The reply shows that this node is behind, so the sender passes its list on.
       if (isTrusted && !hello.isReply) output.send(source, this.#hello(now, true))
       return
     }
-    // A node without a vote may have no replica to catch up from.
-    const mayExclude = list.id.version > 0 && listedVoters(list).includes(nodeId)
-    if (!mayExclude || this.isRemoved || this.#isCatchingUp) return
-    this.#isCatchingUp = true
     // The sender may have been added by a list that this node has yet to receive.
+    this.#whenCurrent(() => this.#sendExclusion(source, hello.nodeId, isTrusted))
+  }
+
+  /** Calls `refuse` once this node has every committed list, and not at all if it cannot be sure of that. */
+  #whenCurrent(refuse: () => void): void {
+    const { nodeId, output } = this.#options
+    // A node without a vote may have no replica to catch up from.
+    const mayRefuse = this.#list.id.version > 0 && listedVoters(this.#list).includes(nodeId)
+    if (!mayRefuse || this.isRemoved || this.#isCatchingUp) return
+    this.#isCatchingUp = true
     // rule: only-current-list-excludes
     output.catchUp(isCurrent => {
       this.#isCatchingUp = false
-      if (isCurrent) this.#sendExclusion(source, hello.nodeId, isTrusted)
+      if (isCurrent) refuse()
     })
   }
 
@@ -443,31 +539,37 @@ export class ListGossip {
     this.#hasStopped = true
     if (wasRemoved) {
       this.#removedAt = id
-      this.#options.output.store({ list: this.#list, removedAt: id })
+      this.#store()
     }
     this.#options.output.excluded(wasRemoved)
   }
 
-  #hearAddresses(now: number, { nodeId: sender, addresses }: MessageOfKind<'hello'>): void {
+  #hearAddresses(now: number, hello: MessageOfKind<'hello'>): void {
+    const { nodeId: sender, addresses } = hello
+    const knowsOthers = addresses.some(({ nodeId }) => nodeId !== NO_NODE && findNode(this.#list, nodeId) === undefined)
     for (const { nodeId, address } of addresses) {
       if (nodeId === this.#options.nodeId || findNode(this.#list, nodeId) === undefined) continue
       const heard = this.#heard.get(nodeId)
       if (nodeId === sender) {
-        this.#heard.set(nodeId, { address, at: now })
+        this.#heard.set(nodeId, { source: address, stated: statedIn(hello), at: now, knowsOthers })
         // Other nodes may not be able to hear it themselves, for example because their DNS cache is stale.
-        if (heard?.address !== address) {
+        if (heard?.source !== address) {
           this.#hasNewAddress = true
           this.#greetSoon(now)
         }
-      } else if (heard !== undefined && now - heard.at < HEARD_MS) continue
-      this.#follow(nodeId, address)
+        this.#follow(nodeId, address)
+      } else if (heard === undefined || now - heard.at >= HEARD_MS) this.#follow(nodeId, address, true)
     }
   }
 
   /** Never moves a member of the ring, so a second process with its id cannot displace it. */
-  #follow(nodeId: number, address: string): void {
+  #follow(nodeId: number, address: string, isSecondHand = false): void {
     const { output } = this.#options
-    if (!this.#present.includes(nodeId) && output.addressOf(nodeId) !== address) output.hint(nodeId, address)
+    if (this.#present.includes(nodeId) || output.addressOf(nodeId) === address) return
+    // A peer with an older list or release may have followed an emptied host. Only a node's own greeting shows its disk.
+    // rule: no-hint-to-retired-address
+    if (isSecondHand && this.standingOf(nodeId, { source: address, stated: undefined }).kind !== 'allowed') return
+    output.hint(nodeId, address)
   }
 
   #isNews(id: ListId): boolean {
@@ -486,7 +588,7 @@ export class ListGossip {
     this.#list = list
     this.#removedAt = undefined
     // rule: store-adopted-list
-    output.store({ list, removedAt: undefined })
+    this.#store()
     output.log('notice', `The node list is now version ${list.id.version}: ${describeList(list)}.`)
     output.nodesChanged()
     this.#greetSoon(now)
@@ -570,11 +672,13 @@ export class ListGossip {
       if (nodeId === self && this.#contact.state === 'opening') return []
       const heard = this.#heard.get(nodeId)
       const inUse = nodeId === self || this.#present.includes(nodeId) ? output.addressOf(nodeId) : undefined
-      const address = heard !== undefined && now - heard.at < HEARD_MS ? heard.address : inUse
+      const address = heard !== undefined && now - heard.at < HEARD_MS ? heard.source : inUse
       return address === undefined ? [] : [{ nodeId, address }]
     })
     const report = this.#report
     if (report !== undefined) addresses.push(reportEntry(report))
+    const own = findNode(this.#list, self)
+    if (own !== undefined) addresses.push(statedEntry(this.addressFor(own)))
     return { kind: 'hello', clusterName, nodeId: self, id: this.#list.id, isReply, addresses, list: undefined }
   }
 }

@@ -14,7 +14,7 @@ import { settledWithin } from '../core/validation/wait-options.js'
 import type { JoinReply } from './admission.js'
 import { MembershipDatagrams } from './datagrams.js'
 import { NotAMemberError } from './errors.js'
-import type { MessageOfKind } from './messages.js'
+import { type MessageOfKind, WITH_STATE } from './messages.js'
 import { findNode, type NodeList } from './node-list.js'
 import { type ClusterSettings, parseSettings } from './settings.js'
 
@@ -27,6 +27,7 @@ const QUIET_WAIT_MS = 2000
 
 export interface JoinAttempt
   extends Pick<MessageOfKind<'join'>, 'clusterId' | 'nodeId' | 'name' | 'sharedState' | 'rejoin'> {
+  readonly hasState: boolean
   readonly members: readonly string[]
   readonly port: number
   /** Undefined for the local address that reaches the member. */
@@ -126,10 +127,11 @@ export async function localAddressTowards(host: string, port: number): Promise<s
 class JoinRequest {
   readonly #attempt: JoinAttempt
   readonly #datagrams: MembershipDatagrams
-  readonly #id = randomUUID()
+  readonly #id: string
 
   constructor(attempt: JoinAttempt) {
     this.#attempt = attempt
+    this.#id = `${randomUUID()}${attempt.hasState ? WITH_STATE : ''}`
     this.#datagrams = new MembershipDatagrams(attempt.ringKey, attempt.nextKey)
   }
 

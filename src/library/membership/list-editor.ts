@@ -256,13 +256,16 @@ export class ListEditor {
   #announceOwnAddress(): void {
     const { gossip } = this.#parts
     const own = findNode(gossip.list, this.#host.nodeId)
-    if (this.#hasAnnounced || own === undefined || gossip.list.id.version === 0) return
+    // Without a majority, this node may have yet to learn that the list has another address for it.
+    if (this.#hasAnnounced || own === undefined || gossip.list.id.version === 0 || !this.hasMajority) return
     this.#hasAnnounced = true
     if (gossip.addressFor(own) !== own.address) this.#moves.set(own.nodeId, gossip.addressFor(own))
   }
 
   get hasWork(): boolean {
-    return this.hasMajority && (this.#moves.size > 0 || (this.#completesRemovals && this.#hasLeavingNodes))
+    if (!this.hasMajority) return false
+    const hasMoves = this.#moves.size > 0 || this.#parts.gossip.firstMove !== undefined
+    return hasMoves || (this.#completesRemovals && this.#hasLeavingNodes)
   }
 
   get #hasLeavingNodes(): boolean {
@@ -310,6 +313,9 @@ export class ListEditor {
       }
       if (this.#moves.get(nodeId) === address) this.#moves.delete(nodeId)
     }
+    const move = this.#parts.gossip.firstMove
+    // rule: followed-move-is-committed
+    if (move !== undefined) await this.change(() => ({ kind: 'follow', ...checkedMember(move, this.limits) }))
   }
 
   async #drop(): Promise<void> {

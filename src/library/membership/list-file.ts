@@ -6,7 +6,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
 import { Disk, hostDisk } from '../../base/sys/disk.js'
 import { replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
-import { type Decoded, decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
+import { decodeWith, encodeWith, type FieldCodec, listOf, optional, recordOf, TEXT, U32 } from '../codecs/codecs.js'
+import { mayHoldState } from '../coordination/replica/disk/host-marker.js'
 import { ClusterError } from '../core/errors.js'
 import type { KnownList } from './gossip.js'
 import { LIST_ID, PACKED_LIST, packList, unpackList } from './node-list.js'
@@ -16,7 +17,8 @@ const FILE_NAME = 'nodes.json'
 const FORMAT = 1
 /** Used only to check the types of the fields. */
 const CONTENT = recordOf({ nodeId: U32, list: PACKED_LIST, removedAt: optional(LIST_ID) })
-type Content = Decoded<typeof CONTENT>
+/** It is stored as `settings.given`, because releases up to 0.4.0 accept an unknown field only there. */
+const GIVEN = optional(listOf(recordOf({ nodeId: U32, address: TEXT })))
 
 export interface StoredNode extends KnownList {
   readonly nodeId: number
@@ -27,7 +29,8 @@ export async function writeListFile(folder: string, stored: StoredNode): Promise
   const path = join(folder, FILE_NAME)
   const volume = new Disk(folder)
   await volume.mkdir(folder, { recursive: true, mode: 0o700 })
-  const content = { format: FORMAT, ...stored, list: packList(stored.list) }
+  const { given, ...fields } = stored
+  const content = { format: FORMAT, ...fields, settings: { ...stored.settings, given }, list: packList(stored.list) }
   await replaceDurably(path, `${JSON.stringify(content, undefined, 2)}\n`, volume)
   await syncDirectory(dirname(folder), volume)
 }
@@ -38,8 +41,9 @@ export async function readListFile(folder: string): Promise<StoredNode | undefin
   try {
     const { format, settings, ...fields } = JSON.parse((await hostDisk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
     if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)
-    const content = checkedContent(format, fields)
-    return { ...content, list: unpackList(content.list), settings: parseSettings(JSON.stringify(settings)) }
+    const content = checked(CONTENT, format === FORMAT ? fields : undefined)
+    const given = settings?.given === undefined ? undefined : checked(GIVEN, settings.given)
+    return { ...content, list: unpackList(content.list), given, settings: parseSettings(JSON.stringify(settings)) }
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
@@ -50,20 +54,28 @@ export async function readListFile(folder: string): Promise<StoredNode | undefin
   }
 }
 
-function checkedContent(format: unknown, fields: Content): Content {
+function checked<Value>(codec: FieldCodec<Value>, fields: NoInfer<Value>): Value {
   try {
-    const content = decodeWith(CONTENT, encodeWith(CONTENT, fields))
-    if (format === FORMAT && isDeepStrictEqual(JSON.parse(JSON.stringify(content)), fields)) return content
+    const content = decodeWith(codec, encodeWith(codec, fields))
+    if (isDeepStrictEqual(JSON.parse(JSON.stringify(content)), fields)) return content
   } catch {
     // The codec's own message would not help.
   }
   throw new Error('a field is missing or invalid')
 }
 
+/** False only if the state directory has no replica of this node. */
+export async function hasStoredState(stateDir: string, nodeId: number): Promise<boolean> {
+  return (await Promise.all((await foldersOf(stateDir, nodeId)).map(mayHoldState))).includes(true)
+}
+
 /** The nodes that have a list in a state directory, which several nodes may share. */
 export async function storedNodes(stateDir: string, nodeId: number | undefined): Promise<readonly StoredNode[]> {
+  return (await Promise.all((await foldersOf(stateDir, nodeId)).map(readListFile))).flatMap(node => node ?? [])
+}
+
+async function foldersOf(stateDir: string, nodeId: number | undefined): Promise<readonly string[]> {
   const isWanted = (name: string): boolean =>
     name.startsWith('services-') && name.endsWith(nodeId === undefined ? '' : `-${nodeId}`)
-  const names = (await hostDisk.readdir(stateDir)).filter(isWanted)
-  return (await Promise.all(names.map(name => readListFile(join(stateDir, name))))).flatMap(node => node ?? [])
+  return (await hostDisk.readdir(stateDir)).filter(isWanted).map(name => join(stateDir, name))
 }

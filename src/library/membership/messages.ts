@@ -29,7 +29,7 @@ export const MEMBERSHIP_MESSAGE = variantOf({
   join: [
     3,
     recordOf({
-      /** Random; the reply repeats it. */
+      /** Random; the reply repeats it. It ends in `WITH_STATE` if the node has a stored state. */
       request: TEXT,
       clusterId: TEXT,
       /** 0 if the cluster is to choose one. */
@@ -46,6 +46,8 @@ export const MEMBERSHIP_MESSAGE = variantOf({
   welcome: [4, recordOf({ request: TEXT, nodeId: U32, settings: TEXT, list: LIST_RECORD })],
   wait: [5, recordOf({ request: TEXT, version: optional(U53), reason: TEXT })],
   refused: [6, recordOf({ request: TEXT, wasRemoved: FLAG, nodeId: U32, reason: TEXT })],
+  /** The reply to an empty disk at an address that is retired for its id. Releases up to 0.4.0 drop it. */
+  retired: [7, recordOf({ ...SENDER, target: U32, address: TEXT })],
   /** `subject` is the node whose disk is in question, or 0 to ask only for the keys. See inquiries.ts. */
   inquiry: [16, recordOf({ request: TEXT, subject: U32 })],
   standing: [
@@ -63,6 +65,9 @@ export const MEMBERSHIP_MESSAGE = variantOf({
     }),
   ],
 })
+
+/** A disk has no cluster id until the list changes, so an empty `clusterId` does not show that it is empty. */
+export const WITH_STATE = '+state'
 
 export type MembershipMessage = Decoded<typeof MEMBERSHIP_MESSAGE>
 export type MessageOfKind<Kind extends MembershipMessage['kind']> = Extract<MembershipMessage, { kind: Kind }>

@@ -1,7 +1,7 @@
 // The node list of a cluster of embedded nodes: its layout, and the order between two lists. Version 0 is the list that
 // a process was given. Every later version was committed by a majority, so a node may adopt it from any source.
 
-import { type Decoded, type FieldCodec, FLAG, listOf, optional, recordOf, TEXT, U32, U53 } from '../codecs/codecs.js'
+import { type Decoded, FLAG, listOf, mapped, optional, recordOf, TEXT, U32, U53 } from '../codecs/codecs.js'
 import { type FormerNodes, packFormerNodes, unpackFormerNodes } from './retired.js'
 
 /** A node, as applications describe it. */
@@ -46,11 +46,7 @@ export interface NodeList extends FormerNodes {
 export const PACKED_LIST = recordOf({ id: LIST_ID, nodes: listOf(NODE), removed: listOf(U32) })
 export type PackedList = Decoded<typeof PACKED_LIST>
 
-export const LIST_RECORD: FieldCodec<NodeList> = {
-  minBytes: PACKED_LIST.minBytes,
-  write: (fields, list) => PACKED_LIST.write(fields, packList(list)),
-  read: fields => unpackList(PACKED_LIST.read(fields)),
-}
+export const LIST_RECORD = mapped(PACKED_LIST, { encode: packList, decode: unpackList })
 
 export function packList(list: NodeList): PackedList {
   return { id: list.id, nodes: list.nodes, removed: packFormerNodes(list) }

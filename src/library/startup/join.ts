@@ -3,7 +3,7 @@
 // cluster.
 
 import { CsError } from '../../base/cs-errors.js'
-import { parseIp } from '../../engine/config/ip.js'
+import { isLoopbackAddress, parseIp } from '../../engine/config/ip.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { awaitFolderAtStart } from '../coordination/replica/disk/storage-wait.js'
@@ -16,9 +16,10 @@ import { checkEncryption } from '../embedded/encryption.js'
 import { readRingKey } from '../embedded/ring-keys.js'
 import { NotAMemberError } from '../membership/errors.js'
 import { localAddressTowards, requestJoin, type Welcome } from '../membership/join-request.js'
-import { type StoredNode, storedNodes } from '../membership/list-file.js'
+import { hasStoredState, type StoredNode, storedNodes } from '../membership/list-file.js'
 import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
 import { compareLists, findNode, memberOf } from '../membership/node-list.js'
+import { joinAddress } from './join-address.js'
 import { launchNode, logOf, NODE_CHECKS, prepareListener, type StartOptions } from './start.js'
 
 const DEFAULT_PORT = 5405
@@ -69,14 +70,22 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
   // A node with a bad certificate must not be added to the list.
   await prepareListener(options)
   const stored = await findStored(options)
-  const welcome = await admission(options, stored)
+  const hasState = await hasReplicas(options, nodeId ?? stored?.nodeId)
+  const welcome = await admission(options, stored, hasState)
   const isStoredNewer = stored !== undefined && compareLists(stored.list.id, welcome.list.id) > 0
   const { list } = isStoredNewer ? stored : welcome
-  const nodes = list.nodes.map(node => {
-    // A listed name stays in use: the others find this node by it.
-    const keepsName = address === undefined && parseIp(node.address) === undefined
-    return memberOf(node.nodeId !== welcome.nodeId || keepsName ? node : { ...node, address: welcome.address })
-  })
+  const members = [member].flat()
+  const listed = findNode(list, welcome.nodeId)?.address ?? welcome.address
+  const recorded = stored?.given?.find(each => each.nodeId === welcome.nodeId)?.address
+  const previous =
+    recorded ?? (hasState ? (findNode(stored?.list ?? list, welcome.nodeId)?.address ?? listed) : undefined)
+  const ownAddress =
+    typeof address === 'string'
+      ? welcome.address
+      : await joinAddress({ listed, previous, members, local: welcome.address })
+  const nodes = list.nodes.map(node =>
+    memberOf(node.nodeId === welcome.nodeId ? { ...node, address: ownAddress } : node),
+  )
   // In a container network, this node may have got the previous address of a peer.
   const own = nodes.find(node => node.nodeId === welcome.nodeId)
   const config = {
@@ -84,18 +93,21 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
     nodeId: welcome.nodeId,
     nodes: nodes.filter(n => n === own || n.address !== own?.address),
   }
-  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt, members: [member].flat() }).catch(
-    error => {
-      if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
-        const id = welcome.nodeId
-        error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
-      }
-      throw error
-    },
-  )
+  const given = [{ nodeId: welcome.nodeId, address: ownAddress }]
+  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt, given, members }).catch(error => {
+    if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
+      const id = welcome.nodeId
+      error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
+    }
+    throw error
+  })
 }
 
-async function admission(options: JoinClusterOptions, stored: StoredNode | undefined): Promise<Welcome> {
+async function admission(
+  options: JoinClusterOptions,
+  stored: StoredNode | undefined,
+  hasState: boolean,
+): Promise<Welcome> {
   const port = options.port ?? Number(stored?.settings.port ?? DEFAULT_PORT)
   const address = typeof options.address === 'string' ? normalAddress(options.address) : undefined
   const rejoin = options.rejoin === true
@@ -105,6 +117,7 @@ async function admission(options: JoinClusterOptions, stored: StoredNode | undef
   let mustWait = false
   try {
     return await requestJoin({
+      hasState,
       members: [options.member].flat(),
       port,
       address,
@@ -130,18 +143,30 @@ async function admission(options: JoinClusterOptions, stored: StoredNode | undef
 }
 
 /** The stored address of this node, unless the host reaches its peers from another one now. */
-async function storedAddress({ list, nodeId }: StoredNode, members: readonly string[], port: number): Promise<string> {
-  const own = findNode(list, nodeId)?.address ?? ''
+async function storedAddress(
+  { list, nodeId, given }: StoredNode,
+  members: readonly string[],
+  port: number,
+): Promise<string> {
+  const own = (given?.find(each => each.nodeId === nodeId) ?? findNode(list, nodeId))?.address ?? ''
   if (parseIp(own) === undefined || (await localAddressTowards(own, port)) === own) return own
+  // A member may be this host's own name, which Debian resolves to a loopback address.
+  const isUsable = (host: string): boolean =>
+    parseIp(host)?.family === parseIp(own)?.family && (isLoopbackAddress(own) || !isLoopbackAddress(host))
   // The peers may have moved as well, so the given members come first.
   const peers = [...members, ...list.nodes.filter(node => node.nodeId !== nodeId).map(node => node.address), own]
   for (const peer of peers) {
     const hosts = parseIp(peer) ? [peer] : (await addressesOfName(peer, { timeoutMs: RESTART_WAIT_MS })).found
-    const host = hosts.find(each => parseIp(each)?.family === parseIp(own)?.family)
+    const host = hosts.find(isUsable)
     const local = host && (await localAddressTowards(host, port))
     if (local) return local
   }
   return own
+}
+
+async function hasReplicas({ stateDir, memoryOnly }: JoinClusterOptions, nodeId: number | undefined): Promise<boolean> {
+  if (!stateDir || memoryOnly === true || !nodeId) return false
+  return awaitFolderAtStart(stateDir, hasStoredState(stateDir, nodeId))
 }
 
 async function findStored({

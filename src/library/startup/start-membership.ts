@@ -83,7 +83,7 @@ export async function withMembership(
     hasJoined: joined !== undefined,
     // Until the first change, the given list applies.
     stored: joined
-      ? { list: joined.list, removedAt: joined.removedAt }
+      ? { list: joined.list, removedAt: joined.removedAt, given: joined.given }
       : file?.list.id.version === 0
         ? unchanged
         : file,

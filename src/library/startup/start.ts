@@ -13,11 +13,10 @@ import {
   type LoadResult,
   loadConfiguration,
 } from '../../engine/config/index.js'
-import { parseIp } from '../../engine/config/ip.js'
 import type { HostInfo } from '../../engine/config/localnode.js'
 import { unknownKeyWarning } from '../../engine/config/unknown-keys.js'
 import { threadProblem } from '../../runtime/executive/handle.js'
-import { HOST_FILES, readHost, resolveHost, resolveNames } from '../../runtime/executive/host.js'
+import { HOST_FILES, readHost, resolveHost } from '../../runtime/executive/host.js'
 import { isOnHost, loadWithOwnAddress } from '../../runtime/executive/own-address.js'
 import { portableWarnings } from '../../runtime/executive/portable-limits.js'
 import { ringIdFailureOf } from '../../runtime/executive/ring-id-file.js'
@@ -76,6 +75,7 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
+import { resolveNodes } from './own-name.js'
 import { hasChangingList, type JoinedList, withMembership } from './start-membership.js'
 
 export interface StartOptions {
@@ -542,11 +542,11 @@ function inFile(file: string, problems: MisplacedEncryption['problems']): Config
  * Builds the host information for a description, so that this host matches node `nodeId` regardless of its other
  * addresses.
  */
-async function hostOf({ nodeId, nodes }: NodeDescription, warn: (message: string) => void): Promise<HostInfo> {
+async function hostOf(description: NodeDescription, warn: (message: string) => void): Promise<HostInfo> {
+  const { nodeId, nodes } = description
   if (!nodes.some(node => node.nodeId === nodeId))
     throw new ClusterError(CsError.INVALID_PARAM, `the configuration has no node with the id ${nodeId}`)
-  const names = nodes.flatMap(({ address }) => (parseIp(address) === undefined ? [address] : []))
-  return { ...readHost(await resolveNames(names, { warn })), nodeId, isNodeIdGiven: true }
+  return { ...readHost(await resolveNodes(description, warn)), nodeId, isNodeIdGiven: true }
 }
 
 /** Why the native engine cannot run in this process; undefined if no problem is known. */

@@ -5,6 +5,7 @@ import type { BrokenRule } from './rules.js'
 
 const GROWN = 'a one-node cluster grows, and restarts with its original node list'
 const REPLACED = 'a replaced host returns'
+const EMPTIED = 'a replaced host returns with an empty disk'
 
 const TABLE: readonly (readonly [words: string, script: string, change: Change])[] = [
   ['the node list in the start options overrides the stored node list', GROWN, force('stored-list-wins', false)],
@@ -42,12 +43,15 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change])
   [
     'a node with an outdated node list excludes a new member',
     'a node is added while a member lags behind',
-    rewrite(
-      'only-current-list-excludes',
-      'this.#isCatchingUp = false; this.#sendExclusion(source, hello.nodeId, true)',
-    ),
+    rewrite('only-current-list-excludes', 'this.#isCatchingUp = false; refuse()'),
   ],
   ['a replaced host is readmitted with its old disk', REPLACED, skip('superseded-disk-is-refused')],
+  ['an emptied host takes its id back at a retired address', EMPTIED, skip('retired-address-is-refused')],
+  ['a move does not retire the previous address', EMPTIED, set('move-retires-address', '$1')],
+  ['a move before the first change of the list is not committed', EMPTIED, skip('followed-move-is-committed')],
+  ['an unchanged address in the start options overrides the stored one', EMPTIED, skip('unchanged-entry-loses')],
+  ['a retired address in the start options overrides the stored one', EMPTIED, skip('retired-entry-loses')],
+  ['the current disk is refused at a retired address', EMPTIED, skip('current-disk-may-return')],
   ['a node joins the ring before it has asked its peers for the current node list', REPLACED, skip('ask-before-ring')],
   [
     'an outdated removal notice stops a current member',

@@ -4,7 +4,11 @@ import type { ListChange } from '../../../src/library/membership/changes.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { Administrator } from '../../../src/sim/replicas/membership/administrator.js'
 import type { MemberHost, MembershipPlan } from '../../../src/sim/replicas/membership/cluster.js'
-import { restartBesideRemovedNodes, returnReplacedHost } from '../../../src/sim/replicas/membership/retired-hosts.js'
+import {
+  restartBesideRemovedNodes,
+  returnEmptiedHost,
+  returnReplacedHost,
+} from '../../../src/sim/replicas/membership/retired-hosts.js'
 import { runMembershipHistory } from '../../../src/sim/replicas/membership/run.js'
 import type { Turns } from '../../../src/sim/replicas/operator/operator.js'
 import { TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
@@ -157,6 +161,8 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
       yield* expectResult(administrator, two, add(three))
     },
   },
+
+  'a replaced host returns with an empty disk': { plan: { isAuthenticated: true }, play: returnEmptiedHost },
 
   'a replaced host returns': { plan: { isAuthenticated: true }, play: returnReplacedHost },
 

@@ -25,6 +25,8 @@ export const MEMBERSHIP_SIGHTS = [
   'removed node refused',
   'removed node restarts',
   'replaced host returns',
+  'emptied host returns',
+  'disk returns to a retired address',
   'second service',
 ] as const
 export type MembershipSight = (typeof MEMBERSHIP_SIGHTS)[number]
@@ -103,10 +105,17 @@ export class MembershipChecker {
     if (!isSuperseded) this.#checker.violated(`node ${nodeId} stops, although its disk has not been replaced`)
   }
 
-  /** `superseded` are the members whose disks have been replaced. */
+  /** A node has stopped, because it takes itself for an empty disk at a retired address. */
+  retired(nodeId: number, isRetired: boolean): void {
+    if (!isRetired) this.#checker.violated(`node ${nodeId} stops, although it is no emptied retired host`)
+  }
+
+  /** `superseded` are the members whose disks or hosts have been replaced. */
   ringFormed(members: readonly number[], superseded: readonly number[]): void {
     if (members.length > 1 && superseded.length > 0)
-      this.#checker.violated(`the superseded disk of node ${superseded[0]} is in the ring of ${members.join(' ')}`)
+      this.#checker.violated(
+        `the replaced disk or host of node ${superseded[0]} is in the ring of ${members.join(' ')}`,
+      )
   }
 
   /** A node has stopped as a non-member. What it has heard was sent after the turn `since`. */

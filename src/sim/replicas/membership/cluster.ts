@@ -41,12 +41,14 @@ export interface MemberHost {
   stored: KnownList | undefined
   /** True while a host whose disk has been replaced has this id. */
   isSuperseded: boolean
+  /** True while an emptied host at a retired address has this id. */
+  isRetired: boolean
   ringSeq: number
   process: MemberProcess | undefined
 }
 
 /** The address and disks that a host keeps when another one gets its id. */
-export interface Machine extends Pick<MemberHost, 'address' | 'stored' | 'isSuperseded'> {
+export interface Machine extends Pick<MemberHost, 'address' | 'stored' | 'isSuperseded' | 'isRetired'> {
   readonly disks: readonly Pick<OperatedNode, 'disk' | 'marker'>[]
 }
 
@@ -85,7 +87,7 @@ export class MembershipCluster {
     )
     this.hosts = HOST_IDS.map((id, i) => {
       const replicas = this.services.map(({ nodes }) => nodes[i]!)
-      const machine = { address: `10.0.0.${id}`, stored: undefined, isSuperseded: false }
+      const machine = { address: `10.0.0.${id}`, stored: undefined, isSuperseded: false, isRetired: false }
       return { id, replicas, ...machine, side: 0, ringSeq: 0, process: undefined }
     })
     this.checker = new MembershipChecker(this.firstList, this.services[0]!.checker, tell)
@@ -169,13 +171,15 @@ export class MembershipCluster {
     this.checker.sights.add('new address')
   }
 
-  machineOf({ address, stored, isSuperseded, replicas }: MemberHost): Machine {
-    return { address, stored, isSuperseded, disks: replicas.map(({ disk, marker }) => ({ disk, marker })) }
+  machineOf({ address, stored, isSuperseded, isRetired, replicas }: MemberHost): Machine {
+    return { address, stored, isSuperseded, isRetired, disks: replicas.map(({ disk, marker }) => ({ disk, marker })) }
   }
 
   /** Lets another machine run as a stopped node. */
   install(host: MemberHost, { disks, ...machine }: Machine): void {
-    this.tell(`node ${host.id} is now the ${machine.isSuperseded ? 'old' : 'new'} host at ${machine.address}`)
+    this.tell(
+      `node ${host.id} is now the ${machine.isSuperseded || machine.isRetired ? 'old' : 'new'} host at ${machine.address}`,
+    )
     Object.assign(host, machine)
     for (const [i, replica] of host.replicas.entries()) Object.assign(replica, disks[i])
   }
@@ -255,7 +259,7 @@ export class MembershipCluster {
       if (hosts.length > 0) service.formRings([hosts])
     }
     const ids = group.map(({ id }) => id)
-    const superseded = ids.filter(id => this.host(id).isSuperseded)
+    const superseded = ids.filter(id => this.host(id).isSuperseded || this.host(id).isRetired)
     this.checker.ringFormed(ids, superseded)
     for (const { process } of group) {
       process!.serviceRing = process!.ring.installed?.id

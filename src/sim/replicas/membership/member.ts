@@ -63,6 +63,7 @@ export class MemberProcess {
       given,
       stored: host.stored,
       isAuthenticated: cluster.plan.isAuthenticated,
+      hasFolder: cluster.plan.hasDisks,
       output: this.#output,
     })
     this.#editorHost = new SimEditorHost(cluster, this)
@@ -171,6 +172,7 @@ export class MemberProcess {
         if (peer !== undefined) peer.address = address
       },
       lookUp: () => {},
+      resolve: () => ({ found: [] }),
       block: nodeIds => {
         this.#blocked = nodeIds
       },
@@ -191,6 +193,10 @@ export class MemberProcess {
       },
       superseded: () => {
         cluster.checker.superseded(host.id, host.isSuperseded)
+        this.#stop()
+      },
+      retired: () => {
+        cluster.checker.retired(host.id, host.isRetired)
         this.#stop()
       },
       log: (_, message) => cluster.tell(`  node ${host.id}: ${message}`),

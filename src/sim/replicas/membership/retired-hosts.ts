@@ -1,8 +1,9 @@
-// Hosts that come back although the cluster has retired them: removed nodes that a supervisor restarts, and hosts with
-// a disk that has been replaced. Each round starts with all nodes in agreement. Its verdict is availability: such a
-// host costs the members no more than a dead one. No side datagram is lost while a superseded host asks its peers.
+// Hosts that come back although the cluster has retired them: removed nodes that a supervisor restarts, and replaced
+// hosts with their old disk or an empty one. Each round starts with all nodes in agreement. Its verdict is
+// availability: such a host costs the members no more than a dead one. No side datagram is lost while a superseded host
+// asks its peers.
 
-import { findNode, listedVoters } from '../../../library/membership/node-list.js'
+import { findNode, givenList, listedVoters, retiredAddresses } from '../../../library/membership/node-list.js'
 import { CommitViolation } from '../checker.js'
 import type { Turns } from '../operator/operator.js'
 import { TURNS_PER_SECOND } from '../operator/process.js'
@@ -105,4 +106,62 @@ export function* returnReplacedHost(administrator: Administrator): Turns {
     yield* operator.expect(`the old host of node ${host.id} stops`, () => host.process === undefined)
   }
   cluster.install(host, replacement)
+}
+
+/**
+ * Replaces the host of a voter by one at another address, and updates no options. The old host then boots with an empty
+ * disk while its replacement is down and members restart. It must stop by itself, and the current disk may take its place.
+ */
+export function* returnEmptiedHost(administrator: Administrator): Turns {
+  const { cluster, prng, operator } = administrator
+  const { plan, checker } = cluster
+  const voters = listedVoters(checker.latest)
+  if (!plan.hasDisks || !plan.isAuthenticated || voters.length < 3) return
+  const host = cluster.host(prng.pick(voters))
+  const others = cluster.listed.filter(other => other !== host)
+  const nodes = checker.latest.nodes.map(({ nodeId, sharedState }) => ({
+    nodeId,
+    sharedState,
+    address: cluster.host(nodeId).address,
+  }))
+  const outdated = givenList(nodes, 0)
+  const restart = (member: MemberHost): void => {
+    cluster.excuseLostLocks()
+    cluster.crash(member, false)
+    // An older release does not record its options.
+    if (member.stored !== undefined && prng.chance(0.5)) member.stored = { ...member.stored, given: undefined }
+    cluster.start(member, outdated)
+  }
+  const { address } = host
+  yield* operator.expect('the list has the address', () => findNode(checker.latest, host.id)?.address === address)
+  for (const member of others) restart(member)
+  yield* administrator.recover()
+  cluster.excuseLostLocks()
+  cluster.crash(host, true)
+  cluster.replaceDisk(host)
+  cluster.move(host)
+  yield* administrator.recover()
+  yield* operator.expect('the address is retired', () => retiredAddresses(checker.latest, host.id).includes(address))
+  yield* administrator.recover()
+  yield* operator.wait(TURNS_PER_SECOND / 2)
+
+  checker.sights.add('emptied host returns')
+  cluster.excuseLostLocks()
+  cluster.crash(host, prng.chance(0.5))
+  const replacement = cluster.machineOf(host)
+  cluster.replaceDisk(host)
+  cluster.install(host, { ...cluster.machineOf(host), address, isRetired: true })
+  for (let boots = 1 + prng.int(3); boots > 0; boots--) {
+    for (const each of prng.shuffled([host, ...others.filter(() => prng.chance(0.7))])) {
+      if (each === host) cluster.start(host, outdated)
+      else restart(each)
+      yield* operator.wait(prng.pick([0, 5, TURNS_PER_SECOND]))
+    }
+    yield* operator.expect(`the emptied host of node ${host.id} stops`, () => host.process === undefined)
+    const captured = others.find(({ process }) => process?.gossip.nodes.some(node => node.address === address))
+    if (captured !== undefined) throw new CommitViolation(`node ${captured.id} uses the retired address ${address}`)
+  }
+  const returns = prng.chance(0.5)
+  if (returns) checker.sights.add('disk returns to a retired address')
+  cluster.install(host, { ...replacement, ...(returns && { address }) })
 }

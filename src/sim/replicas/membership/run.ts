@@ -11,7 +11,7 @@ import type { Turns } from '../operator/operator.js'
 import { Administrator } from './administrator.js'
 import { MembershipCluster, type MembershipPlan } from './cluster.js'
 import { ChangeRound } from './operations.js'
-import { restartBesideRemovedNodes, returnReplacedHost } from './retired-hosts.js'
+import { restartBesideRemovedNodes, returnEmptiedHost, returnReplacedHost } from './retired-hosts.js'
 
 const NODE_COUNTS = [1, 2, 3, 3, 3, 4, 5] as const
 const SERVICES: readonly MembershipPlan['services'][] = [['maps'], ['maps'], ['maps', 'queues'], ['maps', 'locks']]
@@ -69,7 +69,7 @@ function planCluster(prng: Prng): Omit<MembershipPlan, 'usesDirectReports'> {
 
 function* operate(administrator: Administrator, script: MembershipOptions['script']): Turns {
   const change = (): Turns => new ChangeRound(administrator).play()
-  const retired = administrator.prng.pick([restartBesideRemovedNodes, returnReplacedHost])
+  const retired = administrator.prng.pick([restartBesideRemovedNodes, returnReplacedHost, returnEmptiedHost])
   yield* administrator.recover()
   for (const round of script === undefined ? administrator.prng.shuffled([change, change, retired]) : [script]) {
     yield* round(administrator)
