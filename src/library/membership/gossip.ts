@@ -434,14 +434,16 @@ export class ListGossip {
       this.#whenCurrent(() => {
         const id = isTrusted ? this.#list.id : { ...this.#list.id, clusterId: '' }
         if (standing().kind !== 'retired') return
-        output.send(source, { kind: 'retired', clusterName, nodeId, id, target: hello.nodeId, address: first.address })
+        const refused = { target: hello.nodeId, disk: reportIn(hello)?.disk ?? 0, version: hello.id.version }
+        output.send(source, { kind: 'retired', clusterName, nodeId, id, address: first.address, ...refused })
       })
     }
     return true
   }
 
-  #hearRetirement({ id, address }: MessageOfKind<'retired'>): void {
-    if (compareLists(id, this.#list.id) < 0) return
+  #hearRetirement({ id, address, disk, version }: MessageOfKind<'retired'>): void {
+    if (this.#contact.state === 'opening' || compareLists(id, this.#list.id) < 0) return
+    if (disk !== (this.#report?.disk ?? 0) || version !== this.#list.id.version) return
     this.#hasStopped = true
     this.#options.output.retired(address)
   }

@@ -47,7 +47,17 @@ export const MEMBERSHIP_MESSAGE = variantOf({
   wait: [5, recordOf({ request: TEXT, version: optional(U53), reason: TEXT })],
   refused: [6, recordOf({ request: TEXT, wasRemoved: FLAG, nodeId: U32, reason: TEXT })],
   /** The reply to an empty disk at an address that is retired for its id. Releases up to 0.4.0 drop it. */
-  retired: [7, recordOf({ ...SENDER, target: U32, address: TEXT })],
+  retired: [
+    7,
+    recordOf({
+      ...SENDER,
+      target: U32,
+      address: TEXT,
+      /** The disk (0 if none) and the list version of the greeting, so that a late reply stops no other disk. */
+      disk: U53,
+      version: U53,
+    }),
+  ],
   /** `subject` is the node whose disk is in question, or 0 to ask only for the keys. See inquiries.ts. */
   inquiry: [16, recordOf({ request: TEXT, subject: U32 })],
   standing: [

@@ -5,13 +5,18 @@
 // pass on any number in `removed`, so the retired addresses are stored there, three bytes in each number:
 //
 //   | 0xffffffff | 0xff, length u24 | 0xff, 3 bytes | 0xff, 3 bytes | ...
+//
+// The first number is the highest id, so an older release gives a new node the lowest unused id, not one of these.
 
 import { type Decoded, encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32 } from '../codecs/codecs.js'
 
 /** A node that moves at every restart must not push out the addresses of the others. */
 export const RETIRED_PER_NODE_MAX = 8
-/** This keeps a list within a few datagrams. The oldest addresses are forgotten first. */
-export const RETIRED_MAX = 64
+/**
+ * The encoded size of all addresses, about 100 numeric ones. The oldest are forgotten first. It takes fewer than the
+ * 1024 numbers that an older release keeps.
+ */
+export const RETIRED_BYTES_MAX = 2048
 
 const RETIRED_ADDRESS = recordOf({ nodeId: U32, address: TEXT })
 const RETIRED = listOf(RETIRED_ADDRESS)
@@ -41,7 +46,9 @@ export function withAddress(
 ): readonly RetiredAddress[] {
   const all = [...withoutAddress(retired, { nodeId, address }), { nodeId, address }]
   const forgotten = all.filter(each => each.nodeId === nodeId).slice(0, -RETIRED_PER_NODE_MAX)
-  return all.filter(each => !forgotten.includes(each)).slice(-RETIRED_MAX)
+  const kept = all.filter(each => !forgotten.includes(each))
+  while (encodeWith(RETIRED, kept).length > RETIRED_BYTES_MAX) kept.shift()
+  return kept
 }
 
 export function packFormerNodes({ removed, retired }: FormerNodes): readonly number[] {
@@ -56,11 +63,13 @@ export function packFormerNodes({ removed, retired }: FormerNodes): readonly num
 
 /** Numbers that are not a complete encoding are removed ids. */
 export function unpackFormerNodes(numbers: readonly number[]): FormerNodes {
-  const start = numbers.findIndex((number, i) => number === MARKER && numbers[i + 1]! > TAG && numbers[i + 1]! < MARKER)
-  const length = start < 0 ? 0 : numbers[start + 1]! - TAG
-  const end = start + 2 + Math.ceil(length / WORD_BYTES)
-  const bytes = numbers.slice(start + 2, end).flatMap(word => [(word >>> 16) & 255, (word >>> 8) & 255, word & 255])
-  const retired = start < 0 ? undefined : tryDecodeWith(RETIRED, Uint8Array.from(bytes.slice(0, length)))
-  if (retired === undefined) return { removed: numbers, retired: [] }
-  return { removed: numbers.toSpliced(start, end - start), retired }
+  for (let start = numbers.indexOf(MARKER); start >= 0; start = numbers.indexOf(MARKER, start + 1)) {
+    const length = (numbers[start + 1] ?? 0) - TAG
+    if (length <= 0) continue
+    const end = start + 2 + Math.ceil(length / WORD_BYTES)
+    const bytes = numbers.slice(start + 2, end).flatMap(word => [(word >>> 16) & 255, (word >>> 8) & 255, word & 255])
+    const retired = bytes.length < length ? undefined : tryDecodeWith(RETIRED, Uint8Array.from(bytes.slice(0, length)))
+    if (retired?.length) return { removed: numbers.toSpliced(start, end - start), retired }
+  }
+  return { removed: numbers, retired: [] }
 }

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import type { Cluster } from '../../../../src/index.js'
 import { addressed, changingCluster, KEY, untilVoters } from '../../../support/library/changing-cluster.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { unless } from '../../../support/requirements.js'
 
 const ALL = [1, 2, 3]
@@ -69,5 +70,68 @@ describe('a host that returns with its old disk after being replaced', {
     assert.equal(await alone.map('orders').get('first'), 1)
     site.wipe(1)
     assert.equal(await (await site.join(1, { member: '127.0.0.3' })).map('orders').get('first'), 1)
+  })
+})
+
+const RETIRED = { code: 'CS_ERR_ACCESS', message: /the address 127\.0\.0\.3 is retired for node 3/ }
+const thirdOf = (node: Cluster) => node.nodeList()[2]!
+
+function untilRetired(addresses: readonly string[], ...nodes: Cluster[]) {
+  const isRetired = (node: Cluster) => `${thirdOf(node).retiredAddresses}` === `${addresses}`
+  return eventually(`the retired addresses are ${addresses}`, () => nodes.every(isRetired))
+}
+
+describe('a replaced host that returns with an empty disk', {
+  skip: unless('loopback network'),
+  timeout: 180_000,
+}, () => {
+  it('is refused by startNode and joinCluster, until setNodeAddress clears its address', async t => {
+    const { site, one, two, three } = await replaced(t, '127.0.0.33', { key: KEY })
+    await untilRetired(['127.0.0.3'], one, two, three)
+    site.wipe(3)
+    await assert.rejects(site.join(3, { nodeId: 3 }), RETIRED)
+    await assert.rejects(refusalOf(site.start(3, FIRST_LIST)), { ...RETIRED, name: 'NotAMemberError' })
+
+    await Promise.all([one.close(), three.close()])
+    const refused = assert.rejects(refusalOf(site.start(3, FIRST_LIST)), RETIRED)
+    const restarted = await site.start(1, FIRST_LIST)
+    await refused
+    assert.equal(thirdOf(restarted).address, '127.0.0.33')
+    assert.equal(site.lines.filter(line => /^2: Node 3 at 127\.0\.0\.3 is refused: .* is retired/.test(line)).length, 1)
+
+    await two.setNodeAddress(3, '127.0.0.3')
+    const back = await site.join(3, { nodeId: 3 })
+    await untilVoters(ALL, restarted, two, back)
+    await untilRetired(['127.0.0.33'], restarted, two, back)
+    assert.equal(await back.map('orders').get('first'), 2)
+  })
+
+  it('is not confused with the current disk, which has missed the retirement of its address', async t => {
+    const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
+    const [one, two, three] = await site.found(...ALL)
+    await three.close()
+    await one.setNodeAddress(3, '127.0.0.33')
+    const back = await site.join(3, { nodeId: 3 })
+    await untilVoters(ALL, one, two, back)
+    await untilRetired(['127.0.0.33'], one, two, back)
+  })
+
+  it('is refused under a retired host name, which its replacement does not take', async t => {
+    const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
+    const peers = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.1${nodeId}` }))
+    const start = (nodeId: number) =>
+      site.start(nodeId, [...peers, { nodeId: 3, address: 'localhost' }], { totem: { ip_version: 'ipv4' } })
+    const [one, two, old] = await Promise.all([start(1), start(2), start(3)])
+    await untilVoters(ALL, one, two, old)
+    await one.map('orders').set('first', 1)
+    await old.close()
+    const three = await site.join(4, { nodeId: 3, member: '127.0.0.11' })
+    await untilVoters(ALL, one, two, three)
+    await untilRetired(['localhost'], one, two, three)
+
+    site.wipe(3)
+    const retired = { message: /the address localhost is retired for node 3/ }
+    await assert.rejects(site.join(3, { nodeId: 3, member: '127.0.0.11', address: '127.0.0.1' }), retired)
+    await assert.rejects(refusalOf(start(3)), retired)
   })
 })

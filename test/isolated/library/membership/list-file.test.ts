@@ -24,6 +24,16 @@ describe('the node list file', () => {
     assert.deepEqual(JSON.parse(readFileSync(join(folder, 'nodes.json'), 'utf8')), JSON.parse(FORMAT_1))
   })
 
+  it('keeps retired addresses and the given ones, without a field that an older release would reject', async () => {
+    const first = (await read(FORMAT_1))!
+    const entries = [{ nodeId: 1, address: 'n1' }]
+    const stored = { ...first, list: { ...first.list, retired: entries }, given: entries }
+    await writeListFile(folder, stored)
+    assert.deepEqual(await readListFile(folder), stored)
+    const fieldsOf = (text: string) => [JSON.parse(text), JSON.parse(text).list].map(each => Object.keys(each).sort())
+    assert.deepEqual(fieldsOf(readFileSync(join(folder, 'nodes.json'), 'utf8')), fieldsOf(FORMAT_1))
+  })
+
   it('is refused if it is truncated, has a later format, or has an invalid field', async () => {
     await assert.rejects(() => read(FORMAT_1.slice(0, 200)), /cannot read the node list .*nodes\.json: .*JSON/)
     await assert.rejects(
