@@ -15,7 +15,7 @@ const STAND_INS = 'test/support/operate/bin'
 const HOST_PATH = `${BUILDS.current}/${STAND_INS}:/usr/local/lib/installed/bin:/usr/local/lib/node:/usr/sbin:/usr/bin:/sbin:/bin`
 const CLIENT_ADDRESS = '192.0.2.100'
 /** A command that takes longer has not ended. */
-const COMMAND_MS = 200_000
+const COMMAND_MS = 120_000
 
 /** How the nodes are listed. With `debian`, they have names, and each host resolves its own to 127.0.1.1. */
 export const NAMINGS = ['addresses', 'names', 'debian'] as const
