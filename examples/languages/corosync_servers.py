@@ -1,5 +1,6 @@
 """The servers of a client (docs/reference/client.md). In: options, the environment, the credential file, and the lists
-that servers send. Out: addresses in the order of attempts, each with its verification. It opens no connection."""
+and histories that servers send. Out: addresses in the order of attempts, each with its verification, and which of them
+belong to the client's cluster. It opens no connection."""
 
 from __future__ import annotations
 
@@ -12,13 +13,16 @@ import random
 import re
 import ssl
 from contextlib import suppress
+from time import monotonic
 from typing import Any, AsyncIterator, Collection, Dict, Iterable
 
 from corosync_client import default_socket
+from corosync_history import REFUSALS, History, Surroundings, relation_of, verdict_on
 
 NEXT_SERVER = 0.4  # seconds until the next server is tried, while an attempt is pending
 PASS = 1.2  # sooner if all configured, or all learned servers would take longer; retired hosts often stay silent
 LEARNED_MAX = 32
+SILENT = 4  # seconds; longer than a server without a majority takes to say so
 
 Address = Dict[str, Any]  # the arguments of asyncio's create_connection or create_unix_connection
 log = logging.getLogger("corosync")
@@ -75,6 +79,11 @@ def has_host_name(address: Address) -> bool:
     return True
 
 
+def endpoint_of(address: Address) -> str:
+    """The same for all spellings, and for all addresses of a host name."""
+    return address.get("path") or f"{address.get('server_hostname', address['host']).lower()}:{address['port']}"
+
+
 class Servers:
     """The options win over the environment, and that wins over the credential file."""
 
@@ -97,7 +106,12 @@ class Servers:
         self.last_server: str | None = None  # the last with a majority
         self.last_accepting: str | None = None  # the last that has accepted the credential
         self.ips: dict[str, list[str]] = {}  # of each host name, from its last successful lookup
+        self.silences: dict[str, float] = {}  # for how long the attempts at each server have had no answer
         self._learned: dict[int, str] = {}  # by node id
+        self._history: History | None = None
+        self._configured_before: set[str] = set()
+        self._waiting: tuple[float, float] | None = None  # for how long another history was on offer, and when last
+        self._refusals: dict[str, str] = {}  # those that were logged
         self._tasks: dict[str, asyncio.Future[None]] = {}  # the lookups by name, and the reload
         self._reload_failure = ""
         self._salt = random.random()
@@ -132,16 +146,51 @@ class Servers:
 
     def learn(self, entries: object) -> None:
         """Forgets the nodes that are not listed. One that is listed without an address keeps its earlier one."""
-        if not isinstance(entries, list):
-            return
+        if isinstance(entries, list):
+            self._learned = self._parse_list(entries, self._learned)
+            self._combine()
+
+    def _parse_list(self, entries: object, known: dict[int, str]) -> dict[int, str]:
         learned = {}
-        for entry in entries[:LEARNED_MAX]:
+        for entry in entries[:LEARNED_MAX] if isinstance(entries, list) else []:
             with suppress(ValueError, TypeError, LookupError, AttributeError):
-                name = entry.get("address") or self._learned[entry["nodeId"]]
+                name = entry.get("address") or known[entry["nodeId"]]
                 if "ssl" in parse_server(name, self.tls):
                     learned[entry["nodeId"]] = name
-        self._learned = learned
-        self._combine()
+        return learned
+
+    def is_own(self, history: History | None) -> bool:
+        """True unless the server states another history. Older servers state none."""
+        return not (history and self._history) or relation_of(self._history.services, history.services) == "same"
+
+    def check_history(self, address: Address, history: History, entries: object) -> None:
+        """Raises ConnectionError unless the client may use that server. Its history is then the client's."""
+
+        def names_in(learned: dict[int, str]) -> dict[int, str]:
+            return {node: endpoint_of(parse_server(name, self.tls)) for node, name in learned.items()}
+
+        now, own, server = monotonic(), self._history or history, endpoint_of(address)
+        configured = {endpoint_of(each) for each in self._configured.values()}
+        silent = {
+            endpoint_of(each)
+            for name, each in self.addresses.items()
+            if all(self.silences.get(ip, 0) >= SILENT for ip in self.servers_of(name))
+        }
+        names = names_in(self._learned) if self._uses_learned else {}
+        waited = self._waiting[0] + min(now - self._waiting[1], SILENT) if self._waiting else 0
+        around = Surroundings(configured, self._configured_before, names, silent, waited)
+        verdict = verdict_on(own, server, history, names_in(self._parse_list(entries, {})), around)
+        if verdict in REFUSALS:
+            if verdict == "wait":
+                self._waiting = waited, now
+            if self._refusals.get(server) != verdict:
+                log.warning("The server %s is refused: %s.", server, REFUSALS[verdict])
+            self._refusals[server] = verdict
+            raise ConnectionError(f"it is refused: {REFUSALS[verdict]}")
+        self._history = history._replace(services={**own.services, **history.services})
+        self._configured_before, self._waiting = configured, None
+        self._refusals.pop(server, None)
+        self.silences.clear()
 
     def reload(self) -> asyncio.Future[None]:
         """Follows a change of the CA or the servers. While the file is invalid, the previous settings stay in use."""

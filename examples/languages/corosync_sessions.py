@@ -15,6 +15,7 @@ from time import monotonic
 from typing import Awaitable, Callable
 
 from corosync_client import GREETING, CallError, encode, take_message
+from corosync_history import History, parse_history
 from corosync_servers import NEXT_SERVER, Servers, log
 
 # Times are in seconds, unless their name says otherwise.
@@ -98,8 +99,11 @@ class Settings(Servers):
 class Connection(asyncio.Protocol):
     """Concurrent calls on one server. They raise ConnectionError if another server may do better."""
 
-    def __init__(self, notify: Callable[[], None], learn: Callable[[object], None] = lambda _: None):
-        self.notify, self.learn = notify, learn
+    def __init__(self, notify: Callable[[], None], servers: Servers, is_separate: bool = False):
+        self.notify, self.servers, self.is_separate = notify, servers, is_separate
+        self.listed: object = None  # the server's last list of servers
+        self.history: History | None = None  # the last that it has stated
+        self.has_answered = False
         self.transport: asyncio.Transport | None = None
         self.address: dict = {}
         self.buffer = bytearray()
@@ -155,13 +159,16 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self.buffer += data
+        self.has_answered = True
         while not self.end and (message := take_message(self.buffer)):
-            event = message.get("event")
+            event, self.listed = message.get("event"), message.get("servers", self.listed)
+            if not self._accepts(message):
+                return
             self.max_request_bytes = message.get("maxRequestBytes", self.max_request_bytes)
             self.positions.update(message.get("positions", {}))
             self.busy_events += event in ("busy", "queued")
-            if event in ("hello", "servers"):
-                self.learn(message.get("servers"))
+            if event in ("hello", "servers") and not self.is_separate:
+                self.servers.learn(message.get("servers"))
             if event in (None, "hello"):
                 if (reply := self.pending.get(message.get("id", 0))) and not reply.done():
                     reply.set_result(message)
@@ -181,6 +188,19 @@ class Connection(asyncio.Protocol):
             elif event == "error":
                 self.close(CallError(message["error"]))
             self.notify()
+
+    def _accepts(self, message: dict) -> bool:
+        """Closes the connection if the message comes from a history that the client must not use."""
+        history = parse_history(message.get("history"))
+        self.history = history or self.history
+        try:
+            if history and not self.is_separate:
+                self.servers.check_history(self.address, history, self.listed)
+            if not self.servers.is_own(self.history):  # the connection of another service may have moved on
+                raise ConnectionError("it serves another cluster than the one that this client uses")
+        except ConnectionError as error:
+            self.close(error)
+        return not self.end
 
     def connection_lost(self, error: Exception | None) -> None:
         self.close(error or ConnectionError("the server closed the connection"))
@@ -204,7 +224,7 @@ class Session:
         self.lease = settings.lease_ms / 1000
         self.confirmed_at = -math.inf
         self.level = SESSION_LEVEL
-        self.connection = Connection(self.notify)  # the last one on which the session was confirmed
+        self.connection = Connection(self.notify, settings)  # the last one on which the session was confirmed
         self.failures: dict[str, Exception] = {}
         self.end: CallError | None = None
         self.halted = asyncio.get_running_loop().create_future()  # replaced each time that `_is_halted` holds
@@ -349,7 +369,7 @@ class Session:
             while not self.end:
                 server, head_start = await self._turns.__anext__()
                 if server not in attempts and (address := self._servers.get(server)):
-                    connection = Connection(self.notify, self.settings.learn)
+                    connection = Connection(self.notify, self.settings)
                     opening = within(self._silence(self._backoff), connection.open(address, self.settings.token))
                     attempts[server] = connection, spawn(opening)
                 if pending := [task for _, task in attempts.values()]:
@@ -358,6 +378,7 @@ class Session:
                     connection, task = attempts.pop(server)
                     if not (error := task.exception()):
                         return server, connection
+                    self._count_silence(server, connection, error)
                     connection.close(error)
                     self._unreachable.add(server)
                     await self._failed(server, connection.end if isinstance(connection.end, CallError) else error)
@@ -367,6 +388,14 @@ class Session:
             for connection, task in attempts.values():
                 task.cancel()
                 connection.close(ConnectionError("another server has replied"))
+
+    def _count_silence(self, server: str, connection: Connection, error: BaseException) -> None:
+        """It counts attempts, not the clock, so that a frozen process does not make running servers look gone."""
+        seconds = self._silence(self._backoff) if isinstance(error, socket.timeout) else PROBE_INTERVAL
+        if isinstance(error, (ConnectionRefusedError, socket.gaierror)):
+            seconds = math.inf
+        silences = self.settings.silences
+        silences[server] = 0 if connection.has_answered else silences.get(server, 0) + seconds
 
     async def _failed(self, server: str, reason: Exception) -> None:
         settings, self.failures[server] = self.settings, reason
@@ -404,7 +433,8 @@ class Session:
                     break
 
     async def _call_separately(self, address: dict, call: str, args: dict) -> None:
-        second, tls = Connection(lambda: None), {"ssl": self.settings.tls} if "ssl" in address else {}
+        second = Connection(lambda: None, self.settings, is_separate=True)
+        tls = {"ssl": self.settings.tls} if "ssl" in address else {}
         try:
             await second.open({**address, **tls}, self.settings.token)
             await second.call(call, {"service": self.service, **args})

@@ -53,6 +53,7 @@ interface Client {
   /** The last list of servers that it was sent. */
   directory: ServerDirectory | undefined
   hasUnreadDirectory?: boolean
+  connection?: ReturnType<CoordinationServer['adopt']>
 }
 
 export class AccessGuard {
@@ -104,7 +105,7 @@ export class AccessGuard {
     const whenValid = (start: () => void): void => this.#whenValid(client, start)
     this.#clients.set(credential, client)
     socket.on('close', () => this.#clients.delete(credential))
-    server.adopt(socket, { credential, whenValid, sessions, table: this.#table, directory }, rest)
+    client.connection = server.adopt(socket, { credential, whenValid, sessions, table: this.#table, directory }, rest)
     return undefined
   }
 
@@ -114,8 +115,10 @@ export class AccessGuard {
     if (directories === undefined) return
     for (const client of this.#clients.values()) {
       const { socket, place } = client
-      if (client.directory === directories[place] || !socket.writable) continue
-      if (socket.writableNeedDrain && client.hasUnreadDirectory) continue
+      if (!socket.writable || (socket.writableNeedDrain && client.hasUnreadDirectory)) continue
+      // A client must not learn the servers of a cluster that it would refuse.
+      client.connection?.announceHistory()
+      if (client.directory === directories[place]) continue
       client.directory = directories[place]
       client.hasUnreadDirectory = true
       socket.write(encodeCallMessage({ event: 'servers', ...client.directory }), () => {

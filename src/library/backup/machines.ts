@@ -4,12 +4,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { AmfManager } from '../availability/manager/manager.js'
 import { type SnapshotView, STEP_BYTES } from '../codecs/snapshot-view.js'
+import { splitHistories } from '../coordination/lifecycle/saved-histories.js'
 import { LockTable } from '../coordination/locks/state.js'
 import { MapTable } from '../coordination/maps/state.js'
 import { QueueTable } from '../coordination/queues/state.js'
 import { ConnectedMachine } from '../coordination/state/connections.js'
 import type { OwnedMachine } from '../coordination/state/owned-machine.js'
 import { V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
+import type { Fingerprint } from '../replication/consensus/term.js'
 import { StateDecoder } from '../replication/machine/state-decoder.js'
 import { CheckpointTable } from '../saforum/ckpt/state.js'
 import { ChannelTable } from '../saforum/evt/state.js'
@@ -17,6 +19,12 @@ import { LckTable } from '../saforum/lck/state.js'
 import { MsgTable } from '../saforum/msg/state.js'
 import { counterFloor } from './counter-floors.js'
 import type { SavedSnapshot } from './file.js'
+
+export interface RestoredState {
+  readonly state: SnapshotView
+  /** The histories that the restore supersedes. */
+  readonly histories: readonly Fingerprint[]
+}
 
 /** A no-op listener, because no client observes the state machines during a restore. */
 const ignore = (): void => {}
@@ -64,16 +72,17 @@ export async function restoredState(
   restoredAt: number,
   takenAt: number,
   readMaps: (maps: MapTable, restoredAt: number) => void,
-): Promise<SnapshotView> {
+): Promise<RestoredState> {
   const table = MACHINES.get(service)!()
   const machine = connected(table)
   machine.featureLevelChanged(V0_1_LEVEL)
-  if (saved !== undefined) await load(machine, saved)
+  const { histories = [], snapshot } = saved === undefined ? {} : await splitHistories(saved)
+  if (snapshot !== undefined) await load(machine, snapshot)
   if (service === 'maps' && table instanceof MapTable) readMaps(table, saved?.restoredAt ?? 0)
   machine.prepareRestore(
     counterFloor(service, machine, restoredAt, { takenAt, featureLevel: saved?.featureLevel ?? 0 }),
   )
-  return machine.openSnapshot()
+  return { state: machine.openSnapshot(), histories }
 }
 
 async function load(machine: ConnectedMachine<unknown>, { bytes, chunks }: SavedSnapshot): Promise<void> {

@@ -8,7 +8,6 @@ import { disk } from '../../base/sys/disk.js'
 import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
 import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
 import type { MapTable } from '../coordination/maps/state.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
@@ -19,7 +18,7 @@ import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
 import { type BackupContent, newerBackup, readBackupFile } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
-import { RESTORED_SERVICES, restoredState } from './machines.js'
+import { RESTORED_SERVICES, type RestoredState, restoredState } from './machines.js'
 
 export interface RestoreInfo {
   /** When the backup was taken. */
@@ -62,12 +61,12 @@ async function restoreContent(
     const level = restoredLevel(path, content, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
       for (const service of RESTORED_SERVICES) {
-        const state = await stateOf(service, path, content, restoredAt, readMaps)
+        const { state, histories } = await stateOf(service, path, content, restoredAt, readMaps)
         const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
         await writeRestoredDirectory(
           join(folder, serviceFolderName(service)),
           identity,
-          restoredImage(state, restoredAt, level),
+          restoredImage(state, restoredAt, level, histories),
         ).finally(() => state.close())
       }
       await addFiles(folder, restoredAt)
@@ -92,7 +91,7 @@ function stateOf(
   { snapshots, takenAt }: BackupContent,
   restoredAt: number,
   readMaps: RestoreTarget['readMaps'],
-): Promise<SnapshotView> {
+): Promise<RestoredState> {
   const saved = snapshots.find(each => each.service === service)
   return restoredState(service, saved, restoredAt, takenAt, readMaps).catch((error: Error) => {
     if (error instanceof BackupError) throw error

@@ -6,6 +6,7 @@ import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
 import { pacedChunks, type SnapshotSink } from '../coordination/lifecycle/backup-snapshots.js'
+import { withHistories } from '../coordination/lifecycle/saved-histories.js'
 import { mayHoldLog } from '../coordination/replica/disk/host-marker.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
 import type { ConnectedMachine } from '../coordination/state/connections.js'
@@ -143,7 +144,7 @@ async function addService(
   const { features } = await load(files, machine).catch(error => {
     throw error instanceof BackupError ? error : refused(CsError.MESSAGE_ERROR, directory, error.message)
   })
-  const view = machine.openSnapshot()
+  const view = withHistories(machine.openSnapshot(), machine.level, features.histories)
   const origin = { service, featureLevel: machine.level, restoredAt: features.restoredAt }
   await sink.add(origin, pacedChunks(view)).finally(() => view.close())
   return machine.time.timeOfDay

@@ -17,6 +17,7 @@ import {
   REQUEST_TEXT_BYTES_MAX,
 } from './messages.js'
 import type { Positions } from './positions.js'
+import { type ServedHistory, servedHistoryIn } from './served-history.js'
 
 const SERVER = 'the coordination server (corosync-services)'
 const REPLY_BYTES_MAX = 2 ** 30
@@ -55,6 +56,7 @@ export class CallClient {
   transfers = 0
   /** The size of all requests so far. */
   sentBytes = 0
+  hasReceived = false
   readonly socket: Socket
   /**
    * Resolves with the server's `hello`. Rejects with CS_ERR_NOT_SUPPORTED if the server is of an older release, and
@@ -70,6 +72,10 @@ export class CallClient {
   onServers: (message: CallMessage) => void = () => {}
   /** The last of them, which may be `hello`, or may have arrived together with it. */
   servers: CallMessage | undefined
+  /** Called before the rest of each message with a `history`. If it closes the connection, that rest is dropped. */
+  onHistory: (history: ServedHistory) => void = () => {}
+  /** The last of them. */
+  history: ServedHistory | undefined
   /** Called whenever bytes arrive. */
   onData: () => void = () => {}
   readonly #isLocal: boolean
@@ -172,6 +178,7 @@ export class CallClient {
   }
 
   #take(chunk: Uint8Array): void {
+    this.hasReceived = true
     this.onData()
     try {
       for (const frame of this.#frames.take(chunk)) {
@@ -187,6 +194,12 @@ export class CallClient {
 
   #handle(message: CallMessage): void {
     const { event, id, error, result, maxRequestBytes, positions } = message
+    const history = servedHistoryIn(message)
+    if (history !== undefined) {
+      this.history = history
+      this.onHistory(history)
+      if (this.#end !== undefined) return
+    }
     if (typeof maxRequestBytes === 'number') this.#requestBytesMax = maxRequestBytes
     if (positions !== undefined) this.onPositions(positions as Positions)
     if (event === 'busy' || event === 'queued') this.transfers++
@@ -194,7 +207,7 @@ export class CallClient {
       this.servers = message
       this.onServers(message)
     }
-    if (event === 'servers') return
+    if (event === 'servers' || event === 'history') return
     if (event === 'hello') this.#settle(0)?.resolve(message as never)
     else if (event === 'error') {
       const cause = errorOfCallFailure(error)

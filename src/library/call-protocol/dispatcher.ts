@@ -24,6 +24,7 @@ import {
 } from './messages.js'
 import { isPost, type PostReceiver, salvageInput } from './posts.js'
 import type { ReplyGate } from './reply-gate.js'
+import type { ServedHistory } from './served-history.js'
 import type { ServerDirectory } from './server-directory.js'
 import { type CallHandler, CallSession, type CallSessionOptions, type CallTable, type RunningCall } from './session.js'
 
@@ -61,6 +62,8 @@ export interface DispatcherOptions
   readonly replies?: ReplyGate
   /** The list of servers for `hello`. */
   readonly directory?: ServerDirectory | undefined
+  /** Yields the field `history` if the connection has not been sent its present value. */
+  readonly history?: { take(): ServedHistory | undefined } | undefined
   /** The bytes that have been read from the socket. */
   readonly frames: FrameReader
   /** Reports that `heldBytes` may have grown by this much. */
@@ -292,9 +295,18 @@ export class CallDispatcher {
     throw withCondition(new ClusterError(CsError.NOT_SUPPORTED, message), 'unknown_call')
   }
 
-  #send(message: object, isLastReply = false): void {
+  /** Sends the history now if it has changed, instead of with the next message. */
+  announceHistory(): void {
+    const history = this.#options.history?.take()
+    if (history !== undefined) this.#send({ event: 'history', history })
+  }
+
+  #send(content: object, isLastReply = false): void {
     const socket = this.#socket
     if (!socket.writable) return
+    // rule: history-precedes-reply
+    const history = this.#options.history?.take()
+    const message = history === undefined ? content : { ...content, history }
     // The replies of one turn share a system call.
     if (socket.writableCorked === 0 && !isLastReply) {
       socket.cork()

@@ -123,3 +123,8 @@ export function dialServer(address: ServerAddress, ca: string | Uint8Array | und
   })
   return socket
 }
+
+/** The same for all spellings of the port and the scheme. */
+export function endpointOf(address: ServerAddress): string {
+  return address.kind === 'tls' ? `${address.host.toLowerCase()}:${address.port}` : address.text
+}

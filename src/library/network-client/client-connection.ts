@@ -35,6 +35,8 @@ export interface ClientEvents {
   sessionExpired: [event: { readonly service: string }]
   /** Acknowledged writes are lost, or may be. */
   stateLost: [event: { readonly service: string; readonly message: string }]
+  /** A server belongs to another cluster, or has a superseded state, so the client does not use it. */
+  serverRefused: [event: { readonly server: string; readonly message: string }]
   /** The client has closed: without an error after `close`, and with one if its credential was revoked. */
   end: [error: Error | undefined]
 }
@@ -85,6 +87,8 @@ export class ClientConnection {
         if (Number.isFinite(settings.timeoutMs))
           this.#stop(new WaitTimeoutError(`cannot connect: ${this.#connector.reasons}`))
       },
+      serverRefused: (server, message, mayFollow) =>
+        this.#alert(this.emit('serverRefused', { server, message }) || mayFollow, `The server ${message}.`),
       contactsChanged: () => this.#shareSessions(),
     })
     this.#haltSearch = new HaltSearch({
@@ -122,7 +126,12 @@ export class ClientConnection {
   get threadListener(): RenewerListener {
     return {
       warn: message => this.context.alert('warning', message),
-      learned: directory => this.#connector.contacts.adopt(directory),
+      learned: report => {
+        const { contacts } = this.#connector
+        contacts.adopt(report)
+        if (!contacts.isOwn(this.#client?.history))
+          this.#client!.close(new ConnectionLostError(`${this.#client!.name}: the client has followed another history`))
+      },
     }
   }
 

@@ -6,11 +6,13 @@ import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
 import { CALLS_GREETING, CallClient, isCertificateFailure } from '../call-protocol/client.js'
 import { type CallMessage, encodeCallMessage } from '../call-protocol/messages.js'
+import type { ServedHistory } from '../call-protocol/served-history.js'
 import { ClusterError, ConnectionLostError, conditionOf } from '../core/errors.js'
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
 import { Contacts, type KnownContacts } from './contacts.js'
 import { dialInTurn } from './dial-turns.js'
+import { refusalText } from './own-history.js'
 import { type Server, ServerList } from './server-list.js'
 import { joinServerReasons } from './server-reasons.js'
 import type { ClientSettings } from './settings.js'
@@ -22,6 +24,10 @@ const PASS_MS = 1200
 /** An attempt without a reply keeps the other clients of this process waiting for at most this long. */
 const TURN_MS = 400
 const ATTEMPT_MS = 10_000
+/** Longer than a server without a majority takes to say so. */
+const SILENT_MS = 4000
+/** Silence is counted in ticks, so that a blocked event loop does not make running servers look gone. */
+const SILENCE_TICK_MS = 500
 /** The range of the delay after all servers have failed. It doubles with each round. */
 const RETRY_MIN_MS = 50
 const RETRY_MAX_MS = 1000
@@ -73,7 +79,9 @@ export interface ConnectorListener {
   refused(error: Error): void
   /** Every server has refused the first connection, because the service with the credentials has halted there. */
   halted?(): void
-  /** The credential file or the list of learned servers has changed. */
+  /** The server has another history. With `mayFollow`, the client uses it if its own turns out to be gone. */
+  serverRefused?(server: string, message: string, mayFollow: boolean): void
+  /** The credential file, the list of learned servers or the history has changed. */
   contactsChanged?(): void
 }
 
@@ -109,6 +117,8 @@ export class Connector {
   #timer: Timer | undefined
   #hasConnected: boolean
   #briefConnections = 0
+  /** For how long another history has been on offer while the client's own has not served it, and when it last was. */
+  #waiting: { readonly ms: number; readonly at: number } | undefined
   #isStopped = false
 
   /** `hasConnected`: the client is already running, on another connection. */
@@ -179,7 +189,9 @@ export class Connector {
       this.#servers.tryNext(added.reduce((a, b) => (b.rank < a.rank ? b : a)))
       this.start()
     } catch (error) {
-      if (server.address === undefined && this.#isSearching) this.#failed(server, error as Error)
+      if (server.address !== undefined || !this.#isSearching) return
+      server.silentMs = Number.POSITIVE_INFINITY
+      this.#failed(server, error as Error)
     }
   }
 
@@ -234,19 +246,55 @@ export class Connector {
     try {
       client = openCallClient(address, this.contacts.known, dial)
       this.#attempts.set(server, client)
+      this.#countSilence(server, client)
       const hello = await client.ready
       timer.cancel()
       if (this.#attempts.get(server) === client) throw await this.#serve(server, client, hello)
     } catch (error) {
       timer.cancel()
       client?.close()
-      if (this.#attempts.get(server) === client && !this.#isStopped) this.#failed(server, error as Error)
+      if (this.#attempts.get(server) !== client || this.#isStopped) return
+      const { syscall } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
+      if (syscall === 'connect') server.silentMs = Number.POSITIVE_INFINITY
+      else if (!client?.hasReceived) server.silentMs += SILENCE_TICK_MS
+      else server.silentMs = 0
+      this.#failed(server, error as Error)
     }
+  }
+
+  #countSilence(server: Server, client: CallClient): void {
+    const tick = (): void => {
+      if (client.hasReceived || client.end !== undefined) return
+      server.silentMs += SILENCE_TICK_MS
+      this.#countSilence(server, client)
+    }
+    this.#environment.timers.after(SILENCE_TICK_MS, tick).unref()
+  }
+
+  /** Closes the connection unless the client may use a server with that history. */
+  #checkHistory(server: Server, client: CallClient, history: ServedHistory): void {
+    const now = this.#environment.timers.now()
+    const { ms = 0, at = now } = this.#waiting ?? {}
+    const around = { silent: this.#servers.silentFor(SILENT_MS), waitedMs: ms + Math.min(now - at, SILENT_MS) }
+    const verdict = this.contacts.judge(server.listed, history, client.servers, around)
+    if (verdict === 'same' || verdict === 'follow') {
+      this.#waiting = undefined
+      return
+    }
+    if (verdict === 'wait') this.#waiting = { ms: around.waitedMs, at: now }
+    const message = `${client.name} is refused: ${refusalText(verdict)}`
+    client.close(new ConnectionLostError(message))
+    if (server.reportedRefusal !== verdict)
+      this.#listener.serverRefused?.(server.listed.text, message, verdict === 'wait')
+    server.reportedRefusal = verdict
   }
 
   /** Resolves with the reason when the connection has closed. */
   async #serve(server: Server, client: CallClient, hello: CallMessage): Promise<Error> {
     const { timers } = this.#environment
+    client.onHistory = history => this.#checkHistory(server, client, history)
+    if (client.history !== undefined) client.onHistory(client.history)
+    if (client.end !== undefined) return client.end
     this.#listener.connected(client, hello, server.listed.text)
     this.#cancelExcept(server)
     this.#current = server
@@ -337,6 +385,9 @@ export class Connector {
     try {
       client = openCallClient(address, this.contacts.known, dial)
       this.#temporary.add(client)
+      client.onHistory = history => {
+        if (!this.contacts.isOwn(history)) client!.close()
+      }
       await client.ready
       return await use(client)
     } catch {

@@ -1,15 +1,28 @@
 // Where a client finds servers, and how it verifies them. In: its settings, the credential file, and the lists of
-// servers that arrive. Out: the current settings and the learned addresses. It opens no connection.
+// servers and histories that arrive. Out: the current settings, the learned addresses, and which servers belong to the
+// client's cluster. It opens no connection.
 
 import type { CallClient } from '../call-protocol/client.js'
-import type { ServerDirectory } from '../call-protocol/server-directory.js'
-import type { ServerAddress } from './addresses.js'
+import type { CallMessage } from '../call-protocol/messages.js'
+import type { ServedHistory } from '../call-protocol/served-history.js'
+import type { DirectoryEntry, ServerDirectory } from '../call-protocol/server-directory.js'
+import { endpointOf, parseServerAddress, type ServerAddress } from './addresses.js'
 import { learnedAddresses, learnFrom, NOTHING_LEARNED } from './learned-servers.js'
+import { type OwnHistory, relationOf, type Surroundings, type Verdict, verdictOn } from './own-history.js'
 import { type ContactSettings, reloadContact } from './settings.js'
 
+/** What a client has learned from its cluster. */
+export interface Learned {
+  readonly learned: ServerDirectory
+  /** Undefined until a server has stated its history. */
+  readonly history?: OwnHistory | undefined
+}
+
 /** Plain data, which can be sent to a thread. */
-export interface KnownContacts extends ContactSettings {
-  readonly learned?: ServerDirectory
+export type KnownContacts = ContactSettings & Partial<Learned>
+
+function namesIn({ servers }: ServerDirectory): readonly DirectoryEntry[] {
+  return servers.map(({ nodeId, address }) => ({ nodeId, address: endpointOf(parseServerAddress(address!)) }))
 }
 
 export class Contacts {
@@ -17,17 +30,19 @@ export class Contacts {
   reloadFailure: string | undefined
   #settings: ContactSettings
   #learned: ServerDirectory
+  #history: OwnHistory | undefined
   #isReloading = false
   readonly #changed: () => void
 
-  constructor({ servers, ca, token, learnServers, source, learned }: KnownContacts, changed: () => void) {
+  constructor({ servers, ca, token, learnServers, source, learned, history }: KnownContacts, changed: () => void) {
     this.#settings = { servers, ca, token, learnServers, source }
     this.#learned = learned ?? NOTHING_LEARNED
+    this.#history = history
     this.#changed = changed
   }
 
-  get known(): Required<Pick<KnownContacts, 'learned'>> & KnownContacts {
-    return { ...this.#settings, learned: this.#learned }
+  get known(): ContactSettings & Learned {
+    return { ...this.#settings, learned: this.#learned, history: this.#history }
   }
 
   /** A session that was opened on a socket cannot move to the network. */
@@ -42,13 +57,47 @@ export class Contacts {
     client.onServers = message => {
       if (isFirst) this.#learned = { ...this.#learned, ringSeq: 0 }
       isFirst = false
-      this.adopt(learnFrom(this.#learned, message))
+      this.#adoptServers(learnFrom(this.#learned, message))
     }
     if (client.servers !== undefined) client.onServers(client.servers)
   }
 
+  /** True unless the server states another history. Older servers state none. */
+  isOwn(history: ServedHistory | undefined): boolean {
+    return !history || !this.#history || relationOf(this.#history.services, history.services) === 'same'
+  }
+
+  /** The client's history becomes that of the server, unless the verdict is to wait or to refuse. */
+  judge(
+    server: ServerAddress,
+    history: ServedHistory,
+    directory: CallMessage | undefined,
+    around: Pick<Surroundings, 'silent' | 'waitedMs'>,
+  ): Verdict {
+    const own = this.#history
+    const configured = this.#settings.servers.map(endpointOf)
+    const offer = { server: endpointOf(server), history, names: namesIn(learnFrom(NOTHING_LEARNED, directory ?? {})) }
+    const names = this.learnedServers.length === 0 ? [] : namesIn(this.#learned)
+    const verdict = own === undefined ? 'same' : verdictOn(own, offer, { ...around, configured, names })
+    if (verdict !== 'same' && verdict !== 'follow') return verdict
+    const moves = (own?.moves ?? 0) + (verdict === 'follow' ? 1 : 0)
+    this.#history = { services: { ...own?.services, ...history.services }, voters: history.voters, configured, moves }
+    if (JSON.stringify(own) !== JSON.stringify(this.#history)) this.#changed()
+    return verdict
+  }
+
+  /** Takes over what the lease thread has learned while the event loop was blocked. */
+  adopt({ learned, history }: Learned): void {
+    const lead = (history?.moves ?? 0) - (this.#history?.moves ?? 0)
+    if (lead < 0) return
+    if (lead > 0) this.#learned = NOTHING_LEARNED
+    // rule: main-thread-follows-lease-thread
+    if (lead > 0 || this.#history === undefined) this.#history = history
+    this.#adoptServers(learned)
+  }
+
   /** After a blocked event loop, the unread lists of a connection may be older than that of the lease thread. */
-  adopt(learned: ServerDirectory): void {
+  #adoptServers(learned: ServerDirectory): void {
     // rule: older-server-list-is-ignored
     if (learned.ringSeq < this.#learned.ringSeq) return
     const hasChanged = JSON.stringify(learned) !== JSON.stringify(this.#learned)

@@ -4,9 +4,9 @@
 // and learns servers by itself, because the main thread cannot while it is blocked.
 
 import type { CallClient } from '../call-protocol/client.js'
-import type { ServerDirectory } from '../call-protocol/server-directory.js'
 import { ConnectionLostError, conditionOf, SessionExpiredError } from '../core/errors.js'
 import { type ClientEnvironment, Connector, type ConnectorListener } from './connector.js'
+import type { Learned } from './contacts.js'
 import { PULSE_MS, type RenewalOrder, readSharedTime, type SharedSession, writeSharedTime } from './shared-leases.js'
 
 /** After this much silence, the next server is tried. It is shorter for a short lease. */
@@ -16,7 +16,7 @@ const CONNECT_MS = 1000
 
 export interface RenewerListener {
   warn(message: string): void
-  learned(directory: ServerDirectory): void
+  learned(report: Learned): void
 }
 
 export class LeaseRenewer {
@@ -125,7 +125,7 @@ export class LeaseRenewer {
         const { known } = connector.contacts
         // The next block may start before the main thread has sent another order.
         this.#order = { ...this.#order!, contacts: known }
-        this.#listener.learned(known.learned)
+        this.#listener.learned({ learned: known.learned, history: known.history })
       },
     }
     const connector = new Connector(contacts, this.#environment, listener, true)

@@ -7,7 +7,7 @@ import { LeaseRenewer } from './lease-renewer.js'
 const port = parentPort!
 const renewer = new LeaseRenewer(SYSTEM_ENVIRONMENT, {
   warn: message => port.postMessage(message),
-  learned: directory => port.postMessage(directory),
+  learned: report => port.postMessage(report),
 })
 port.on('message', order => renewer.update(order))
 port.postMessage('ready')

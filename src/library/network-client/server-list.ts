@@ -2,7 +2,14 @@
 // server for each IP address: the configured ones first, and each kind in an order that is random for each client, so
 // that clients spread evenly. It opens no connection.
 
-import { byIpVersion, type HostLookup, hasHostName, resolveServer, type ServerAddress } from './addresses.js'
+import {
+  byIpVersion,
+  endpointOf,
+  type HostLookup,
+  hasHostName,
+  resolveServer,
+  type ServerAddress,
+} from './addresses.js'
 
 /** The ranks of a kind lie between its number and the next. */
 const FIRST_RANK = { configured: 0, learned: 1 } as const
@@ -23,6 +30,10 @@ export interface Server {
   /** The server with the lowest turn is tried next. */
   turn: number
   failure?: Error | undefined
+  /** For how long its attempts have had no answer. Infinite if the connection was refused, or the name is unknown. */
+  silentMs: number
+  /** The last reason for which the application was notified that the client refuses it. */
+  reportedRefusal?: string | undefined
   /** The result of its last attempt since the client was last connected. */
   outcome?: { readonly refusal: Error | undefined } | undefined
 }
@@ -97,7 +108,14 @@ export class ServerList {
 
   connected(server: Server): void {
     this.#lastUsed = server
-    for (const each of this.all) each.outcome = undefined
+    server.reportedRefusal = undefined
+    for (const each of this.all) Object.assign(each, { outcome: undefined, silentMs: 0 })
+  }
+
+  /** The names of which no address has answered for that long. */
+  silentFor(ms: number): readonly string[] {
+    const isSilent = ({ silentMs }: Server): boolean => silentMs >= ms
+    return [...this.#servers.values()].filter(all => all.every(isSilent)).map(([first]) => endpointOf(first!.listed))
   }
 
   /** Orders the next attempts by rank. The server that the client has left is the last of its kind. */
@@ -128,13 +146,8 @@ export class ServerList {
 
   #create(kind: Kind, listed: ServerAddress, address: ServerAddress | undefined): Server {
     const rank = FIRST_RANK[kind] + this.#random()
-    return { listed, kind, address, rank, turn: rank }
+    return { listed, kind, address, rank, turn: rank, silentMs: 0 }
   }
-}
-
-/** The same for all spellings of the port and the scheme. */
-function endpointOf(address: ServerAddress): string {
-  return address.kind === 'tls' ? `${address.host.toLowerCase()} ${address.port}` : address.text
 }
 
 function errorOfMost(errors: readonly (Error | undefined)[]): Error | undefined {

@@ -1,5 +1,5 @@
-// A TLS server that says `hello` and replies to every call with success. In: its state, its certificate and its list of
-// servers. Out: who has dialled it, and which tokens it has received.
+// A TLS server that says `hello` and replies to every call with success. In: its state, its certificate, its list of
+// servers and its history. Out: who has dialled it, and which tokens it has received.
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -18,6 +18,9 @@ import { ClusterError } from '../../../src/library/core/errors.js'
 /** A server that is `down` closes each connection at once, so that attempts can be counted. */
 export type ServerState = 'up' | 'down' | 'silent' | 'refusing'
 
+const KEPT_MS = 500
+const RESULTS: Readonly<Record<string, object>> = { 'map.watch': { handle: 1, revision: 1, entries: [] } }
+
 export function newAuthority(): { readonly ca: string; certify(host: string): SecureContext } {
   const authority = createAuthority()
   const key = createCertificateKey()
@@ -35,6 +38,8 @@ export class ScriptedServer {
   readonly sockets = new Set<Socket>()
   readonly clients = new Set<Socket>()
   #directory: object = {}
+  #history: unknown
+  readonly #greetedAt = new WeakMap<Socket, number>()
   readonly #server = createServer(socket => this.#accept(socket))
   readonly #dialled: (server: ScriptedServer) => void
 
@@ -65,6 +70,20 @@ export class ScriptedServer {
     for (const client of this.clients) client.write(encodeCallMessage({ event: 'servers', ...this.#directory }))
   }
 
+  /** Sets the history of its `hello`, and sends it to the connected clients. */
+  serve(history: unknown): void {
+    this.#history = history
+    for (const client of this.clients) {
+      client.write(encodeCallMessage({ event: 'history', history }))
+      this.#greetedAt.set(client, performance.now())
+    }
+  }
+
+  /** True if a client has not closed its connection after `hello`, as it does to refuse a server. */
+  get isKept(): boolean {
+    return [...this.clients].some(client => performance.now() - this.#greetedAt.get(client)! > KEPT_MS)
+  }
+
   /** Its clients still receive what it has sent. */
   become(state: ServerState): void {
     this.state = state
@@ -92,9 +111,9 @@ export class ScriptedServer {
     socket.on('data', chunk => {
       for (const frame of frames.take(chunk)) {
         if (!isCallMessage(frame) || !socket.writable) continue
-        const { id, token } = decodeCallMessage(frame)
-        if (id !== undefined) socket.write(encodeCallMessage({ id, result: {} }))
-        else this.#greet(socket, token)
+        const { id, call, token } = decodeCallMessage(frame)
+        if (id === undefined) this.#greet(socket, token)
+        else if (call !== 'next') socket.write(encodeCallMessage({ id, result: RESULTS[call as string] ?? {} }))
       }
     })
   }
@@ -107,7 +126,8 @@ export class ScriptedServer {
       return
     }
     const terms = { version: 1, nodeId: this.nodeId, maxLeaseMs: 30_000, maxRequestBytes: 1 << 20 }
-    socket.write(encodeCallMessage({ event: 'hello', ...terms, ...this.#directory }))
+    socket.write(encodeCallMessage({ event: 'hello', ...terms, ...this.#directory, history: this.#history }))
+    this.#greetedAt.set(socket, performance.now())
     this.clients.add(socket)
   }
 }

@@ -4,6 +4,7 @@ import { type BackupOrigin, counterFloor } from '../../../src/library/backup/cou
 import * as file from '../../../src/library/backup/file.js'
 import { emptyMachine } from '../../../src/library/backup/machines.js'
 import type { SnapshotOrigin } from '../../../src/library/coordination/lifecycle/backup-snapshots.js'
+import { splitHistories } from '../../../src/library/coordination/lifecycle/saved-histories.js'
 import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 
 export type ServiceSnapshot = SnapshotOrigin & { readonly state: Uint8Array }
@@ -24,7 +25,8 @@ export function writeBackupFile(path: string, take: () => Promise<BackupContent>
 
 export function readBackupFile(path: string): Promise<BackupContent> {
   return file.readBackupFile(path, async ({ takenAt, snapshots }) => {
-    const whole = snapshots.map(async ({ bytes: _, chunks, ...origin }) => {
+    const whole = snapshots.map(async saved => {
+      const { bytes: _, chunks, ...origin } = (await splitHistories(saved)).snapshot
       const parts: Uint8Array[] = []
       for await (const chunk of chunks) parts.push(chunk)
       return { ...origin, state: new Uint8Array(Buffer.concat(parts)) }

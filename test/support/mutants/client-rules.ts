@@ -1,4 +1,4 @@
-// The rules by which clients learn servers, each broken, with the test that then fails.
+// The rules by which clients learn and choose servers, each broken, with the test that then fails.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set } from './edits.js'
@@ -7,6 +7,14 @@ export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/library/network-client/connector', {
     'are contacted only over TLS': [['a client learns addresses without TLS', set('learned-server-needs-tls', 'true')]],
     'are not replaced by an older list': [['an older list wins', force('older-server-list-is-ignored', false)]],
+  }),
+  ...caughtIn('integration/library/network-client/histories', {
+    'the Node.js client stays with its cluster beside a trial restore': [
+      ['a client follows a successor at once', set('own-history-comes-first', 'false')],
+    ],
+    'only its lease thread has seen': [
+      ['the main thread keeps its history', force('main-thread-follows-lease-thread', false)],
+    ],
   }),
   ...caughtIn('integration/library/access/server-exchange', {
     'without a majority': [['a retired server lists its peers', set('server-list-needs-majority', 'true')]],

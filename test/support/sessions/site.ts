@@ -37,6 +37,7 @@ export interface Worker {
   readonly process: SimulatedProcess
   /** The service of each `sessionExpired` event. */
   readonly expiries: string[]
+  readonly learnsServers: boolean
   isClosing: boolean
 }
 
@@ -64,11 +65,13 @@ export class Site {
   /** The latest process of each address. */
   readonly #processes = new Map<string, SimulatedProcess>()
   readonly #listeners = new Map<SimulatedProcess, (socket: Socket) => void>()
+  readonly #hasRecoveries: boolean
   #lastPid = 0
 
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const prng = new Prng(seed, 'sessions')
     this.transfers = focus.transfers
+    this.#hasRecoveries = focus.hasRecoveries === true
     this.isTolerable = focus.isTolerable ?? prng.chance(0.35)
     this.maxLeaseMs = this.isTolerable ? 20_000 : prng.pick([3000, 6000, 12_000])
     const { services = prng.chance(0.1) ? SERVICES : [prng.pick([...SERVICES, 'locks', 'maps'] as const)] } = focus
@@ -96,6 +99,7 @@ export class Site {
     const name = `client ${process.pid}`
     const settings: ClientSettings = {
       servers: [...this.#processes.keys()].map(parseServerAddress),
+      ...(this.#hasRecoveries && { learnServers: prng.chance(0.7) }),
       label: name,
       maxBlockedMs,
       leaseMs: isTolerable ? undefined : maxLeaseMs / prng.pick([1, 1, 2]),
@@ -112,7 +116,14 @@ export class Site {
         if (isTolerable || !(error instanceof WaitTimeoutError)) throw error
         return
       }
-      const worker: Worker = { name, client: new ClusterClient(connection), process, expiries: [], isClosing: false }
+      const worker: Worker = {
+        name,
+        client: new ClusterClient(connection),
+        process,
+        expiries: [],
+        learnsServers: settings.learnServers === true,
+        isClosing: false,
+      }
       worker.client.on('reconnect', () => stage.count('moves'))
       worker.client.on('disconnect', ({ message }) => /balance/.test(message) && stage.count('moves by choice'))
       worker.client.on('stateLost', ({ message }) => {
@@ -122,7 +133,7 @@ export class Site {
       worker.client.on('sessionExpired', ({ service }) => {
         this.check(!isTolerable, `the session of ${name} expires in a tolerable fault`)
         // Sessions of locks also end with their state.
-        const hasEnded = service === 'locks' || [...this.expired.values()].includes(name)
+        const hasEnded = service === 'locks' || this.#hasRecoveries || [...this.expired.values()].includes(name)
         this.check(hasEnded, `${name} gives up a session that has not expired`)
         stage.count('expiries that clients saw')
         worker.expiries.push(service)
@@ -168,7 +179,9 @@ export class Site {
     const process = this.stage.scheduler.current!
     this.#processes.set(`node${cluster.nodeId}`, process)
     const sessions = await announceSessions(cluster, { maxLeaseMs: this.maxLeaseMs, hasNetwork: true })
-    const terms = { table: COORDINATION_CALLS, credential: CREDENTIAL, sessions }
+    const servers = this.stage.setup.nodes.map(nodeId => ({ nodeId, address: `node${nodeId}` }))
+    const directory = this.#hasRecoveries ? { ringSeq: 1, servers } : undefined
+    const terms = { table: COORDINATION_CALLS, credential: CREDENTIAL, sessions, directory }
     const server = new CoordinationServer({
       path: undefined,
       mode: 0,

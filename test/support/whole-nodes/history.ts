@@ -9,9 +9,12 @@ import type { Tell } from '../coordination/history/stage.js'
 import { SharingHistory } from '../coordination/sharing-history.js'
 import { SessionHistory } from '../sessions/history.js'
 import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
+import { RecoveryHistory } from './recoveries.js'
 
 /** The share of histories whose clients are network clients, and not the embedded nodes themselves. */
 const SESSIONS = 0.25
+/** The share of those in which a recovery is forced. */
+const RECOVERIES = 0.25
 /** The share of the others that repeat one kind of fault at one kind of protocol event. */
 const TARGETED = 0.3
 /** The share of the others in which a service fails over. */
@@ -44,12 +47,18 @@ const FAULTS: readonly FaultName[] = [
 ]
 
 export class WholeNodeHistory {
-  readonly #history: SharingHistory | SessionHistory
+  readonly #history: SharingHistory | SessionHistory | RecoveryHistory
 
   /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const prng = new Prng(seed, 'whole nodes')
     const { hasSessions = prng.chance(SESSIONS) } = focus
+    const recoveries = new Prng(seed, 'recoveries')
+    const { hasRecoveries = hasSessions && focus.faults === undefined && recoveries.chance(RECOVERIES) } = focus
+    if (hasRecoveries) {
+      this.#history = new RecoveryHistory(seed, tell, drawRecoverySetup(recoveries, focus))
+      return
+    }
     const aim = new Prng(seed, 'targets')
     const isTargeted = !hasSessions && focus.faults === undefined && aim.chance(TARGETED)
     const standby = new Prng(seed, 'failover')
@@ -67,6 +76,13 @@ export class WholeNodeHistory {
   run(): Promise<void> {
     return this.#history.run()
   }
+}
+
+/** Servers state their recoveries from the latest feature level on. */
+function drawRecoverySetup(prng: Prng, focus: Focus): Focus {
+  const setup = drawSetup(prng, true, { isDurable: true, engineFocus: { heldLevel: undefined } })
+  const services = [...new Set(['maps', ...setup.services!] as const)]
+  return { ...setup, voters: setup.nodes!, services, isTolerable: false, hasWrongClocks: false, ...focus }
 }
 
 /** Its guarantee needs the latest feature level. The heartbeats of the agents make large clusters slow to simulate. */

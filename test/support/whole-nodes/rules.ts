@@ -10,6 +10,9 @@ const FAST_NETWORK = { heldLevel: undefined, delayMs: 0.1, loss: 0, largeState: 
 /** The invariants would refuse the wrong grant before a checker could find it. */
 const NO_INVARIANTS = set('grant-keeps-invariants', 'true')
 
+const RECOVERIES: Focus = { hasRecoveries: true }
+const GOES_BACK = /goes back to/
+
 function rulesOf(services: NonNullable<Focus['services']>, rows: readonly Row[]): readonly BrokenRule[] {
   return rows.map(([words, change, fault, faults, focus]) => ({
     ...{ words, change, fault },
@@ -105,6 +108,15 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
         ['freeze', 'partition'],
         { isDurable: false, engineFocus: { failover: 'map', activity: 0 } },
       ],
+    ],
+  ),
+  ...rulesOf(
+    ['maps'],
+    [
+      ['a forced recovery keeps its history', force('recovery-starts-history', false), GOES_BACK, [], RECOVERIES],
+      ['a server states no history', set('history-precedes-reply', 'undefined'), GOES_BACK, [], RECOVERIES],
+      ['a client needs no evidence', force('other-history-needs-evidence', false), GOES_BACK, [], RECOVERIES],
+      ['a client behind a proxy goes back', set('proxy-client-never-returns', 'false'), GOES_BACK, [], RECOVERIES],
     ],
   ),
   ...rulesOf(

@@ -22,6 +22,7 @@ import { relayCommand } from '../../replication/commands.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { BACKUP_PAUSE_MAX_MS, backupMarker } from '../replica/backup-pause.js'
+import { withHistories } from './saved-histories.js'
 import type { AnyServiceReplica } from './service-replica.js'
 
 const FIRST_PAUSE_MS = 25
@@ -136,7 +137,8 @@ async function snapshotsAtMarkers(
   // All states are still at their markers, and stay there until this synchronous call returns.
   const snapshots = running.map(({ service, replica, driver }) => {
     const { featureLevel, restoredAt } = driver.status
-    return { service, featureLevel, restoredAt, state: replica.openSnapshot() }
+    const state = withHistories(replica.openSnapshot(), featureLevel, driver.algorithm.control?.histories ?? [])
+    return { service, featureLevel, restoredAt, state }
   })
   const synced = await Promise.all(unused.map(syncService)).catch(error => {
     closeSnapshots(snapshots)

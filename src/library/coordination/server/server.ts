@@ -41,6 +41,7 @@ import { changesCredentials } from '../maps/commands.js'
 import { MapTable } from '../maps/state.js'
 import type { ServerStatus } from '../server-connection/server-requests.js'
 import { FIRST_CONNECTION } from '../state/envelope.js'
+import { HistoryStatements } from './history-statements.js'
 import { RequestReader } from './request-reader.js'
 import { credentialsOfSocket } from './server-access.js'
 import { serveSnapshots } from './server-backup.js'
@@ -185,11 +186,12 @@ export class CoordinationServer {
   }
 
   /** Serves calls on a paused, authenticated connection. `received` has the bytes that followed its handshake. */
-  adopt(socket: Socket, terms: CallTerms, received: Uint8Array): void {
+  adopt(socket: Socket, terms: CallTerms, received: Uint8Array): { announceHistory(): void } {
     const client = this.#add(socket)
     client.serveCalls(terms)
     socket.resume()
     if (received.length > 0) client.take(received)
+    return client
   }
 
   #accept(socket: Socket): void {
@@ -285,6 +287,7 @@ class ServedClient {
       sessions,
       whenValid,
       directory,
+      history: sessions && new HistoryStatements(calls!.cluster),
       socket,
       frames: this.#frames,
       memory: this.#limits.memory,
@@ -299,6 +302,10 @@ class ServedClient {
       drop: reason => this.drop(reason),
     })
     this.#mayHaveSessions = sessions !== undefined
+  }
+
+  announceHistory(): void {
+    this.#calls?.announceHistory()
   }
 
   announceLimits(): void {

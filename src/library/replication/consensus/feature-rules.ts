@@ -46,6 +46,8 @@ export const RULE_LEVELS = {
   lateWriters: V0_3_LEVEL,
   /** All voters store to which history of the primary component the log belongs. */
   historyLabels: V0_4_LEVEL,
+  /** A log and its backups record the histories that forced recoveries and restores have superseded. */
+  recordedRecoveries: V0_5_LEVEL,
 
   // All coordination services
 

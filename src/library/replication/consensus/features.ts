@@ -4,13 +4,24 @@
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
-import { type Fingerprint, NO_FINGERPRINT } from './term.js'
+import { type Fingerprint, NO_FINGERPRINT, sameFingerprint } from './term.js'
 
 interface LevelStart {
   readonly level: number
   readonly at: number
 }
 const LEVEL_START_BYTES = 12
+/** A client that has missed more recoveries takes the cluster for another one. */
+export const HISTORIES_MAX = 16
+const FINGERPRINT_BYTES = 8
+
+export function writeHistories(fields: FieldWriter, histories: readonly Fingerprint[]): void {
+  fields.list(histories, id => fields.fingerprint(id))
+}
+
+export function readHistories(fields: FieldReader): readonly Fingerprint[] {
+  return fields.list(FINGERPRINT_BYTES, () => fields.fingerprint())
+}
 
 export class LogFeatures {
   /** The feature level at the end of the log. */
@@ -25,6 +36,21 @@ export class LogFeatures {
   restoredAt = 0
   /** The state's original id. It is kept when the state continues under another id. */
   root: Fingerprint = NO_FINGERPRINT
+  /**
+   * The root, and each id under which the state has continued after a possible loss of committed entries, as in a
+   * forced recovery or a restore. Oldest first. A takeover adds none. Empty for a log that has no root.
+   */
+  histories: readonly Fingerprint[] = []
+
+  setRoot(root: Fingerprint): void {
+    this.root = root
+    this.histories = sameFingerprint(root, NO_FINGERPRINT) ? [] : [root]
+  }
+
+  /** Call it after `raise`. */
+  startHistory(id: Fingerprint): void {
+    if (hasRule(this.level, 'recordedRecoveries')) this.histories = [...this.histories, id].slice(-HISTORIES_MAX)
+  }
 
   levelOf(index: number): number {
     if (index >= this.levelAt) return this.level
@@ -56,7 +82,7 @@ export class LogFeatures {
     this.levelAt = fields.u53()
     this.durableAt = fields.u53()
     this.restoredAt = fields.u53()
-    this.root = fields.fingerprint()
+    this.setRoot(fields.fingerprint())
   }
 
   /**
@@ -74,5 +100,14 @@ export class LogFeatures {
   readEarlier(fields: FieldReader): void {
     if (!hasRule(this.level, 'levelHistory')) return
     this.#earlier = fields.list(LEVEL_START_BYTES, () => ({ level: fields.u32(), at: fields.u53() }))
+  }
+
+  /** These come last, and only if there is more than the root. */
+  writeHistories(fields: FieldWriter): void {
+    if (this.histories.some(id => !sameFingerprint(id, this.root))) writeHistories(fields, this.histories)
+  }
+
+  readHistories(fields: FieldReader): void {
+    if (hasRule(this.level, 'recordedRecoveries') && !fields.isWhole) this.histories = readHistories(fields)
   }
 }

@@ -82,6 +82,8 @@ export interface LogBeginning {
   readonly directoryIds: readonly ReplicaId[]
   /** The feature level, if it is above the base level. */
   readonly level?: number | undefined
+  /** Committed entries may be missing, as after a forced recovery or a restore. */
+  readonly mayHaveLost?: boolean | undefined
 }
 
 export interface LogContents {
@@ -316,7 +318,7 @@ export class ReplicaLog {
   begin({ stateId, voters, directoryIds, level = BASE_LEVEL }: LogBeginning): void {
     this.features = new LogFeatures()
     this.features.raise(level, 1)
-    this.features.root = stateId
+    this.features.setRoot(stateId)
     this.terms = new TermIndex()
     this.#written = NO_TERM
     this.#writtenAt = 0
@@ -349,8 +351,10 @@ export class ReplicaLog {
   }
 
   /** Continues this log under another state id. */
-  rename({ stateId, voters, directoryIds, level = BASE_LEVEL }: LogBeginning): void {
+  rename({ stateId, voters, directoryIds, level = BASE_LEVEL, mayHaveLost }: LogBeginning): void {
     this.features.raise(level, this.#point.length + 1)
+    // rule: recovery-starts-history
+    if (mayHaveLost) this.features.startHistory(stateId)
     this.features.durableAt = 0
     this.#stateId = stateId
     this.#isDurable = directoryIds.length > 0
@@ -510,6 +514,7 @@ export class ReplicaLog {
     writeTerm(fields, this.#written)
     fields.u53(this.#writtenAt)
     this.features.writeEarlier(fields)
+    this.features.writeHistories(fields)
   }
 
   /** Reads the extension, if any bytes are left. */
@@ -527,6 +532,7 @@ export class ReplicaLog {
     this.#written = readTerm(fields)
     this.#writtenAt = fields.u53()
     this.features.readEarlier(fields)
+    this.features.readHistories(fields)
   }
 
   static read(fields: FieldReader): ReplicaLog {

@@ -11,7 +11,7 @@ import type { LogContents } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import type { TransferPhase } from '../consensus/open-term.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
-import type { Term } from '../consensus/term.js'
+import type { Fingerprint, Term } from '../consensus/term.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
 
@@ -194,6 +194,10 @@ export interface MajorityControl {
   /** See consensus/positions.ts. */
   readonly position: string
   lacksPosition(position: string): boolean
+  /** See consensus/features.ts. The array is replaced when it changes. */
+  readonly histories: readonly Fingerprint[]
+  /** The nodes in the ring that hold the log. */
+  readonly holderNodes: readonly number[]
   /** Undefined while this replica follows no log. */
   readonly upgrade: UpgradeState | undefined
   /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */

@@ -359,6 +359,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return lacksPosition(this.#core.memory.log, position)
   }
 
+  get histories(): readonly Fingerprint[] {
+    return this.#core.memory.log.features.histories
+  }
+
+  get holderNodes(): readonly number[] {
+    return [...new Set(this.#core.group.holders.map(({ nodeId }) => nodeId))]
+  }
+
   get upgrade(): UpgradeState | undefined {
     return upgradeState(this.#core)
   }

@@ -2,113 +2,13 @@
 // servers. The clients are real processes, and the servers are scripted.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, it, type TestContext } from 'node:test'
-import { fileURLToPath } from 'node:url'
+import { describe, it } from 'node:test'
 import { DIRECTORY_SERVERS_MAX } from '../../../../src/library/call-protocol/server-directory.js'
-import { newAuthority, ScriptedServer, type ServerState } from '../../../support/access/scripted-server.js'
-import { Child } from '../../../support/processes/child.js'
+import { CERTIFICATES, CLIENT_KINDS, first, Site, second } from '../../../support/access/scripted-site.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { unless } from '../../../support/requirements.js'
-
-const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url))
-const [first, second] = [newAuthority(), newAuthority()]
-const CERTIFICATES = {
-  usual: first.certify('127.0.0.1'),
-  ofOtherHost: first.certify('127.0.0.2'),
-  ofOtherCa: second.certify('127.0.0.1'),
-}
-
-/** With `maxBlockedMs`, it blocks its event loop until the file `resume` exists. */
-const NODE = `const { connect } = await import('${import.meta.resolve('corosync-ts/client')}')
-  const { existsSync } = await import('node:fs')
-  const options = JSON.parse(process.argv[1])
-  const client = await connect(options)
-  client.on('reconnect', server => console.log('moved to', server))
-  console.log('connected')
-  while (options.maxBlockedMs && !existsSync('resume')) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)`
-const PYTHON = `import json, re, sys, threading
-from corosync_client import Client
-options = json.loads(sys.argv[1])
-client = Client(**{re.sub("[A-Z]", lambda c: "_" + c[0].lower(), name): options[name] for name in options})
-print("connected", flush=True)
-threading.Event().wait()`
-
-const CLIENTS = {
-  'the Node.js client': { command: [process.execPath, '--input-type=module', '-e', NODE], options: {}, connections: 1 },
-  "the client's lease renewal thread": {
-    command: [process.execPath, '--input-type=module', '-e', NODE],
-    options: { maxBlockedMs: 600_000 },
-    connections: 2,
-  },
-  'the Python client': { command: ['python3', '-B', '-c', PYTHON], options: {}, connections: 1 },
-}
-
-class Site {
-  readonly folder = mkdtempSync(join(tmpdir(), 'corosync-contacts-'))
-  /** All attempts, in their order. */
-  readonly dialled: ScriptedServer[] = []
-  child: Child | undefined
-  readonly #servers: ScriptedServer[] = []
-  readonly #client: (typeof CLIENTS)[keyof typeof CLIENTS]
-
-  constructor(t: TestContext, client: keyof typeof CLIENTS) {
-    this.#client = CLIENTS[client]
-    t.after(async () => {
-      await this.child?.stop()
-      for (const server of this.#servers) server.close()
-      rmSync(this.folder, { recursive: true })
-    })
-  }
-
-  async server(state: ServerState = 'up', certificate = CERTIFICATES.usual): Promise<ScriptedServer> {
-    const server = await new ScriptedServer(certificate, each => this.dialled.push(each)).listen()
-    this.#servers.push(Object.assign(server, { state }))
-    return server
-  }
-
-  servers(count: number, state: ServerState): Promise<ScriptedServer[]> {
-    return Promise.all(Array.from({ length: count }, () => this.server(state)))
-  }
-
-  writeFile(servers: readonly ScriptedServer[] | string, fields: object = {}): void {
-    const path = join(this.folder, 'app.json')
-    const listed = typeof servers === 'string' ? [] : servers.map(({ address }) => address)
-    const json = JSON.stringify({ token: 'first', ca: first.ca, servers: listed, ...fields })
-    writeFileSync(`${path}.new`, typeof servers === 'string' ? servers : json)
-    renameSync(`${path}.new`, path)
-  }
-
-  /** Resolves when the client is on that server, which must be the only configured one that is up. */
-  async start(server: ScriptedServer, options: object = {}, variables: object = {}): Promise<void> {
-    const [program, ...args] = this.#client.command
-    const env = { PATH: process.env.PATH, PYTHONPATH: `${ROOT}examples/languages`, ...variables }
-    const all = { credentialFile: 'app.json', ...this.#client.options, ...options }
-    this.child = new Child(program!, [...args, JSON.stringify(all)], { env, cwd: this.folder })
-    await this.child.until(/connected/)
-    await eventually(() => server.clients.size >= this.#client.connections)
-  }
-
-  reaches(server: ScriptedServer): Promise<void> {
-    return eventually(
-      `a client on ${server.address}`,
-      () => server.clients.size > 0,
-      () => this.child!.stderr,
-    )
-  }
-
-  /** Resolves when the client has tried all its servers, and has then come to this one again. */
-  async passes(server: ScriptedServer): Promise<void> {
-    const { dials } = server
-    await eventually(
-      `further attempts at ${server.address}`,
-      () => server.dials >= dials + 3,
-      () => this.child!.stderr,
-    )
-  }
-}
 
 function ignoresLearned(file: object, options: object, variables: object): (site: Site) => Promise<void> {
   return async site => {
@@ -293,7 +193,7 @@ const TABLE: Record<string, (site: Site) => Promise<void>> = {
 }
 
 describe('server discovery and settings reload in network clients', { concurrency: 6 }, () => {
-  for (const client of Object.keys(CLIENTS) as (keyof typeof CLIENTS)[]) {
+  for (const client of CLIENT_KINDS.filter(kind => kind !== 'the shell')) {
     const skip = client === 'the Python client' && unless('python3')
     for (const [name, run] of Object.entries(TABLE)) it(`${client} ${name}`, { skip }, t => run(new Site(t, client)))
   }

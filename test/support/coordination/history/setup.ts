@@ -72,6 +72,8 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   /** For ../../whole-nodes/history.ts: the clients are network clients, and some settings of the engine. */
   readonly hasSessions?: boolean
   readonly engineFocus?: Partial<EngineSetup>
+  /** For ../../whole-nodes/recoveries.ts. Servers list each other, and some clients use that list. */
+  readonly hasRecoveries?: boolean
   /** For ../../sessions/site.ts. */
   readonly isTolerable?: boolean
   /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */

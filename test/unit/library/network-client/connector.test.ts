@@ -202,8 +202,8 @@ describe('servers that a network client has learned from the cluster', () => {
 
   it('are not replaced by an older list', async () => {
     const { site, connector } = await siteWith([])
-    connector.contacts.adopt({ ringSeq: 9, servers: [{ nodeId: 2, address: IPS[1] }] })
-    connector.contacts.adopt({ ringSeq: 8, servers: [{ nodeId: 1, address: IPS[0] }] })
+    connector.contacts.adopt({ learned: { ringSeq: 9, servers: [{ nodeId: 2, address: IPS[1] }] } })
+    connector.contacts.adopt({ learned: { ringSeq: 8, servers: [{ nodeId: 1, address: IPS[0] }] } })
     await site.set(PROXY, 'down')
     assert.deepEqual(site.counts(), [0, 1, 0])
   })
