@@ -3,6 +3,7 @@ used, that of the server, and what the client knows of the other servers. Out: o
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Collection, Mapping, NamedTuple, Sequence
 
 OWN_HISTORY_WAIT = 15  # seconds for which a client prefers its own history, if a majority of its voters may still run
@@ -54,21 +55,26 @@ def relation_of(own: Ids, offered: Ids) -> str:
     return "same"
 
 
-def verdict_on(own: History, server: str, offered: History, names: Names, around: Surroundings) -> str:
+def judge_history(own: History, server: str, offered: History, names: Names, around: Surroundings) -> str:
     """Returns `same`, `follow`, or a key of REFUSALS. `names` are those of the cluster of `server`."""
     relation = relation_of(own.services, offered.services)
     if relation == "same":
         return relation
-    voters = {node: around.names.get(node) for node in own.voters}
+    # A name that several nodes advertise is that of a proxy, and identifies none of them.
+    shared = {name for each in (around.names, names) for name, count in Counter(each.values()).items() if count > 1}
+    voters = {node: None if around.names.get(node) in shared else around.names.get(node) for node in own.voters}
     is_newly_listed = server in around.configured and server not in around.configured_before
     if not any(voters.values()):  # behind a proxy or on a socket, the client can gather no evidence
         return relation if relation == "superseded" and not is_newly_listed else "follow"
 
-    holders = {node: names.get(node) for node in offered.holders}
+    holders = {node: None if names.get(node) in shared else names.get(node) for node in offered.holders}
     named = {node for node, name in voters.items() if name and name in holders.values()}
     # A voter without a listener has only its id. Any cluster has a node 2, so that counts only beside a named voter.
     unnamed = {node for node, name in voters.items() if not name and node in holders and not holders[node]}
-    moved = named | unnamed if named else set()
+    is_at_voter = any(voters[node] == server for node in named)
+    # Abandoned hosts still advertise their names, even after the name server has given those to their replacements.
+    is_credible = is_at_voter if relation == "superseded" else bool(named)
+    moved = named | unnamed if is_credible else set()
     is_redirected = (
         server in around.configured
         and set(around.configured) != set(around.configured_before)
@@ -81,6 +87,5 @@ def verdict_on(own: History, server: str, offered: History, names: Names, around
         return "follow"
 
     # A trial restore is a successor too, and may even advertise the names of the live cluster.
-    is_at_voter = any(voters[node] == server for node in named)
     gone = [node for node, name in voters.items() if (is_at_voter and node in moved) or name in around.silent]
     return "wait" if 2 * len(gone) < len(voters) and around.waited < OWN_HISTORY_WAIT else "follow"

@@ -17,7 +17,7 @@ from time import monotonic
 from typing import Any, AsyncIterator, Collection, Dict, Iterable
 
 from corosync_client import default_socket
-from corosync_history import REFUSALS, History, Surroundings, relation_of, verdict_on
+from corosync_history import REFUSALS, History, Surroundings, relation_of, judge_history
 
 NEXT_SERVER = 0.4  # seconds until the next server is tried, while an attempt is pending
 PASS = 1.2  # sooner if all configured, or all learned servers would take longer; retired hosts often stay silent
@@ -179,7 +179,7 @@ class Servers:
         names = names_in(self._learned) if self._uses_learned else {}
         waited = self._waiting[0] + min(now - self._waiting[1], SILENT) if self._waiting else 0
         around = Surroundings(configured, self._configured_before, names, silent, waited)
-        verdict = verdict_on(own, server, history, names_in(self._parse_list(entries, {})), around)
+        verdict = judge_history(own, server, history, names_in(self._parse_list(entries, {})), around)
         if verdict in REFUSALS:
             if verdict == "wait":
                 self._waiting = waited, now

@@ -8,7 +8,7 @@ import type { ServedHistory } from '../call-protocol/served-history.js'
 import type { DirectoryEntry, ServerDirectory } from '../call-protocol/server-directory.js'
 import { endpointOf, parseServerAddress, type ServerAddress } from './addresses.js'
 import { learnedAddresses, learnFrom, NOTHING_LEARNED } from './learned-servers.js'
-import { type OwnHistory, relationOf, type Surroundings, type Verdict, verdictOn } from './own-history.js'
+import { type HistoryVerdict, judgeHistory, type OwnHistory, relationOf, type Surroundings } from './own-history.js'
 import { type ContactSettings, reloadContact } from './settings.js'
 
 /** What a client has learned from its cluster. */
@@ -73,12 +73,12 @@ export class Contacts {
     history: ServedHistory,
     directory: CallMessage | undefined,
     around: Pick<Surroundings, 'silent' | 'waitedMs'>,
-  ): Verdict {
+  ): HistoryVerdict {
     const own = this.#history
     const configured = this.#settings.servers.map(endpointOf)
     const offer = { server: endpointOf(server), history, names: namesIn(learnFrom(NOTHING_LEARNED, directory ?? {})) }
     const names = this.learnedServers.length === 0 ? [] : namesIn(this.#learned)
-    const verdict = own === undefined ? 'same' : verdictOn(own, offer, { ...around, configured, names })
+    const verdict = own === undefined ? 'same' : judgeHistory(own, offer, { ...around, configured, names })
     if (verdict !== 'same' && verdict !== 'follow') return verdict
     const moves = (own?.moves ?? 0) + (verdict === 'follow' ? 1 : 0)
     this.#history = { services: { ...own?.services, ...history.services }, voters: history.voters, configured, moves }

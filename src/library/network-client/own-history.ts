@@ -43,13 +43,15 @@ export interface Surroundings {
 type Relation = 'same' | 'successor' | 'superseded' | 'unrelated'
 
 /** `wait`: the client may follow that history, unless its own still serves it. The last two are refusals. */
-export type Verdict = 'same' | 'follow' | 'wait' | 'superseded' | 'unrelated'
+export type HistoryVerdict = 'same' | 'follow' | 'wait' | 'superseded' | 'unrelated'
 
-export function verdictOn(own: OwnHistory, offer: Offer, around: Surroundings): Verdict {
+export function judgeHistory(own: OwnHistory, offer: Offer, around: Surroundings): HistoryVerdict {
   const relation = relationOf(own.services, offer.history.services)
   if (relation === 'same') return relation
+  // A name that several nodes advertise is that of a proxy, and identifies none of them.
+  const shared = [around.names, offer.names].flatMap(repeatedNames)
   const nameOf = (nodeId: number, names: readonly DirectoryEntry[]): string | undefined =>
-    names.find(each => each.nodeId === nodeId)?.address
+    names.find(each => each.nodeId === nodeId && !shared.includes(each.address))?.address
   const voters = own.voters.map(nodeId => ({ nodeId, name: nameOf(nodeId, around.names) }))
   const isNewlyListed = around.configured.includes(offer.server) && !own.configured.includes(offer.server)
   // Behind a proxy or on a socket, the client can gather no evidence.
@@ -65,7 +67,10 @@ export function verdictOn(own: OwnHistory, offer: Offer, around: Surroundings): 
   const unnamed = voters.filter(({ nodeId, name }) =>
     holders.some(holder => name === undefined && holder.name === undefined && holder.nodeId === nodeId),
   )
-  const moved = named.length === 0 ? [] : [...named, ...unnamed]
+  const isAtVoter = named.some(({ name }) => name === offer.server)
+  // Abandoned hosts still advertise their names, even after the name server has given those to their replacements.
+  const isCredible = relation === 'superseded' ? isAtVoter : named.length > 0
+  const moved = isCredible ? [...named, ...unnamed] : []
   const hasMajority = 2 * moved.length > voters.length
   const isRedirected =
     around.configured.includes(offer.server) &&
@@ -78,11 +83,14 @@ export function verdictOn(own: OwnHistory, offer: Offer, around: Surroundings): 
   if (relation === 'successor' && isRedirected) return 'follow'
 
   // A trial restore is a successor too, and may even advertise the names of the live cluster.
-  const isAtVoter = named.some(({ name }) => name === offer.server)
   const gone = voters.filter(voter => (isAtVoter && moved.includes(voter)) || around.silent.includes(voter.name ?? ''))
   // rule: own-history-comes-first
   const mayServe = 2 * gone.length < voters.length && around.waitedMs < OWN_HISTORY_WAIT_MS
   return mayServe ? 'wait' : 'follow'
+}
+
+function repeatedNames(names: readonly DirectoryEntry[]): readonly (string | undefined)[] {
+  return names.map(({ address }) => address).filter((name, at, all) => all.indexOf(name) !== at)
 }
 
 export function relationOf(own: HistoryIds, offered: HistoryIds): Relation {
@@ -98,7 +106,7 @@ export function relationOf(own: HistoryIds, offered: HistoryIds): Relation {
 }
 
 /** Names what the client has seen, and what the operator can do. */
-export function refusalText(verdict: Exclude<Verdict, 'same' | 'follow'>): string {
+export function refusalText(verdict: Exclude<HistoryVerdict, 'same' | 'follow'>): string {
   if (verdict === 'wait') return "it serves a restored, recovered or other cluster, while this client's may still run"
   const what =
     verdict === 'superseded'

@@ -9,7 +9,7 @@ export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
     'are not replaced by an older list': [['an older list wins', force('older-server-list-is-ignored', false)]],
   }),
   ...caughtIn('integration/library/network-client/histories', {
-    'the Node.js client stays with its cluster beside a trial restore': [
+    'beside a trial restore that advertises': [
       ['a client follows a successor at once', set('own-history-comes-first', 'false')],
     ],
     'only its lease thread has seen': [

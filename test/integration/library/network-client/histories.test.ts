@@ -19,6 +19,8 @@ interface Cluster {
   readonly voters?: string
   /** The nodes that it claims to hold its state. Defaults to `on`. */
   readonly holders?: string
+  /** The server whose address all its nodes advertise. */
+  readonly proxy?: string
 }
 
 interface Case {
@@ -93,19 +95,25 @@ const TABLE: Readonly<Record<string, Case>> = {
     { before: THREE, file: 'ad', fields: PROXY, after: [{ ids: '7', on: 'd' }], uses: 'd' },
   'refuses a superseded history behind a proxy':
     { before: RECOVERED, file: 'abc', fields: PROXY, after: [ABANDONED], refuses: 'b' },
+  'refuses a superseded history whose nodes all advertise the same proxy':
+    { before: RECOVERED, file: 'a', after: [{ ...THREE, holders: 'bc', proxy: 'a' }], refuses: 'a' },
+  'refuses abandoned hosts that still advertise the names of their replacements':
+    { before: { ...THREE, ids: '01' }, file: 'ad', after: [{ ...ABANDONED, on: 'd', holders: 'bc' }], refuses: 'd' },
   'accepts a server of an older release':
     { before: RECOVERED, file: 'abc', after: [{ ids: '', on: 'b' }], uses: 'b' },
 }
 
 type Servers = (letters: string) => ScriptedServer[]
 
-function start(servers: Servers, { ids, on, voters = on, holders = on }: Cluster): void {
+function start(servers: Servers, { ids, on, voters = on, holders = on, proxy }: Cluster): void {
   const nodesOf = (letters: string) => servers(letters).map(({ nodeId }) => nodeId)
   const history = { services: { maps: [...ids] }, voters: nodesOf(voters), holders: nodesOf(holders) }
   for (const server of servers(on)) {
     server.state = 'up'
     server.serve(ids === '' ? undefined : history)
-    server.announce(servers(voters))
+    server.announce(
+      servers(voters).map(each => ({ nodeId: each.nodeId, address: (proxy ? servers(proxy)[0]! : each).address })),
+    )
   }
 }
 
