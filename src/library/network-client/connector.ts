@@ -12,7 +12,7 @@ import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
 import { Contacts, type KnownContacts } from './contacts.js'
 import { dialInTurn } from './dial-turns.js'
-import { refusalText } from './own-history.js'
+import { reasonToRefuse } from './own-history.js'
 import { type Server, ServerList } from './server-list.js'
 import { joinServerReasons } from './server-reasons.js'
 import type { ClientSettings } from './settings.js'
@@ -282,7 +282,7 @@ export class Connector {
       return
     }
     if (verdict === 'wait') this.#waiting = { ms: around.waitedMs, at: now }
-    const message = `${client.name} is refused: ${refusalText(verdict)}`
+    const message = `${client.name} is refused: ${reasonToRefuse(verdict)}`
     client.close(new ConnectionLostError(message))
     if (server.reportedRefusal !== verdict)
       this.#listener.serverRefused?.(server.listed.text, message, verdict === 'wait')

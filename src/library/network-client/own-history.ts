@@ -106,7 +106,7 @@ export function relationOf(own: HistoryIds, offered: HistoryIds): Relation {
 }
 
 /** Names what the client has seen, and what the operator can do. */
-export function refusalText(verdict: Exclude<HistoryVerdict, 'same' | 'follow'>): string {
+export function reasonToRefuse(verdict: Exclude<HistoryVerdict, 'same' | 'follow'>): string {
   if (verdict === 'wait') return "it serves a restored, recovered or other cluster, while this client's may still run"
   const what =
     verdict === 'superseded'
