@@ -9,6 +9,7 @@ import type { Cluster } from '../../library/cluster/cluster.js'
 import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
 import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
 import type { HealthCheck } from '../../library/health/api.js'
+import { serverUsage } from '../../library/health/replicas.js'
 import type { ServerAddress } from '../../library/network-client/addresses.js'
 import { joinServerReasons } from '../../library/network-client/server-reasons.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
@@ -35,7 +36,7 @@ interface GrantPause {
 
 export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
   const grants: GrantPause = { endsAt: 0 }
-  const waiting = target ? waitForServers(target, waitMs, grants) : waitForDaemon(waitMs)
+  const waiting = target ? waitForServers(target, waitMs, grants) : waitForDaemon(waitMs, grants)
   const line = await resultUnlessLate(
     waitMs + LAST_CHECK_MS,
     waiting.then(() => 'ready'),
@@ -50,6 +51,10 @@ export async function waitUntilReady(target: Target | undefined, waitMs: number,
   if (pauseMs > 0) terminal.err(`corosync-services: ${grantPauseLine(pauseMs)}; maps and queues are not affected`)
 }
 
+function notePause(grants: GrantPause, remainingMs = 0): void {
+  grants.endsAt = Math.max(grants.endsAt, performance.now() + remainingMs)
+}
+
 function notReady(message: string): Failure {
   return new Failure(`corosync-services: ${message}`, NOT_READY)
 }
@@ -59,7 +64,7 @@ async function waitForServers(target: Target, waitMs: number, grants: GrantPause
   await untilReady(() => findMissingOnServers(settings, grants), { waitMs })
 }
 
-async function waitForDaemon(waitMs: number): Promise<void> {
+async function waitForDaemon(waitMs: number, grants: GrantPause): Promise<void> {
   let cluster: Cluster | undefined
   const check = async (): Promise<string | undefined> => {
     try {
@@ -69,7 +74,9 @@ async function waitForDaemon(waitMs: number): Promise<void> {
       if (error instanceof ClusterError && error.number === CsError.TRY_AGAIN) return error.message
       throw error
     }
-    return findMissing(cluster)
+    const missing = await findMissing(cluster)
+    if (missing === undefined) notePause(grants, (await serverUsage(cluster.context.serverSocket))?.grantPauseMs)
+    return missing
   }
   await untilReady(check, { waitMs }).finally(() => cluster?.close())
 }
@@ -116,8 +123,7 @@ async function askServer(server: CallClient, grants: GrantPause): Promise<string
   })
   if (missing !== undefined) return missing
   // The pause may have begun during the check.
-  const { grantPauseMs } = await nodeStatusOf(server)
-  if (grantPauseMs !== undefined) grants.endsAt = Math.max(grants.endsAt, performance.now() + grantPauseMs)
+  notePause(grants, (await nodeStatusOf(server)).grantPauseMs)
   return undefined
 }
 
