@@ -99,7 +99,7 @@ async function withRetiredHosts(operator: Operator, prng: Prng, work: () => Prom
   // The newest always boots.
   const chosen = [...retired.slice(-1), ...prng.shuffled(retired.slice(0, -1))].slice(0, BOOTED_MAX)
   for (const machine of retired) if (!chosen.includes(machine)) await machine.powerOff()
-  for (const machine of chosen) if (prng.chance(EMPTYING_CHANCE)) await machine.emptyDisk()
+  for (const machine of chosen) if (prng.chance(EMPTYING_CHANCE)) await operator.emptyRetired(machine)
   const bootLater = async (machine: Machine): Promise<void> => {
     await new Promise(resolve => setTimeout(resolve, prng.chance(0.5) ? 0 : prng.int(BOOT_DELAY_MAX_MS)))
     // The step may have taken it as a new host.

@@ -41,6 +41,9 @@ function namesOf(machines: readonly Machine[]): string {
 export class Operator {
   /** Oldest first. */
   readonly retired: Machine[] = []
+  /** The retired hosts that have lost their disks, and those that a restore has made the cluster forget. */
+  readonly #emptied: Set<Machine> = new Set()
+  readonly #forgotten: Set<Machine> = new Set()
   readonly #site: OperatorSite
   readonly #ledger: Ledger
   readonly #mistakes: Mistakes
@@ -116,6 +119,13 @@ export class Operator {
     }
   }
 
+  /** The guide promises nothing about an emptied host that the cluster has forgotten, so such a host keeps its disk. */
+  async emptyRetired(machine: Machine): Promise<void> {
+    if (this.#forgotten.has(machine)) return
+    this.#emptied.add(machine)
+    await machine.emptyDisk()
+  }
+
   /** The cluster must list exactly the hosts that the operator has left in it, each with its id. */
   async checkMembers(): Promise<void> {
     const nodes = await this.#listedNodes()
@@ -175,6 +185,7 @@ export class Operator {
   async #newMachines(count: number, build = BUILDS.current): Promise<Machine[]> {
     const unused = this.#site.machines.filter(each => !this.#members.has(each) && !this.retired.includes(each))
     const machines = Array.from({ length: count }, () => unused.shift() ?? this.retired.shift()!)
+    for (const machine of machines) for (const set of [this.#emptied, this.#forgotten]) set.delete(machine)
     await Promise.all(machines.map(machine => machine.reinstall(build)))
     return machines
   }
@@ -352,6 +363,7 @@ export class Operator {
       await this.#command(`rm -r secrets && cp -a ${monday}/secrets .`)
       this.#retireMajority(old)
     }
+    await this.#forgetRetired()
     const machines = isDisaster ? await this.#newMachines(NODES_MIN) : old
     this.#members = new Map(machines.map((machine, index) => [machine, index + 1]))
     const stopping = isDisaster ? [] : old.map(machine => ({ machine, script: STOP }))
@@ -371,6 +383,13 @@ export class Operator {
     const waiting = { machine: this.#site.administrator, script: READY, updatesClients: true, needsPrevious: true }
     await this.#mistakes.follow([...others.map(machine => ({ machine, script: START })), waiting], [])
     return `${monday}${isDisaster ? ', with its secrets, on new hosts' : ''}`
+  }
+
+  async #forgetRetired(): Promise<void> {
+    for (const machine of this.retired) this.#forgotten.add(machine)
+    const erased = this.retired.filter(machine => this.#emptied.has(machine))
+    for (const machine of erased) this.retired.splice(this.retired.indexOf(machine), 1)
+    for (const machine of erased) await machine.powerOff()
   }
 
   async #recover(): Promise<string> {
