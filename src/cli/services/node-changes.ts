@@ -91,7 +91,7 @@ async function admit(
   })
 }
 
-export function addNode(request: AdminRequest): Promise<AdminOutput> {
+export function addNodeCommand(request: AdminRequest): Promise<AdminOutput> {
   const [host, id] = request.operands.toReversed() as [string, string?]
   if (id === undefined && isNodeId(host)) throw servicesFailure('HOST is missing; see node add --help')
   const given = id === undefined ? undefined : nodeIdOf(id)
@@ -127,7 +127,7 @@ async function movingNode(
   return { node, isThere: atHost !== undefined }
 }
 
-export function replaceNode(request: AdminRequest): Promise<AdminOutput> {
+export function replaceNodeCommand(request: AdminRequest): Promise<AdminOutput> {
   const [old, host] = request.operands as [string, string]
   return admit(request, host, async view => {
     const { node, isThere } = await movingNode(view, old, host)
@@ -144,7 +144,7 @@ export function replaceNode(request: AdminRequest): Promise<AdminOutput> {
   })
 }
 
-export function setNodeAddress(request: AdminRequest): Promise<AdminOutput> {
+export function setNodeAddressCommand(request: AdminRequest): Promise<AdminOutput> {
   const [old, host] = request.operands as [string, string]
   return admit(request, host, async view => {
     const { serverId } = view
@@ -186,7 +186,7 @@ async function removalOf(text: string, { listing, hosts }: ClusterView): Promise
   return { nodeId, isListed: false, result: `${subject} had been removed before; nothing was changed for it` }
 }
 
-export async function removeNodes({ operands: [list], settings, terminal }: AdminRequest): Promise<AdminOutput> {
+export async function removeNodesCommand({ operands: [list], settings, terminal }: AdminRequest): Promise<AdminOutput> {
   const texts = list!.split(',').map(text => text.trim())
   for (const text of texts) isNodeId(text) ? nodeIdOf(text) : checkAddress('NODE', text)
   const hosts = new NodeHosts()

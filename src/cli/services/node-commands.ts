@@ -2,11 +2,16 @@
 // their results. node-changes.ts has the commands that change the list.
 
 import type { ListedNode } from '../../library/access/node-listing.js'
-import { readRingKey } from '../../library/embedded/ring-keys.js'
-import { keyFingerprint } from '../../library/membership/inquiries.js'
+import { keyFileFingerprint } from '../../library/membership/key-files.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
 import { nodeStatusOf, withServer } from './admin-connection.js'
-import { addNode, listingOf, removeNodes, replaceNode, setNodeAddress } from './node-changes.js'
+import {
+  addNodeCommand,
+  listingOf,
+  removeNodesCommand,
+  replaceNodeCommand,
+  setNodeAddressCommand,
+} from './node-changes.js'
 import { nodeText } from './node-hosts.js'
 import { NODE_LIST_OPTIONS, ShellOutcome, servicesFailure } from './options.js'
 
@@ -23,22 +28,22 @@ export const NODE_COMMANDS: AdminCommands = {
   'node add': {
     operands: ['[ID]', 'HOST'],
     help: `Adds a node before its first start, by default with a new id. A member stays as it is.\n${SETTINGS}\n${ROLE}`,
-    run: addNode,
+    run: addNodeCommand,
   },
   'node replace': {
     operands: ['OLD', 'NEW'],
     help: `Gives the id of the stopped node OLD to the host NEW, which may be the same. OLD ${NODE}\n${SETTINGS}\n${ROLE}`,
-    run: replaceNode,
+    run: replaceNodeCommand,
   },
   'node remove': {
     operands: ['NODE,...'],
     help: `Removes nodes, which may be down. NODE ${NODE}\n${ROLE}`,
-    run: removeNodes,
+    run: removeNodesCommand,
   },
   'node set-address': {
     operands: ['NODE', 'HOST'],
     help: `Gives a stopped node, which keeps its disk, a new address. NODE ${NODE}\n${SETTINGS}\n${ROLE}`,
-    run: setNodeAddress,
+    run: setNodeAddressCommand,
   },
 }
 
@@ -85,7 +90,7 @@ function lackOf({ isRunning, ringKeys }: ListedNode): string {
 
 function fingerprintOfFile(keyFile: string): string {
   try {
-    return keyFingerprint(readRingKey({ keyFile }, 'key')!)
+    return keyFileFingerprint(keyFile)
   } catch (error) {
     throw servicesFailure((error as Error).message.replace('encryption.keyFile', '--has-key'))
   }

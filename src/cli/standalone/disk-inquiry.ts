@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseIp } from '../../engine/config/ip.js'
 import { nodesInWords } from '../../library/core/members.js'
-import { readRingKey } from '../../library/embedded/ring-keys.js'
-import { MembershipDatagrams } from '../../library/membership/datagrams.js'
+import type { MembershipDatagrams } from '../../library/membership/datagrams.js'
 import { type DiskVerdict, diskVerdict, type StoppedDisk } from '../../library/membership/disk-standing.js'
-import type { Standing } from '../../library/membership/inquiries.js'
+import type { InquiryReply } from '../../library/membership/inquiries.js'
+import { datagramsWithKeys } from '../../library/membership/key-files.js'
 import { readListFile, type StoredNode } from '../../library/membership/list-file.js'
 import { replicaNumber } from '../../library/replication/consensus/replica-id.js'
 import { decodeHistory } from '../../library/replication/consensus/stored-history.js'
@@ -45,10 +45,7 @@ export async function inquireAboutDisk(folder: string, nodeId: number, options: 
   if (options.encryption === undefined) return without('there is no --secrets-dir with the ring key')
   let datagrams: MembershipDatagrams
   try {
-    datagrams = new MembershipDatagrams(
-      readRingKey(options.encryption, 'key'),
-      readRingKey(options.encryption, 'nextKey'),
-    )
+    datagrams = datagramsWithKeys(options.encryption)
   } catch (error) {
     return without((error as Error).message)
   }
@@ -91,13 +88,13 @@ async function ask(
   port: number,
   datagrams: MembershipDatagrams,
   subject: number,
-): Promise<readonly Standing[]> {
+): Promise<readonly InquiryReply[]> {
   const found = await Promise.all(
     hosts.map(async host => (parseIp(host) ? [host] : (await addressesOfName(host, { timeoutMs: REPLY_MS })).found)),
   )
   const addresses = [...new Set(found.flat())]
   const request = randomUUID()
-  const replies = new Map<string, Standing>()
+  const replies = new Map<string, InquiryReply>()
   let until = performance.now() + REPLY_MS
   const sockets = addresses.map(address =>
     createSocket(parseIp(address)?.family === 6 ? 'udp6' : 'udp4')

@@ -3,7 +3,7 @@
 
 import { compareTerms, type Term } from '../replication/consensus/term.js'
 import { recordedDisk, restoreTimeOf } from './disks.js'
-import type { Standing } from './inquiries.js'
+import type { InquiryReply } from './inquiries.js'
 import { compareLists, type ListId } from './node-list.js'
 
 export interface StoppedDisk {
@@ -19,7 +19,7 @@ export interface StoppedDisk {
 /** `restored`: the nodes serve a backup that was restored after this disk's state began. */
 export type DiskVerdict = 'counted' | 'removed' | 'superseded' | 'restored' | 'unknown'
 
-export function diskVerdict(own: StoppedDisk, replies: readonly Standing[]): DiskVerdict {
+export function diskVerdict(own: StoppedDisk, replies: readonly InquiryReply[]): DiskVerdict {
   const current = replies.filter(({ isCurrent }) => isCurrent)
   // After a forced recovery, the abandoned nodes may have a majority too.
   const [latest] = current.filter(reply => continues(own, reply)).sort((a, b) => compareLists(b.id, a.id))
@@ -32,7 +32,7 @@ export function diskVerdict(own: StoppedDisk, replies: readonly Standing[]): Dis
   }
   if (own.knowsOfRemoval) return 'removed'
   const { log } = own
-  const isRestored = ({ report }: Standing): boolean =>
+  const isRestored = ({ report }: InquiryReply): boolean =>
     log !== undefined && report !== undefined && restoreTimeOf(report) > restoreTimeOf(log)
   // Any node that still has this state, with or without a majority, may need this disk to get one.
   const isInUse = replies.some(({ report }) => report?.origin === log?.origin)
@@ -40,7 +40,7 @@ export function diskVerdict(own: StoppedDisk, replies: readonly Standing[]): Dis
 }
 
 /** True if the sender has this disk's state, and is not behind it. */
-function continues({ listId, log }: StoppedDisk, { id, report }: Standing): boolean {
+function continues({ listId, log }: StoppedDisk, { id, report }: InquiryReply): boolean {
   if (listId !== undefined && compareLists(id, listId) < 0) return false
   if (log === undefined || report === undefined) return id.clusterId !== '' && id.clusterId === listId?.clusterId
   return report.origin === log.origin && compareTerms(report.term, log.term) >= 0

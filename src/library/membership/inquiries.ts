@@ -19,7 +19,7 @@ const REPEAT_MS = 300
 /** At most this many inquiries wait for the committed list. Further ones are dropped, and their senders repeat them. */
 const READING_MAX = 8
 
-export type Standing = MessageOfKind<'standing'>
+export type InquiryReply = MessageOfKind<'standing'>
 
 export interface InquiryParts {
   /** The current key, and the next one if there is any. Empty without encryption. */
@@ -39,7 +39,7 @@ export function keyFingerprint(key: Uint8Array): string {
 export class Inquiries {
   readonly #cluster: ClusterHandle
   readonly #parts: InquiryParts
-  readonly #listeners = new Map<string, (standing: Standing) => void>()
+  readonly #listeners = new Map<string, (standing: InquiryReply) => void>()
   readonly #reading = new Set<string>()
 
   constructor(cluster: ClusterHandle, parts: InquiryParts) {
@@ -72,7 +72,10 @@ export class Inquiries {
     return found
   }
 
-  async receive(message: MessageOfKind<'inquiry' | 'standing'>, reply: (standing: Standing) => void): Promise<void> {
+  async receive(
+    message: MessageOfKind<'inquiry' | 'standing'>,
+    reply: (standing: InquiryReply) => void,
+  ): Promise<void> {
     const { request } = message
     if (message.kind === 'standing') return this.#listeners.get(request)?.(message)
     const { subject } = message

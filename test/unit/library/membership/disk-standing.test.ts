@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { diskVerdict, type StoppedDisk } from '../../../../src/library/membership/disk-standing.js'
-import type { Standing } from '../../../../src/library/membership/inquiries.js'
+import type { InquiryReply } from '../../../../src/library/membership/inquiries.js'
 import { NO_TERM } from '../../../../src/library/replication/consensus/term.js'
 
 const listId = (version: number, era = 0, clusterId = 'c') => ({ clusterId, configVersion: 0, era, version })
@@ -21,7 +21,7 @@ function reply({
   origin = '5.1',
   era = 0,
   ...fields
-}: Partial<Standing & { disk: number; origin: string; era: number }> = {}): Standing {
+}: Partial<InquiryReply & { disk: number; origin: string; era: number }> = {}): InquiryReply {
   const report = { origin, term: term(era), index: 1, disk: 10, recorded: [{ nodeId: 3, disk }] }
   return {
     kind: 'standing',
@@ -38,7 +38,7 @@ function reply({
 
 describe('the disk of a stopped node', () => {
   const removal = reply({ isListed: false, id: listId(4) })
-  const cases: readonly (readonly [string, string, readonly Standing[], Partial<StoppedDisk>?])[] = [
+  const cases: readonly (readonly [string, string, readonly InquiryReply[], Partial<StoppedDisk>?])[] = [
     ['unknown', 'no node replies', []],
     ['counted', 'the log records it', [reply()]],
     ['counted', 'its identity is unreadable', [reply({ disk: 31 })], { disk: undefined, log: undefined }],
