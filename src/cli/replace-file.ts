@@ -42,8 +42,8 @@ export class FileReplacement {
   #releaseSignals: (() => void) | undefined
 
   /**
-   * `mode` applies only if the file does not exist yet, and is reduced by the umask. Signals wait for the event loop, so
-   * a caller that continues with long synchronous work passes false for `defersSignals`.
+   * `mode` applies only if the file does not exist yet, and is reduced by the umask. Signals wait for the event loop,
+   * so a caller that continues with long synchronous work passes false for `defersSignals`.
    */
   constructor(path: string, mode = 0o666, defersSignals = true) {
     this.#target = targetOf(path)

@@ -22,7 +22,10 @@ const EXCEPTIONS = [
   // These choose only how a log line is shown. Log lines have no codes, because their text is the interface.
   'cli/services/server-log.ts',
   'cli/standalone.ts',
+  'cli/standalone/service-log.ts',
   'library/embedded/application-log.ts',
+  // This only prints equal messages once. A message of another form is kept as it is.
+  'library/network-client/server-reasons.ts',
 ]
 
 const isBranch = (line: string) => BRANCHES.some(pattern => pattern.test(line))
