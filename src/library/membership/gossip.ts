@@ -2,7 +2,6 @@
 // committed lists, messages of peers, ring changes, and the time. Out: messages, the nodes for the engine, and what to
 // store. It changes no list itself (changes.ts), and knows no sockets, keys or files.
 
-import { parseIp } from '../../engine/config/ip.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { RecordedDirectories } from '../replication/machine/types.js'
@@ -17,6 +16,7 @@ import {
   restoreTimeOf,
 } from './disks.js'
 import { FirstContact } from './first-contact.js'
+import { type Announcement, firstMoveOf } from './first-move.js'
 import { GivenAddresses, type GivenEntry } from './given-addresses.js'
 import type { MessageOfKind } from './messages.js'
 import {
@@ -33,7 +33,7 @@ import {
   type NodeList,
   restoredClusterId,
 } from './node-list.js'
-import { isAt, type Place, type Resolve, type Standing, statedEntry, statedIn } from './places.js'
+import { type Place, type Resolve, type Standing, statedEntry, statedIn } from './places.js'
 import { RetiredHosts } from './retired-hosts.js'
 
 /** The interval between greetings doubles from the first to the second value, and restarts at every change. */
@@ -59,13 +59,6 @@ export interface KnownList {
   readonly removedAt: ListId | undefined
   /** The addresses in the options of the last start that has reached a majority. */
   readonly given?: readonly GivenEntry[] | undefined
-}
-
-/** What a peer has said about itself in its last greeting. */
-interface Announcement extends Place {
-  readonly at: number
-  /** True if it is in contact with a node that this node does not list. */
-  readonly knowsOthers: boolean
 }
 
 export interface GossipOutput {
@@ -205,26 +198,15 @@ export class ListGossip {
     this.#retiredHosts.logRefusal(now, nodeId, source, address)
   }
 
-  /**
-   * A member of the ring that this node has followed to another address before the first change of the list. Only its
-   * peers know its previous address, so one of them must commit the move. They wait while a member is silent, as a C
-   * daemon is, or lists further nodes, because from then on the stored ids win over the given ones.
-   */
+  /** A move that this node has followed before the first change of the list, and has yet to commit. */
   get firstMove(): GivenEntry | undefined {
     const { nodeId: self, output } = this.#options
-    if (this.#list.id.version > 0) return undefined
-    const peers = this.#list.nodes.filter(({ nodeId }) => nodeId !== self && this.#present.includes(nodeId))
-    const isAlike = ({ nodeId }: NodeEntry): boolean =>
-      this.listOf(nodeId)?.configVersion === this.#list.id.configVersion && !this.#heard.get(nodeId)?.knowsOthers
-    if (!peers.every(isAlike)) return undefined
-    for (const { nodeId, address: listed } of peers) {
-      const place = this.#heard.get(nodeId)
-      if (place === undefined || place.source !== output.addressOf(nodeId)) continue
-      // An older release does not state its name, and may still have the listed one.
-      const address = place.stated ?? (parseIp(listed) && place.source)
-      if (address && isAt(place, listed, output.resolve) === false) return { nodeId, address }
-    }
-    return undefined
+    const nodes = this.#list.nodes.filter(({ nodeId }) => nodeId !== self && this.#present.includes(nodeId))
+    const peers = nodes.map(node => {
+      const { nodeId } = node
+      return { node, id: this.listOf(nodeId), heard: this.#heard.get(nodeId), inUse: output.addressOf(nodeId) }
+    })
+    return firstMoveOf(this.#list, peers, output.resolve)
   }
 
   /** The list that a peer has reported since it last left the ring. */
@@ -568,7 +550,7 @@ export class ListGossip {
   #follow(nodeId: number, address: string, isSecondHand = false): void {
     const { output } = this.#options
     if (this.#present.includes(nodeId) || output.addressOf(nodeId) === address) return
-    // A peer with an older list or release may have followed an emptied host. Only a node's own greeting shows its disk.
+    // A peer with an older list or release may have followed an emptied host. A report does not show the disk.
     // rule: no-hint-to-retired-address
     if (isSecondHand && this.standingOf(nodeId, { source: address, stated: undefined }).kind !== 'allowed') return
     output.hint(nodeId, address)

@@ -110,7 +110,7 @@ export function* returnReplacedHost(administrator: Administrator): Turns {
 
 /**
  * Replaces the host of a voter by one at another address, and updates no options. The old host then boots with an empty
- * disk while its replacement is down and members restart. It must stop by itself, and the current disk may take its place.
+ * disk while its replacement is down and members restart. It must stop, and the current disk may take its place.
  */
 export function* returnEmptiedHost(administrator: Administrator): Turns {
   const { cluster, prng, operator } = administrator

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { changedList, type ListChange } from '../../../../src/library/membership/changes.js'
+import { firstMoveOf, type RingPeer } from '../../../../src/library/membership/first-move.js'
 import { GivenAddresses } from '../../../../src/library/membership/given-addresses.js'
 import { type GossipMessage, ListGossip } from '../../../../src/library/membership/gossip.js'
 import { findNode, givenList, type NodeList, retiredAddresses } from '../../../../src/library/membership/node-list.js'
@@ -123,6 +124,32 @@ describe('the place of an empty disk', () => {
   it('is not decided without the answers of the resolver', () => {
     assert.equal(kindOf('10.0.0.3', undefined, 'n4', 'slow'), 'unknown')
     assert.equal(kindOf('10.0.0.3', undefined, 'failing', '10.0.0.3'), 'unknown')
+  })
+})
+
+describe('a move before the first change of the list', () => {
+  function peer(listed: string, stated: string | undefined, more: Partial<RingPeer> = {}): RingPeer {
+    const heard = { source: '10.0.0.4', stated, at: 0, knowsOthers: false }
+    return { node: { ...FIRST.nodes[2]!, address: listed }, id: FIRST.id, heard, inUse: '10.0.0.4', ...more }
+  }
+  const moveOf = (...peers: RingPeer[]) =>
+    firstMoveOf(FIRST, peers, name => ({ found: [name.replace('n', '10.0.0.')] }))?.address
+
+  it('is committed with the address or name under which the node runs', () => {
+    assert.equal(moveOf(peer('n3', 'n4')), 'n4')
+    assert.equal(moveOf(peer('10.0.0.3', undefined)), '10.0.0.4')
+  })
+
+  it('is not seen in a new answer for a name, in another name of the host, or in a second process', () => {
+    for (const each of [peer('n3', 'n3'), peer('n3', undefined), peer('n4', '10.0.0.4')])
+      assert.equal(moveOf(each), undefined)
+    assert.equal(moveOf(peer('n3', 'n4', { inUse: '10.0.0.3' })), undefined)
+  })
+
+  it('is not committed while a member is silent, or lists further nodes', () => {
+    const moved = peer('n3', 'n4')
+    assert.equal(moveOf(moved, peer('n2', 'n2', { id: undefined })), undefined)
+    assert.equal(moveOf({ ...moved, heard: { ...moved.heard!, knowsOthers: true } }), undefined)
   })
 })
 
