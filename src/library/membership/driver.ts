@@ -266,6 +266,7 @@ export class MembershipDriver {
         this.editor.catchUp().then(isCurrent => done(isCurrent && !this.#isClosed))
       },
       store: known => this.#writer?.store(known),
+      record: known => this.#writer?.record(known),
       excluded: wasRemoved => {
         const exclusion = new NotAMemberError(this.#cluster.nodeId, wasRemoved)
         this.#exclusion = exclusion
@@ -361,7 +362,7 @@ export class MembershipDriver {
       reason => context.alert('error', `This node cannot store the node list: ${reason}. ${effect}.`),
     )
     const release = async (): Promise<void> => {
-      await writer.storing
+      await writer.finish()
       if (writer.isWriting) new Disk(folder).abandon()
     }
     context.departure.add({ groupNames: [], refuse: () => {}, handOver: async () => {}, release })

@@ -88,6 +88,8 @@ export interface GossipOutput {
   catchUp(done: (isCurrent: boolean) => void): void
   /** Later outputs must wait until this is durable, because they tell the peers that this node has the list. */
   store(known: KnownList): void
+  /** Only `given` has changed, so nothing waits for this write. */
+  record(known: KnownList): void
   /** This node is not a member, and must stop. */
   excluded(wasRemoved: boolean): void
   /** The log of node `by` shows that another disk has replaced that of this node, which must stop. */
@@ -292,7 +294,8 @@ export class ListGossip {
     this.#ringChangedAt = now
     // A node that has restarted elsewhere may have announced that before the ring lost it.
     for (const [nodeId, { source, at }] of this.#heard) if (now - at < HEARD_MS) this.#follow(nodeId, source)
-    if (this.#hasMajority && this.#addresses.reachedMajority() && this.#list.id.version > 0) this.#store()
+    const hasNewRecord = this.#hasMajority && this.#addresses.reachedMajority()
+    if (hasNewRecord && this.#list.id.version > 0) this.#options.output.record(this.#known)
     this.#part(now)
     this.#greetSoon(now)
   }
@@ -431,7 +434,11 @@ export class ListGossip {
   }
 
   #store(): void {
-    this.#options.output.store({ list: this.#list, removedAt: this.#removedAt, given: this.#addresses.record })
+    this.#options.output.store(this.#known)
+  }
+
+  get #known(): KnownList {
+    return { list: this.#list, removedAt: this.#removedAt, given: this.#addresses.record }
   }
 
   get #report(): DiskReport | undefined {

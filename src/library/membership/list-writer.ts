@@ -15,6 +15,8 @@ export class ListWriter {
   #unstored: KnownList | undefined
   #writing: Promise<void> | undefined
   #hasFailed = false
+  /** False while the file lacks only a record of the options. */
+  #hasNewList = false
 
   constructor(write: (known: KnownList) => Promise<void>, failed: (reason: string) => void) {
     this.#write = write
@@ -26,9 +28,21 @@ export class ListWriter {
   }
 
   store(known: KnownList): void {
+    this.#hasNewList = true
+    this.record(known)
+    this.storing ??= this.#waitForWrite()
+  }
+
+  /** For a list that is stored already. No message depends on this write, and its failure is not reported. */
+  record(known: KnownList): void {
     this.#unstored = known
     this.#writing ??= this.#writeLatest()
-    this.storing ??= this.#waitForWrite()
+  }
+
+  /** Resolves when no write is pending, or when one counts as failed. */
+  async finish(): Promise<void> {
+    if (this.#hasNewList) await this.storing
+    else if (this.#writing !== undefined) await settledWithin(WRITE_MS, this.#writing)
   }
 
   /** Writes the list again if that has failed. */
@@ -54,8 +68,9 @@ export class ListWriter {
         if (this.#unstored === known) this.#unstored = undefined
       }
       this.#hasFailed = false
+      this.#hasNewList = false
     } catch (error) {
-      this.#fail((error as Error).message)
+      if (this.#hasNewList) this.#fail((error as Error).message)
     }
     this.#writing = undefined
   }

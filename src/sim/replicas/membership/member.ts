@@ -186,6 +186,9 @@ export class MemberProcess {
         cluster.checker.stored(host.id, known.list)
         if (cluster.plan.hasDisks) host.stored = known
       },
+      record: known => {
+        if (cluster.plan.hasDisks) host.stored = known
+      },
       excluded: () => {
         cluster.checker.excluded(host.id, this.#startedAt - DELAY_MAX_TURNS)
         this.#editor.excluded()

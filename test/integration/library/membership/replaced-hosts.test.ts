@@ -116,6 +116,21 @@ describe('a replaced host that returns with an empty disk', {
     await untilRetired(['127.0.0.33'], one, two, back)
   })
 
+  it('is not looked for by a member that restarts, unless its option has changed', async t => {
+    const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
+    const [one, two, three] = await site.found(...ALL)
+    await three.close()
+    await one.setNodeAddress(3, '127.0.0.33')
+    const changed = [...addressed(1, 2), { nodeId: 3, address: '127.0.0.34' }]
+    let node = one
+    for (const expected of ['127.0.0.34', '127.0.0.33']) {
+      await node.close()
+      node = await site.start(1, changed)
+      assert.equal(thirdOf(node).address, expected)
+      await eventually('node 1 has a majority', () => node.members.includes(two.nodeId))
+    }
+  })
+
   it('is refused under a retired host name, which its replacement does not take', async t => {
     const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 })
     const peers = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.1${nodeId}` }))

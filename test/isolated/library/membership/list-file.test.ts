@@ -73,6 +73,22 @@ describe('the node list file', () => {
     assert.deepEqual(events, [first, 'failed', second])
   })
 
+  it('delays nothing and reports no failure if only the record of the options is new', async () => {
+    const known = (await read(FORMAT_1))!
+    const failures: string[] = []
+    const writer = new ListWriter(
+      () => Promise.reject(new Error('full')),
+      reason => failures.push(reason),
+    )
+    writer.record(known)
+    assert.deepEqual([writer.isWriting, writer.storing], [true, undefined])
+    await writer.finish()
+    assert.deepEqual([writer.isWriting, failures], [false, []])
+    writer.store(known)
+    await writer.finish()
+    assert.deepEqual(failures, ['full'])
+  })
+
   it('never contains the encryption key', () => {
     const totem = { key: 'secret', keyfile: '/etc/key', secauth: 'on', crypto_cipher: 'aes128' }
     assert.deepEqual(settingsOf({ port: 7, totem }), { port: 7, totem: { crypto_cipher: 'aes128' } })

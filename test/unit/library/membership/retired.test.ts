@@ -174,7 +174,7 @@ describe('a member whose list has a retired address', () => {
         directories: () => undefined,
         catchUp: done => done(isCurrent),
         ...{ lookUp: ignore, block: ignore, connect: ignore, nodesChanged: ignore, store: ignore, log: ignore },
-        ...{ excluded: ignore, superseded: ignore, retired: ignore },
+        ...{ excluded: ignore, superseded: ignore, retired: ignore, record: ignore },
       },
     })
     gossip.opened(0)
