@@ -10,11 +10,11 @@ import { type Action, shellOf } from './guide.js'
 import type { Interruption, Machine, OperatorSite, Outcome } from './site.js'
 
 /** The operator does not wait for the timeout of a command that was a mistake. */
-export const IMPATIENCE: Interruption = { signal: 'INT', afterMs: 8000 }
+const IMPATIENCE: Interruption = { signal: 'INT', afterMs: 8000 }
 /** Most commands end within this time. */
 const INTERRUPTION_MAX_MS = 2000
-/** A write may have to wait until the cluster has noticed a power cut. */
-const WRITE: Interruption = { signal: 'INT', afterMs: 30_000 }
+/** Long enough for a restart, or for a write that waits until the cluster has noticed a power cut. */
+const PATIENCE: Interruption = { signal: 'INT', afterMs: 30_000 }
 export const START = 'systemctl enable --now corosync-node'
 
 type Mistake = 'interrupted' | 'skipped' | 'not copied' | 'wrong host' | 'repeated' | 'started over'
@@ -67,7 +67,7 @@ export class Mistakes {
 
   async checkMajority(): Promise<void> {
     const write = { machine: this.#site.administrator, script: 'corosync-services set mistakes last 1' }
-    const { isOk, report } = await this.attempt(write, WRITE)
+    const { isOk, report } = await this.attempt(write, PATIENCE)
     assert.ok(isOk, `the cluster acknowledges no write after the mistake '${this.made.at(-1)}':\n${report}`)
   }
 
@@ -77,7 +77,7 @@ export class Mistakes {
     const tried = new Set<Action>()
     const check = async (): Promise<void> => (running.length > 0 ? this.checkMajority() : undefined)
     const complete = async (action: Action): Promise<void> => {
-      if (action.isOnce && tried.has(action)) await this.attempt(action, IMPATIENCE)
+      if (action.isOnce && tried.has(action)) await this.attempt(action, PATIENCE)
       else await this.run(action)
       tried.add(action)
     }
@@ -99,7 +99,9 @@ export class Mistakes {
           break
         case 'started over':
           await complete(action)
-          for (const earlier of actions.slice(this.#prng.int(index), index)) await complete(earlier)
+          // A step that cannot run twice may also have used up what the earlier ones need.
+          for (const earlier of actions.slice(this.#prng.int(index), index))
+            await (action.isOnce ? this.attempt(earlier, PATIENCE) : complete(earlier))
           break
         case 'interrupted': {
           const signal = this.#prng.pick(['INT', 'KILL'] as const)
@@ -127,9 +129,9 @@ export class Mistakes {
   }
 
   async #onWrongHost(action: Action, machine: Machine): Promise<void> {
-    if (action.onWrongHost === 'fails') return this.refused({ ...action, machine })
-    await this.attempt({ ...action, machine }, IMPATIENCE)
-    if (action.onWrongHost === 'harmless') return
+    const { isOk, report } = await this.attempt({ ...action, machine }, IMPATIENCE)
+    assert.ok(!isOk || action.onWrongHost !== 'fails', `a step has succeeded on the wrong host:\n${report}`)
+    if (action.onWrongHost !== 'stops the node') return
     // The operator has not noticed yet, and goes on to the right host.
     await this.attempt(action, IMPATIENCE)
     await this.checkMajority()
