@@ -4,15 +4,15 @@ used, that of the server, and what the client knows of the other servers. Out: o
 from __future__ import annotations
 
 from collections import Counter
-from typing import Collection, Mapping, NamedTuple, Sequence
+from typing import AbstractSet, Mapping, NamedTuple, Sequence
 
-OWN_HISTORY_WAIT = 15  # seconds for which a client prefers its own history, if a majority of its voters may still run
+OWN_HISTORY_WAIT = 15  # seconds for which a client prefers its own history, if one of its servers may still run
 DATA_SERVICES, OTHER_SERVICES = ("maps", "queues"), ("locks", "events")
-ADVICE = "stop that server, or change this client's servers or restart it to use that cluster"
+ADVICE = "To use that cluster, change this client's servers or restart it"
 REFUSALS = {
     "wait": "it serves a restored, recovered or other cluster, while this client's may still run",
-    "superseded": f"it serves a state that a forced recovery or a restore has superseded; {ADVICE}",
-    "unrelated": f"it serves another cluster than the one that this client has used; {ADVICE}",
+    "superseded": f"it serves a state that a forced recovery or a restore has superseded. {ADVICE}",
+    "unrelated": f"it serves another cluster than the one that this client has used. {ADVICE}",
 }
 
 Ids = Mapping[str, Sequence[str]]  # by service: the superseded histories, and then the served one
@@ -25,11 +25,18 @@ class History(NamedTuple):
     holders: Sequence[int]
 
 
+class Offer(NamedTuple):
+    history: History
+    seen_at: AbstractSet[str]  # the names under which the client has received it, since its own last served it
+    names: Names
+
+
 class Surroundings(NamedTuple):
-    configured: Collection[str]
-    configured_before: Collection[str]  # when the client's history last served it
+    configured: AbstractSet[str]
+    configured_before: AbstractSet[str]  # the last that led to the client's history
+    added: AbstractSet[str]  # added to them, and not known to belong to that history
     names: Names  # of the client's own cluster; empty if it uses no learned servers
-    silent: Collection[str]  # no evidence for any history
+    silent: AbstractSet[str]  # no evidence for any history
     waited: float  # since the first offer of another history
 
 
@@ -55,37 +62,43 @@ def relation_of(own: Ids, offered: Ids) -> str:
     return "same"
 
 
-def judge_history(own: History, server: str, offered: History, names: Names, around: Surroundings) -> str:
-    """Returns `same`, `follow`, or a key of REFUSALS. `names` are those of the cluster of `server`."""
-    relation = relation_of(own.services, offered.services)
+def is_same_history(a: Ids, b: Ids) -> bool:
+    """Unlike the relation `same`, this needs a service that both name."""
+    return any(name in b for name in a) and relation_of(a, b) == "same"
+
+
+def judge_history(own: History, offer: Offer, around: Surroundings) -> str:
+    """Returns `same`, `follow`, or a key of REFUSALS."""
+    relation = relation_of(own.services, offer.history.services)
     if relation == "same":
         return relation
     # A name that several nodes advertise is that of a proxy, and identifies none of them.
-    shared = {name for each in (around.names, names) for name, count in Counter(each.values()).items() if count > 1}
-    voters = {node: None if around.names.get(node) in shared else around.names.get(node) for node in own.voters}
-    is_newly_listed = server in around.configured and server not in around.configured_before
-    if not any(voters.values()):  # behind a proxy or on a socket, the client can gather no evidence
-        return relation if relation == "superseded" and not is_newly_listed else "follow"
+    shared = {name for each in (around.names, offer.names) for name, n in Counter(each.values()).items() if n > 1}
+    servers = {node: name for node, name in around.names.items() if name not in shared}
+    if not servers:  # behind a proxy or on a socket, the client can gather no evidence
+        return relation if relation == "superseded" else "follow"
+    # If only non-voters listen for clients, they stand in for the voters.
+    voters = set(own.voters) if servers.keys() & set(own.voters) else set(servers)
+    names = {node: name for node, name in offer.names.items() if name not in shared}
+    held = {names[node] for node in offer.history.holders if node in names}
+    seen = {node for node, name in servers.items() if name in offer.seen_at}
+    named = {node for node, name in servers.items() if name in held}
+    claimed = named | (voters & set(offer.history.holders)) - servers.keys() - names.keys()
+    # Another cluster may advertise the same names: a trial restore with the same settings, or abandoned hosts whose
+    # names now lead to their replacements. What it claims is certain only if one of these names has led to it.
+    certain = seen | claimed if seen else set()
+    # A voter without a listener has only its id. Any cluster has a node 2, so that counts only beside a name.
+    moved = certain | claimed if relation != "superseded" and voters & named else certain
+    has_majority = 2 * len(voters & moved) > len(voters)
 
-    holders = {node: None if names.get(node) in shared else names.get(node) for node in offered.holders}
-    named = {node for node, name in voters.items() if name and name in holders.values()}
-    # A voter without a listener has only its id. Any cluster has a node 2, so that counts only beside a named voter.
-    unnamed = {node for node, name in voters.items() if not name and node in holders and not holders[node]}
-    is_at_voter = any(voters[node] == server for node in named)
-    # Abandoned hosts still advertise their names, even after the name server has given those to their replacements.
-    is_credible = is_at_voter if relation == "superseded" else bool(named)
-    moved = named | unnamed if is_credible else set()
-    is_redirected = (
-        server in around.configured
-        and set(around.configured) != set(around.configured_before)
-        and all(node in moved or name not in around.configured for node, name in voters.items())
-    )
-    is_added = is_newly_listed and relation != "superseded"
-    if not (relation == "successor" or 2 * len(moved) > len(voters) or is_redirected or is_added):
+    of_offer = set(offer.names.values()) - {servers.get(node) for node in voters - certain} | offer.seen_at
+    is_redirected = around.configured != around.configured_before and around.configured <= of_offer
+    is_added = relation != "superseded" and around.added & offer.seen_at
+    if not (relation == "successor" or has_majority or is_redirected or is_added):
         return relation
-    if relation == "successor" and is_redirected:
+    if (seen and has_majority) or (relation == "successor" and is_redirected):
         return "follow"
 
-    # A trial restore is a successor too, and may even advertise the names of the live cluster.
-    gone = [node for node, name in voters.items() if (is_at_voter and node in moved) or name in around.silent]
-    return "wait" if 2 * len(gone) < len(voters) and around.waited < OWN_HISTORY_WAIT else "follow"
+    # A trial restore is a successor too. One server may be enough for the client's own history, after a takeover.
+    are_gone = all(node in certain or name in around.silent for node, name in servers.items())
+    return "follow" if are_gone or around.waited >= OWN_HISTORY_WAIT else "wait"

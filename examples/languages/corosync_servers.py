@@ -14,10 +14,10 @@ import re
 import ssl
 from contextlib import suppress
 from time import monotonic
-from typing import Any, AsyncIterator, Collection, Dict, Iterable
+from typing import AbstractSet, Any, AsyncIterator, Collection, Dict, Iterable
 
 from corosync_client import default_socket
-from corosync_history import REFUSALS, History, Surroundings, relation_of, judge_history
+from corosync_history import REFUSALS, History, Offer, Surroundings, is_same_history, judge_history, relation_of
 
 NEXT_SERVER = 0.4  # seconds until the next server is tried, while an attempt is pending
 PASS = 1.2  # sooner if all configured, or all learned servers would take longer; retired hosts often stay silent
@@ -106,10 +106,11 @@ class Servers:
         self.last_server: str | None = None  # the last with a majority
         self.last_accepting: str | None = None  # the last that has accepted the credential
         self.ips: dict[str, list[str]] = {}  # of each host name, from its last successful lookup
-        self.silences: dict[str, float] = {}  # for how long the attempts at each server have had no answer
         self._learned: dict[int, str] = {}  # by node id
         self._history: History | None = None
-        self._configured_before: set[str] = set()
+        self._configured_before: AbstractSet[str] = set()
+        self._added: AbstractSet[str] = set()
+        self._offers: dict[str, History] = {}  # those that were not accepted
         self._waiting: tuple[float, float] | None = None  # for how long another history was on offer, and when last
         self._refusals: dict[str, str] = {}  # those that were logged
         self._tasks: dict[str, asyncio.Future[None]] = {}  # the lookups by name, and the reload
@@ -163,34 +164,54 @@ class Servers:
         """True unless the server states another history. Older servers state none."""
         return not (history and self._history) or relation_of(self._history.services, history.services) == "same"
 
-    def check_history(self, address: Address, history: History, entries: object) -> None:
-        """Raises ConnectionError unless the client may use that server. Its history is then the client's."""
-
-        def names_in(learned: dict[int, str]) -> dict[int, str]:
-            return {node: endpoint_of(parse_server(name, self.tls)) for node, name in learned.items()}
-
+    def check_history(self, address: Address, history: History, entries: object, silences: dict[str, float]) -> None:
+        """Raises ConnectionError unless the client may use that server. Its history is then the client's. `silences`
+        says for how long the attempts at each server have had no answer."""
         now, own, server = monotonic(), self._history or history, endpoint_of(address)
-        configured = {endpoint_of(each) for each in self._configured.values()}
-        silent = {
-            endpoint_of(each)
-            for name, each in self.addresses.items()
-            if all(self.silences.get(ip, 0) >= SILENT for ip in self.servers_of(name))
-        }
-        names = names_in(self._learned) if self._uses_learned else {}
-        waited = self._waiting[0] + min(now - self._waiting[1], SILENT) if self._waiting else 0
-        around = Surroundings(configured, self._configured_before, names, silent, waited)
-        verdict = judge_history(own, server, history, names_in(self._parse_list(entries, {})), around)
+        if self._is_current(address):
+            self._offers[server] = history
+        seen_at = {name for name, each in self._offers.items() if is_same_history(each.services, history.services)}
+        around = self._surroundings(silences, now)
+        verdict = judge_history(own, Offer(history, seen_at, self._names_in(self._parse_list(entries, {}))), around)
         if verdict in REFUSALS:
             if verdict == "wait":
-                self._waiting = waited, now
+                self._waiting = around.waited, now
             if self._refusals.get(server) != verdict:
-                log.warning("The server %s is refused: %s.", server, REFUSALS[verdict])
+                log.warning("%s: refused, because %s.", server, REFUSALS[verdict])
             self._refusals[server] = verdict
-            raise ConnectionError(f"it is refused: {REFUSALS[verdict]}")
+            raise ConnectionError(f"refused, because {REFUSALS[verdict]}")
+        is_new, own_names = verdict == "follow" or not self._history, {server, *around.names.values()}
+        # A file that names another cluster must still count after a learned server has served the client.
+        if is_new or around.configured & own_names:
+            self._configured_before = around.configured
+        self._added = set() if is_new else around.added - own_names
         self._history = history._replace(services={**own.services, **history.services})
-        self._configured_before, self._waiting = configured, None
+        self._offers, self._waiting = {}, None
         self._refusals.pop(server, None)
-        self.silences.clear()
+
+    def _surroundings(self, silences: dict[str, float], now: float) -> Surroundings:
+        configured = {endpoint_of(each) for each in self._configured.values()}
+        return Surroundings(
+            configured=configured,
+            configured_before=self._configured_before,
+            added=configured - self._configured_before | configured & self._added,
+            names=self._names_in(self._learned) if self._uses_learned else {},
+            silent={
+                endpoint_of(each)
+                for name, each in self.addresses.items()
+                if all(silences.get(server, 0) >= SILENT for server in self.servers_of(name))
+            },
+            waited=self._waiting[0] + min(now - self._waiting[1], SILENT) if self._waiting else 0,
+        )
+
+    def _names_in(self, learned: dict[int, str]) -> dict[int, str]:
+        return {node: endpoint_of(parse_server(name, self.tls)) for node, name in learned.items()}
+
+    def _is_current(self, address: Address) -> bool:
+        """False for an address from an earlier lookup, to which its name may no longer lead."""
+        names = [name for name in self.addresses if address in self.servers_of(name).values()]
+        is_pending = any(name in self._tasks and not self._tasks[name].done() for name in names)
+        return "server_hostname" not in address or (bool(names) and not is_pending)
 
     def reload(self) -> asyncio.Future[None]:
         """Follows a change of the CA or the servers. While the file is invalid, the previous settings stay in use."""

@@ -4,6 +4,7 @@ on other servers until they have a result. Each service has its own connection. 
 from __future__ import annotations
 
 import asyncio
+import errno
 import itertools
 import math
 import os
@@ -16,7 +17,7 @@ from typing import Awaitable, Callable
 
 from corosync_client import GREETING, CallError, encode, take_message
 from corosync_history import History, parse_history
-from corosync_servers import NEXT_SERVER, Servers, log
+from corosync_servers import NEXT_SERVER, SILENT, Servers, log
 
 # Times are in seconds, unless their name says otherwise.
 PROBE_INTERVAL = 0.5  # between heartbeats while a call is pending
@@ -27,6 +28,7 @@ REBALANCE_MIN, REBALANCE_MAX = 40, 300  # between the tests of the preferred ser
 BRIEF, BRIEF_CONNECTIONS = 15, 2  # after more such connections in a row, the first servers are no longer preferred
 SESSION_LEVEL = 5  # the feature level of a server that reports none
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
+UNREACHABLE = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH)
 REFUSALS = ("WriteSkippedError", "OwnershipLostError")  # no other server would decide otherwise
 EARLY_REFUSALS = ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")  # a server has not looked for a stored result
 
@@ -99,8 +101,9 @@ class Settings(Servers):
 class Connection(asyncio.Protocol):
     """Concurrent calls on one server. They raise ConnectionError if another server may do better."""
 
-    def __init__(self, notify: Callable[[], None], servers: Servers, is_separate: bool = False):
-        self.notify, self.servers, self.is_separate = notify, servers, is_separate
+    def __init__(self, notify: Callable[[], None], servers: Servers, silences: dict[str, float] | None = None):
+        """Without `silences`, it is a second connection, which neither learns servers nor follows a history."""
+        self.notify, self.servers, self.silences = notify, servers, silences
         self.listed: object = None  # the server's last list of servers
         self.history: History | None = None  # the last that it has stated
         self.has_answered = False
@@ -167,7 +170,7 @@ class Connection(asyncio.Protocol):
             self.max_request_bytes = message.get("maxRequestBytes", self.max_request_bytes)
             self.positions.update(message.get("positions", {}))
             self.busy_events += event in ("busy", "queued")
-            if event in ("hello", "servers") and not self.is_separate:
+            if event in ("hello", "servers") and self.silences is not None:
                 self.servers.learn(message.get("servers"))
             if event in (None, "hello"):
                 if (reply := self.pending.get(message.get("id", 0))) and not reply.done():
@@ -194,8 +197,8 @@ class Connection(asyncio.Protocol):
         history = parse_history(message.get("history"))
         self.history = history or self.history
         try:
-            if history and not self.is_separate:
-                self.servers.check_history(self.address, history, self.listed)
+            if history and self.silences is not None:
+                self.servers.check_history(self.address, history, self.listed, self.silences)
             if not self.servers.is_own(self.history):  # the connection of another service may have moved on
                 raise ConnectionError("it serves another cluster than the one that this client uses")
         except ConnectionError as error:
@@ -229,6 +232,7 @@ class Session:
         self.end: CallError | None = None
         self.halted = asyncio.get_running_loop().create_future()  # replaced each time that `_is_halted` holds
         self._unreachable: set[str] = set()
+        self._silences: dict[str, float] = {}
         self._epoch = 0
         self._target: str | None = None
         self._turns = settings.turns(first=settings.last_server)
@@ -342,6 +346,7 @@ class Session:
             (server, connection), backoff, since = found, self._backoff, monotonic()
             settings.last_accepting = server
             self._unreachable.discard(server)
+            self._silences.clear()
             try:
                 await self._heartbeat(connection, backoff)
                 await within(self._silence(backoff), self._check_position(connection))
@@ -369,7 +374,7 @@ class Session:
             while not self.end:
                 server, head_start = await self._turns.__anext__()
                 if server not in attempts and (address := self._servers.get(server)):
-                    connection = Connection(self.notify, self.settings)
+                    connection = Connection(self.notify, self.settings, self._silences)
                     opening = within(self._silence(self._backoff), connection.open(address, self.settings.token))
                     attempts[server] = connection, spawn(opening)
                 if pending := [task for _, task in attempts.values()]:
@@ -392,10 +397,11 @@ class Session:
     def _count_silence(self, server: str, connection: Connection, error: BaseException) -> None:
         """It counts attempts, not the clock, so that a frozen process does not make running servers look gone."""
         seconds = self._silence(self._backoff) if isinstance(error, socket.timeout) else PROBE_INTERVAL
-        if isinstance(error, (ConnectionRefusedError, socket.gaierror)):
+        if isinstance(error, socket.gaierror) or getattr(error, "errno", None) in UNREACHABLE:
             seconds = math.inf
-        silences = self.settings.silences
-        silences[server] = 0 if connection.has_answered else silences.get(server, 0) + seconds
+        elif isinstance(error, socket.timeout) and connection.transport and seconds < SILENT:
+            seconds = 0  # the server may be about to say that it has no majority
+        self._silences[server] = 0 if connection.has_answered else self._silences.get(server, 0) + seconds
 
     async def _failed(self, server: str, reason: Exception) -> None:
         settings, self.failures[server] = self.settings, reason
@@ -433,7 +439,7 @@ class Session:
                     break
 
     async def _call_separately(self, address: dict, call: str, args: dict) -> None:
-        second = Connection(lambda: None, self.settings, is_separate=True)
+        second = Connection(lambda: None, self.settings)
         tls = {"ssl": self.settings.tls} if "ssl" in address else {}
         try:
             await second.open({**address, **tls}, self.settings.token)

@@ -87,8 +87,7 @@ export class ClientConnection {
         if (Number.isFinite(settings.timeoutMs))
           this.#stop(new WaitTimeoutError(`cannot connect: ${this.#connector.reasons}`))
       },
-      serverRefused: (server, message, mayFollow) =>
-        this.#alert(this.emit('serverRefused', { server, message }) || mayFollow, `The server ${message}.`),
+      serverRefused: (...refusal) => this.#serverRefused(...refusal),
       contactsChanged: () => this.#shareSessions(),
     })
     this.#haltSearch = new HaltSearch({
@@ -126,6 +125,7 @@ export class ClientConnection {
   get threadListener(): RenewerListener {
     return {
       warn: message => this.context.alert('warning', message),
+      serverRefused: (...refusal) => this.#serverRefused(...refusal),
       learned: report => {
         const { contacts } = this.#connector
         contacts.adopt(report)
@@ -294,6 +294,11 @@ export class ClientConnection {
     else if (message.event === 'blocked') session?.blocked(message.reason)
     else if (message.event === 'overloaded') session?.overloaded(message.window)
     else if (message.event === 'stateLost') this.#stateLost(service, message.message)
+  }
+
+  /** A client that follows a recovery waits for a moment too, which is not worth a process warning. */
+  #serverRefused(server: string, message: string, mayFollow: boolean): void {
+    this.#alert(this.emit('serverRefused', { server, message }) || mayFollow, `${message}.`)
   }
 
   #stateLost(service: string, message: string): void {

@@ -12,7 +12,7 @@ import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type HostLookup, lookUpHost, type ServerAddress } from './addresses.js'
 import { Contacts, type KnownContacts } from './contacts.js'
 import { dialInTurn } from './dial-turns.js'
-import { reasonToRefuse } from './own-history.js'
+import { isSameHistory, reasonToRefuse } from './own-history.js'
 import { type Server, ServerList } from './server-list.js'
 import { joinServerReasons } from './server-reasons.js'
 import type { ClientSettings } from './settings.js'
@@ -275,14 +275,21 @@ export class Connector {
   #checkHistory(server: Server, client: CallClient, history: ServedHistory): void {
     const now = this.#environment.timers.now()
     const { ms = 0, at = now } = this.#waiting ?? {}
-    const around = { silent: this.#servers.silentFor(SILENT_MS), waitedMs: ms + Math.min(now - at, SILENT_MS) }
+    if (server === this.#current) this.#servers.doubtAddresses()
+    server.offered = history.services
+    const around = {
+      seenAt: this.#servers.namesOffering(offered => isSameHistory(offered, history.services)),
+      silent: this.#servers.silentFor(SILENT_MS),
+      waitedMs: ms + Math.min(now - at, SILENT_MS),
+    }
     const verdict = this.contacts.judge(server.listed, history, client.servers, around)
     if (verdict === 'same' || verdict === 'follow') {
       this.#waiting = undefined
+      server.offered = undefined
       return
     }
     if (verdict === 'wait') this.#waiting = { ms: around.waitedMs, at: now }
-    const message = `${client.name} is refused: ${reasonToRefuse(verdict)}`
+    const message = `${client.name}: ${reasonToRefuse(verdict)}`
     client.close(new ConnectionLostError(message))
     if (server.reportedRefusal !== verdict)
       this.#listener.serverRefused?.(server.listed.text, message, verdict === 'wait')
@@ -409,6 +416,7 @@ export class Connector {
     server.outcome = { refusal: this.#refusalOf(error) }
     if (server === this.#current) {
       this.#current = undefined
+      this.#servers.doubtAddresses()
       this.#listener.disconnected(error)
     }
     if (!this.#hasConnected && this.areAllHalted) this.#listener.halted?.()

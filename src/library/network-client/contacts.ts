@@ -8,7 +8,15 @@ import type { ServedHistory } from '../call-protocol/served-history.js'
 import type { DirectoryEntry, ServerDirectory } from '../call-protocol/server-directory.js'
 import { endpointOf, parseServerAddress, type ServerAddress } from './addresses.js'
 import { learnedAddresses, learnFrom, NOTHING_LEARNED } from './learned-servers.js'
-import { type HistoryVerdict, judgeHistory, type OwnHistory, relationOf, type Surroundings } from './own-history.js'
+import {
+  confirmedHistory,
+  type HistoryVerdict,
+  judgeHistory,
+  type Offer,
+  type OwnHistory,
+  relationOf,
+  type Surroundings,
+} from './own-history.js'
 import { type ContactSettings, reloadContact } from './settings.js'
 
 /** What a client has learned from its cluster. */
@@ -72,17 +80,18 @@ export class Contacts {
     server: ServerAddress,
     history: ServedHistory,
     directory: CallMessage | undefined,
-    around: Pick<Surroundings, 'silent' | 'waitedMs'>,
+    { seenAt, ...attempts }: Pick<Surroundings, 'silent' | 'waitedMs'> & Pick<Offer, 'seenAt'>,
   ): HistoryVerdict {
-    const own = this.#history
+    const known = this.#history
     const configured = this.#settings.servers.map(endpointOf)
-    const offer = { server: endpointOf(server), history, names: namesIn(learnFrom(NOTHING_LEARNED, directory ?? {})) }
-    const names = this.learnedServers.length === 0 ? [] : namesIn(this.#learned)
-    const verdict = own === undefined ? 'same' : judgeHistory(own, offer, { ...around, configured, names })
+    const around = { ...attempts, configured, names: this.learnedServers.length === 0 ? [] : namesIn(this.#learned) }
+    const own = known ?? { services: {}, voters: [], configured, added: [], moves: 0 }
+    const names = namesIn(learnFrom(NOTHING_LEARNED, directory ?? {}))
+    const verdict = judgeHistory(own, { history, seenAt, names }, around)
     if (verdict !== 'same' && verdict !== 'follow') return verdict
-    const moves = (own?.moves ?? 0) + (verdict === 'follow' ? 1 : 0)
-    this.#history = { services: { ...own?.services, ...history.services }, voters: history.voters, configured, moves }
-    if (JSON.stringify(own) !== JSON.stringify(this.#history)) this.#changed()
+    const base = verdict === 'same' ? own : { ...own, configured, added: [], moves: own.moves + 1 }
+    this.#history = confirmedHistory(base, history, endpointOf(server), around)
+    if (JSON.stringify(known) !== JSON.stringify(this.#history)) this.#changed()
     return verdict
   }
 

@@ -17,6 +17,7 @@ const CONNECT_MS = 1000
 export interface RenewerListener {
   warn(message: string): void
   learned(report: Learned): void
+  readonly serverRefused?: ConnectorListener['serverRefused']
 }
 
 export class LeaseRenewer {
@@ -119,6 +120,7 @@ export class LeaseRenewer {
       },
       disconnected: () => {},
       refused: () => {},
+      serverRefused: (...refusal) => this.#listener.serverRefused?.(...refusal),
       leaseEnd: () => Number.POSITIVE_INFINITY,
       mayMoveTo: async () => false,
       contactsChanged: () => {

@@ -8,6 +8,7 @@ const port = parentPort!
 const renewer = new LeaseRenewer(SYSTEM_ENVIRONMENT, {
   warn: message => port.postMessage(message),
   learned: report => port.postMessage(report),
+  serverRefused: (...refusal) => port.postMessage(refusal),
 })
 port.on('message', order => renewer.update(order))
 port.postMessage('ready')

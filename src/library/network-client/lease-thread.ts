@@ -17,14 +17,18 @@ export interface LeaseThread {
   terminate(): void
 }
 
-export async function startLeaseThread({ warn, learned }: RenewerListener): Promise<LeaseThread> {
+export async function startLeaseThread({ warn, learned, serverRefused }: RenewerListener): Promise<LeaseThread> {
   try {
     if (!hasPackageFile(PROGRAM)) throw new Error(BUNDLE_ADVICE)
     // Flags such as --input-type or --import concern the application.
     const worker = new Worker(packageFile(PROGRAM), { execArgv: [] })
     await once(worker, 'message')
     return worker
-      .on('message', report => (typeof report === 'string' ? warn(report) : learned(report)))
+      .on('message', report => {
+        if (typeof report === 'string') warn(report)
+        else if (Array.isArray(report)) serverRefused?.(...(report as [string, string, boolean]))
+        else learned(report)
+      })
       .on('error', error => warn(`The thread of maxBlockedMs has failed: ${error}.`))
   } catch (cause) {
     throw new ClusterError(CsError.NOT_SUPPORTED, `maxBlockedMs needs a thread: ${(cause as Error).message}`, { cause })

@@ -6,8 +6,8 @@ import { DATA_SERVICES, type HistoryIds, OTHER_SERVICES, type ServedHistory } fr
 import type { DirectoryEntry } from '../call-protocol/server-directory.js'
 
 /**
- * A client that may follow another history first waits this long for its own, if a majority of the voters may still
- * run. That outlasts a membership change with the default timeouts.
+ * A client that may follow another history first waits this long for its own, if one of its servers may still run.
+ * That outlasts a membership change with the default timeouts.
  */
 export const OWN_HISTORY_WAIT_MS = 15_000
 
@@ -15,17 +15,19 @@ export const OWN_HISTORY_WAIT_MS = 15_000
 export interface OwnHistory {
   readonly services: HistoryIds
   readonly voters: readonly number[]
-  /** The configured servers when this history last served the client. */
+  /** The last configured servers that led to this history. */
   readonly configured: readonly string[]
+  /** The servers that were added to them, and are not known to belong to this history. */
+  readonly added: readonly string[]
   /** How often the client has followed another history. It orders the reports of the lease thread. */
   readonly moves: number
 }
 
 export interface Offer {
-  /** The name under which the client has reached the server. */
-  readonly server: string
   readonly history: ServedHistory
-  /** The names that the nodes of its cluster advertise. */
+  /** The names under which the client has itself received this history, since its own last served it. */
+  readonly seenAt: readonly string[]
+  /** The names that the nodes of that cluster advertise. */
   readonly names: readonly DirectoryEntry[]
 }
 
@@ -45,52 +47,90 @@ type Relation = 'same' | 'successor' | 'superseded' | 'unrelated'
 /** `wait`: the client may follow that history, unless its own still serves it. The last two are refusals. */
 export type HistoryVerdict = 'same' | 'follow' | 'wait' | 'superseded' | 'unrelated'
 
+interface NamedNode {
+  readonly nodeId: number
+  readonly name: string | undefined
+}
+
 export function judgeHistory(own: OwnHistory, offer: Offer, around: Surroundings): HistoryVerdict {
   const relation = relationOf(own.services, offer.history.services)
   if (relation === 'same') return relation
   // A name that several nodes advertise is that of a proxy, and identifies none of them.
   const shared = [around.names, offer.names].flatMap(repeatedNames)
-  const nameOf = (nodeId: number, names: readonly DirectoryEntry[]): string | undefined =>
-    names.find(each => each.nodeId === nodeId && !shared.includes(each.address))?.address
-  const voters = own.voters.map(nodeId => ({ nodeId, name: nameOf(nodeId, around.names) }))
-  const isNewlyListed = around.configured.includes(offer.server) && !own.configured.includes(offer.server)
+  const nodeIn = (names: readonly DirectoryEntry[], nodeId: number): NamedNode => ({
+    nodeId,
+    name: names.find(each => each.nodeId === nodeId && !shared.includes(each.address))?.address,
+  })
+  const servers = around.names.map(({ nodeId }) => nodeIn(around.names, nodeId)).filter(({ name }) => name)
   // Behind a proxy or on a socket, the client can gather no evidence.
-  if (voters.every(({ name }) => name === undefined)) {
+  if (servers.length === 0) {
     // rule: proxy-client-never-returns
-    const isRefused = relation === 'superseded' && !isNewlyListed
+    const isRefused = relation === 'superseded'
     return isRefused ? 'superseded' : 'follow'
   }
-
-  const holders = offer.history.holders.map(nodeId => ({ nodeId, name: nameOf(nodeId, offer.names) }))
-  const named = voters.filter(({ name }) => name !== undefined && holders.some(holder => holder.name === name))
-  // A voter without a listener has only its id. Any cluster has a node 2, so that counts only beside a named voter.
-  const unnamed = voters.filter(({ nodeId, name }) =>
-    holders.some(holder => name === undefined && holder.name === undefined && holder.nodeId === nodeId),
-  )
-  const isAtVoter = named.some(({ name }) => name === offer.server)
-  // Abandoned hosts still advertise their names, even after the name server has given those to their replacements.
-  const isCredible = relation === 'superseded' ? isAtVoter : named.length > 0
-  const moved = isCredible ? [...named, ...unnamed] : []
+  const listedVoters = own.voters.map(nodeId => nodeIn(around.names, nodeId))
+  // If only non-voters listen for clients, they stand in for the voters.
+  const voters = listedVoters.some(({ name }) => name) ? listedVoters : servers
+  const holders = offer.history.holders.map(nodeId => nodeIn(offer.names, nodeId))
+  const isSeen = ({ name }: NamedNode): boolean => offer.seenAt.includes(name ?? '')
+  const isClaimed = ({ nodeId, name }: NamedNode): boolean =>
+    holders.some(holder => holder.name === name && (name !== undefined || holder.nodeId === nodeId))
+  // Another cluster may advertise the same names: a trial restore with the same settings, or abandoned hosts whose
+  // names now lead to their replacements. What it claims is certain only if one of these names has led to it.
+  const isCertain = servers.some(isSeen)
+  const hasMoved = (node: NamedNode): boolean => isSeen(node) || (isCertain && isClaimed(node))
+  // A voter without a listener has only its id. Any cluster has a node 2, so that counts only beside a name.
+  const isPlausible = relation !== 'superseded' && voters.some(voter => voter.name && isClaimed(voter))
+  const moved = voters.filter(voter => hasMoved(voter) || (isPlausible && isClaimed(voter)))
   const hasMajority = 2 * moved.length > voters.length
-  const isRedirected =
-    around.configured.includes(offer.server) &&
-    `${around.configured.toSorted()}` !== `${own.configured.toSorted()}` &&
-    voters.every(voter => moved.includes(voter) || !around.configured.includes(voter.name ?? ''))
+
+  const isOfOffer = (name: string): boolean =>
+    offer.seenAt.includes(name) ||
+    (offer.names.some(({ address }) => address === name) && voters.every(each => each.name !== name || hasMoved(each)))
+  const isChanged = `${around.configured.toSorted()}` !== `${own.configured.toSorted()}`
+  const isRedirected = isChanged && around.configured.every(isOfOffer)
   // Node 1 is recovered, and the file lists 2 and 3 again because they will rejoin. They boot with their old disks.
-  const isAdded = isNewlyListed && relation !== 'superseded'
+  const isAdded = relation !== 'superseded' && addedServers(own, around).some(name => offer.seenAt.includes(name))
   // rule: other-history-needs-evidence
   if (relation !== 'successor' && !hasMajority && !isRedirected && !isAdded) return relation
-  if (relation === 'successor' && isRedirected) return 'follow'
+  if ((isCertain && hasMajority) || (relation === 'successor' && isRedirected)) return 'follow'
 
-  // A trial restore is a successor too, and may even advertise the names of the live cluster.
-  const gone = voters.filter(voter => (isAtVoter && moved.includes(voter)) || around.silent.includes(voter.name ?? ''))
+  // A trial restore is a successor too. One server may be enough for the client's own history, after a takeover.
+  const isGone = (server: NamedNode): boolean => hasMoved(server) || around.silent.includes(server.name!)
   // rule: own-history-comes-first
-  const mayServe = 2 * gone.length < voters.length && around.waitedMs < OWN_HISTORY_WAIT_MS
+  const mayServe = !servers.every(isGone) && around.waitedMs < OWN_HISTORY_WAIT_MS
   return mayServe ? 'wait' : 'follow'
+}
+
+/** The client's history after the verdict `same`, when it has reached a server of that under this name. */
+export function confirmedHistory(
+  own: OwnHistory,
+  { services, voters }: ServedHistory,
+  server: string,
+  around: Pick<Surroundings, 'configured' | 'names'>,
+): OwnHistory {
+  const isOwn = (name: string): boolean => name === server || around.names.some(({ address }) => address === name)
+  return {
+    services: { ...own.services, ...services },
+    voters,
+    // The file changes to another cluster, and nodes 1, 2 and 3 stop in turn. That must count after node 2 has served.
+    configured: around.configured.some(isOwn) ? around.configured : own.configured,
+    added: addedServers(own, around).filter(name => !isOwn(name)),
+    moves: own.moves,
+  }
+}
+
+function addedServers(own: OwnHistory, { configured }: Pick<Surroundings, 'configured'>): readonly string[] {
+  return configured.filter(name => own.added.includes(name) || !own.configured.includes(name))
 }
 
 function repeatedNames(names: readonly DirectoryEntry[]): readonly (string | undefined)[] {
   return names.map(({ address }) => address).filter((name, at, all) => all.indexOf(name) !== at)
+}
+
+/** Unlike the relation `same`, this needs a service that both name. */
+export function isSameHistory(a: HistoryIds, b: HistoryIds): boolean {
+  return Object.keys(a).some(service => service in b) && relationOf(a, b) === 'same'
 }
 
 export function relationOf(own: HistoryIds, offered: HistoryIds): Relation {
@@ -107,10 +147,11 @@ export function relationOf(own: HistoryIds, offered: HistoryIds): Relation {
 
 /** Names what the client has seen, and what the operator can do. */
 export function reasonToRefuse(verdict: Exclude<HistoryVerdict, 'same' | 'follow'>): string {
-  if (verdict === 'wait') return "it serves a restored, recovered or other cluster, while this client's may still run"
+  if (verdict === 'wait')
+    return "refused, because it serves a restored, recovered or other cluster, while this client's may still run"
   const what =
     verdict === 'superseded'
       ? 'it serves a state that a forced recovery or a restore has superseded'
       : 'it serves another cluster than the one that this client has used'
-  return `${what}; stop that server, or change this client's servers or restart it to use that cluster`
+  return `refused, because ${what}. To use that cluster, change this client's servers or restart it`
 }

@@ -2,6 +2,7 @@
 // server for each IP address: the configured ones first, and each kind in an order that is random for each client, so
 // that clients spread evenly. It opens no connection.
 
+import type { HistoryIds } from '../call-protocol/served-history.js'
 import {
   byIpVersion,
   endpointOf,
@@ -32,6 +33,10 @@ export interface Server {
   failure?: Error | undefined
   /** For how long its attempts have had no answer. Infinite if the connection was refused, or the name is unknown. */
   silentMs: number
+  /** The history that it has last stated, and that the client has not accepted. */
+  offered?: HistoryIds | undefined
+  /** True if its name has not been looked up since the client lost its connection, so it may now lead elsewhere. */
+  mayBeOutdated?: boolean
   /** The last reason for which the application was notified that the client refuses it. */
   reportedRefusal?: string | undefined
   /** The result of its last attempt since the client was last connected. */
@@ -109,7 +114,18 @@ export class ServerList {
   connected(server: Server): void {
     this.#lastUsed = server
     server.reportedRefusal = undefined
-    for (const each of this.all) Object.assign(each, { outcome: undefined, silentMs: 0 })
+    for (const each of this.all) Object.assign(each, { outcome: undefined, offered: undefined, silentMs: 0 })
+  }
+
+  /** Call it when the addresses of names must be confirmed before they count as evidence. */
+  doubtAddresses(): void {
+    for (const each of this.all) each.mayBeOutdated = this.#needsLookup(each.listed)
+  }
+
+  /** The names that are known to lead to a server with such a history. */
+  namesOffering(matches: (offered: HistoryIds) => boolean): readonly string[] {
+    const offering = this.all.filter(({ offered, mayBeOutdated }) => offered && !mayBeOutdated && matches(offered))
+    return offering.map(({ listed }) => endpointOf(listed))
   }
 
   /** The names of which no address has answered for that long. */
@@ -136,6 +152,7 @@ export class ServerList {
       found =>
         known.find(({ address }) => address && address.ip === found.ip) ?? this.#create(known[0]!.kind, listed, found),
     )
+    for (const server of servers) server.mayBeOutdated = false
     this.#servers.set(text, servers)
     return servers.filter(server => !known.includes(server))
   }

@@ -1,7 +1,6 @@
 // One table for the Node.js client, its lease thread, the Python client and the shell: which servers each accepts once
 // it has used a cluster. The clients are real processes, and the servers are scripted.
 
-import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -19,6 +18,8 @@ interface Cluster {
   readonly voters?: string
   /** The nodes that it claims to hold its state. Defaults to `on`. */
   readonly holders?: string
+  /** The servers that it lists, if they are not its voters. */
+  readonly listed?: string
   /** The server whose address all its nodes advertise. */
   readonly proxy?: string
 }
@@ -32,6 +33,8 @@ interface Case {
   readonly changedFile?: string
   /** The state of the servers that are in no cluster afterwards. */
   readonly others?: ServerState
+  /** Before that, server a stops, and these servers still serve the client. */
+  readonly meanwhile?: Cluster
   /** Server a changes its history without closing the connection. */
   readonly staysConnected?: boolean
   /** The client ends up on one of these. */
@@ -43,6 +46,8 @@ interface Case {
 const THREE = { ids: '0', on: 'a', voters: 'abc' }
 const RECOVERED = { ids: '01', on: 'a' }
 const ABANDONED = { ids: '0', on: 'bc', voters: 'abc' }
+/** By then the client has reloaded its file, and the other servers count as silent. */
+const ATTEMPTS = 8
 const PROXY = { learnServers: false }
 
 // biome-ignore format: a table
@@ -99,20 +104,32 @@ const TABLE: Readonly<Record<string, Case>> = {
     { before: RECOVERED, file: 'a', after: [{ ...THREE, holders: 'bc', proxy: 'a' }], refuses: 'a' },
   'refuses abandoned hosts that still advertise the names of their replacements':
     { before: { ...THREE, ids: '01' }, file: 'ad', after: [{ ...ABANDONED, on: 'd', holders: 'bc' }], refuses: 'd' },
+  'follows the file to another cluster after its own servers have stopped in turn':
+    { before: THREE, file: 'abc', changedFile: 'd', meanwhile: ABANDONED, after: [{ ids: '7', on: 'd' }], uses: 'd' },
+  'refuses the abandoned cluster after a change of a file that names its own server differently':
+    { before: { ...RECOVERED, voters: 'd', listed: 'd' }, file: 'abc', changedFile: 'ab', after: [ABANDONED], refuses: 'b' },
+  'refuses a superseded history that was added to the file behind a proxy':
+    { before: RECOVERED, file: 'a', fields: PROXY, changedFile: 'abc', after: [ABANDONED], refuses: 'b' },
+  'stays with the node that has taken over beside a trial restore':
+    { before: { ...THREE, voters: 'ab' }, file: 'ad', after: [{ ids: '01', on: 'd' }, { ids: '0', on: 'b' }], uses: 'b' },
+  'refuses another cluster if only non-voters listen':
+    { before: { ...THREE, voters: 'd', listed: 'abc' }, file: 'abc', after: [{ ids: '7', on: 'b' }], refuses: 'b' },
+  'follows a new cluster on its hosts that advertises no names':
+    { before: THREE, file: 'abc', after: [{ ids: '7', on: 'abc', listed: '' }], uses: 'abc' },
   'accepts a server of an older release':
     { before: RECOVERED, file: 'abc', after: [{ ids: '', on: 'b' }], uses: 'b' },
 }
 
 type Servers = (letters: string) => ScriptedServer[]
 
-function start(servers: Servers, { ids, on, voters = on, holders = on, proxy }: Cluster): void {
+function start(servers: Servers, { ids, on, voters = on, holders = on, listed = voters, proxy }: Cluster): void {
   const nodesOf = (letters: string) => servers(letters).map(({ nodeId }) => nodeId)
   const history = { services: { maps: [...ids] }, voters: nodesOf(voters), holders: nodesOf(holders) }
   for (const server of servers(on)) {
     server.state = 'up'
     server.serve(ids === '' ? undefined : history)
     server.announce(
-      servers(voters).map(each => ({ nodeId: each.nodeId, address: (proxy ? servers(proxy)[0]! : each).address })),
+      servers(listed).map(each => ({ nodeId: each.nodeId, address: (proxy ? servers(proxy)[0]! : each).address })),
     )
   }
 }
@@ -126,6 +143,13 @@ async function play(site: Site, row: Case): Promise<Servers> {
   await site.start(a)
   await eventually(() => a.isKept)
   site.writeFile(servers(row.changedFile ?? row.file), row.fields)
+  if (row.meanwhile !== undefined) {
+    a.become('down')
+    // The client has reloaded its file.
+    await site.passes(a)
+    start(servers, row.meanwhile)
+    await eventually(() => servers(row.meanwhile!.on).some(server => server.isKept))
+  }
   for (const server of all) if (server !== a || !row.staysConnected) server.become(row.others ?? 'down')
   for (const cluster of row.after) start(servers, cluster)
   return servers
@@ -135,10 +159,10 @@ async function check(site: Site, row: Case, servers: Servers): Promise<void> {
   const isKept = () => servers(row.uses!).some(server => server.isKept)
   if (row.uses !== undefined) return eventually(`a client on ${row.uses}`, isKept, () => site.child!.stderr)
   const [refused] = servers(row.refuses!)
-  // By then the client has reloaded its file, and the other servers count as silent.
-  if (row.others === 'silent') await eventually(() => servers('a')[0]!.dials > 2)
-  await site.passes(refused!)
-  await site.passes(refused!)
+  const { dials } = refused!
+  // The shell gives up with a call that has timed out.
+  const hasExited = () => site.child!.process.exitCode !== null
+  await eventually(() => refused!.dials >= dials + ATTEMPTS || hasExited())
 }
 
 describe('a network client that has used a cluster', { concurrency: 8 }, () => {
@@ -149,8 +173,9 @@ describe('a network client that has used a cluster', { concurrency: 8 }, () => {
         const site = new Site(t, client)
         const servers = await play(site, row)
         await check(site, row, servers)
-        if (row.refuses === undefined || client.includes('thread')) return
-        assert.match(site.child!.stderr, new RegExp(`${servers(row.refuses)[0]!.address} is refused`))
+        if (row.refuses === undefined) return
+        writeFileSync(join(site.folder, 'resume'), '')
+        await site.child!.until(new RegExp(`${servers(row.refuses)[0]!.address}: refused, because`))
       })
     }
   }
@@ -164,6 +189,6 @@ describe('a network client that has used a cluster', { concurrency: 8 }, () => {
     b.become('down')
     start(servers, { ...ABANDONED, on: 'ac' })
     writeFileSync(join(site.folder, 'resume'), '')
-    await site.child!.until(new RegExp(`${a.address} is refused`))
+    await site.child!.until(new RegExp(`${a.address}: refused, because`))
   })
 })

@@ -163,7 +163,7 @@ describe('a running client', { concurrency: 3, timeout: 240_000 }, () => {
     await hosts.start([2], [2])
     await hosts.stop(1)
     await hosts.refusal(2)
-    await assert.rejects(map.get('n'), new RegExp(`${hosts.server(2)} is refused: it serves another cluster`))
+    await assert.rejects(map.get('n'), new RegExp(`${hosts.server(2)}: refused, because it serves another cluster`))
     await hosts.start([1], [1])
   })
 
