@@ -91,7 +91,7 @@ def judge_history(own: History, offer: Offer, around: Surroundings) -> str:
     moved = certain | claimed if relation != "superseded" and voters & named else certain
     has_majority = 2 * len(voters & moved) > len(voters)
 
-    of_offer = set(offer.names.values()) - {servers.get(node) for node in voters - certain} | offer.seen_at
+    of_offer = held - {servers[node] for node in servers.keys() - certain} | set(offer.seen_at)
     is_redirected = around.configured != around.configured_before and around.configured <= of_offer
     is_added = relation != "superseded" and around.added & offer.seen_at
     if not (relation == "successor" or has_majority or is_redirected or is_added):

@@ -86,7 +86,7 @@ export function judgeHistory(own: OwnHistory, offer: Offer, around: Surroundings
 
   const isOfOffer = (name: string): boolean =>
     offer.seenAt.includes(name) ||
-    (offer.names.some(({ address }) => address === name) && voters.every(each => each.name !== name || hasMoved(each)))
+    (holders.some(each => each.name === name) && servers.every(each => each.name !== name || hasMoved(each)))
   const isChanged = `${around.configured.toSorted()}` !== `${own.configured.toSorted()}`
   const isRedirected = isChanged && around.configured.every(isOfOffer)
   // Node 1 is recovered, and the file lists 2 and 3 again because they will rejoin. They boot with their old disks.
