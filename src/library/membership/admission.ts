@@ -12,7 +12,7 @@ import type { ListEditor } from './list-editor.js'
 import { checkAddress, checkedMember } from './member-checks.js'
 import { type MessageOfKind, WITH_STATE } from './messages.js'
 import { findNode, type NodeEntry, type NodeList, retiredAddresses } from './node-list.js'
-import type { Standing } from './places.js'
+import type { PlaceStanding } from './places.js'
 import type { ClusterSettings } from './settings.js'
 
 /** A member adds at most this many nodes at a time. Further requests get `wait`. */
@@ -80,7 +80,7 @@ export class Admission {
   }
 
   /** A node with a state is let through, because only its greetings show whether that is the current disk. */
-  #standingOf(source: string, { nodeId, address, clusterId, request }: JoinRequest): Standing {
+  #standingOf(source: string, { nodeId, address, clusterId, request }: JoinRequest): PlaceStanding {
     if (clusterId !== '' || request.endsWith(WITH_STATE)) return { kind: 'allowed' }
     return this.#parts.gossip.standingOf(nodeId, { source, stated: address })
   }

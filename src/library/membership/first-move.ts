@@ -5,10 +5,10 @@
 import { parseIp } from '../../engine/config/ip.js'
 import type { GivenEntry } from './given-addresses.js'
 import type { ListId, NodeEntry, NodeList } from './node-list.js'
-import { isAt, type Place, type Resolve } from './places.js'
+import { isAt, type NodePlace, type Resolve } from './places.js'
 
 /** The contents of a peer's last greeting. */
-export interface Announcement extends Place {
+export interface Announcement extends NodePlace {
   readonly at: number
   /** True if the peer is in contact with a node that this node does not list. */
   readonly knowsOthers: boolean

@@ -33,7 +33,7 @@ import {
   type NodeList,
   restoredClusterId,
 } from './node-list.js'
-import { type Place, type Resolve, type Standing, statedEntry, statedIn } from './places.js'
+import { type NodePlace, type PlaceStanding, type Resolve, statedEntry, statedIn } from './places.js'
 import { RetiredHosts } from './retired-hosts.js'
 
 /** The interval between greetings doubles from the first to the second value, and restarts at every change. */
@@ -192,7 +192,7 @@ export class ListGossip {
   }
 
   /** Whether an empty disk may run as this node at that place. */
-  standingOf(nodeId: number, place: Place): Standing {
+  standingOf(nodeId: number, place: NodePlace): PlaceStanding {
     return this.#retiredHosts.standingOf(this.#list, nodeId, place)
   }
 
@@ -403,7 +403,7 @@ export class ListGossip {
   /** True if the sender may be an empty disk at a retired address. It is then not followed, and gets no list. */
   #refusesAddress(now: number, source: string, hello: MessageOfKind<'hello'>, isTrusted: boolean): boolean {
     const { nodeId, clusterName, output } = this.#options
-    const standing = (): Standing => {
+    const standing = (): PlaceStanding => {
       const own = this.#contact.state === 'opening' ? 'opening' : this.#report
       return this.#retiredHosts.standingOfSender(this.#list, own, source, hello)
     }

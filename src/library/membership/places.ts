@@ -11,7 +11,7 @@ type Hello = MessageOfKind<'hello'>
 /** It is not a character of base64, which tells this entry of a greeting from the report of the disk. */
 const STATED = '@'
 
-export interface Place {
+export interface NodePlace {
   /** Numeric. */
   readonly source: string
   /** The address or host name in the node's own options. Releases up to 0.4.0 do not state it. */
@@ -21,14 +21,14 @@ export interface Place {
 /** A recent answer for a host name; undefined while it is being looked up. */
 export type Resolve = (name: string) => LookupResult | undefined
 
-export type Standing =
+export type PlaceStanding =
   | { readonly kind: 'allowed' }
   /** The resolver has yet to answer. */
   | { readonly kind: 'unknown' }
   | { readonly kind: 'retired'; readonly address: string }
 
 /** Undefined while the resolver has no answer, or has failed. */
-export function isAt({ source, stated }: Place, address: string, resolve: Resolve): boolean | undefined {
+export function isAt({ source, stated }: NodePlace, address: string, resolve: Resolve): boolean | undefined {
   if (address === source || address === stated) return true
   if (parseIp(address) !== undefined) return false
   const answer = resolve(address)
@@ -36,7 +36,12 @@ export function isAt({ source, stated }: Place, address: string, resolve: Resolv
 }
 
 /** A place may be both listed and retired, as when a node is now listed by its name. It is then allowed. */
-export function standingOf(place: Place, listed: string, retired: readonly string[], resolve: Resolve): Standing {
+export function placeStanding(
+  place: NodePlace,
+  listed: string,
+  retired: readonly string[],
+  resolve: Resolve,
+): PlaceStanding {
   if (retired.length === 0) return { kind: 'allowed' }
   const isListed = isAt(place, listed, resolve)
   // rule: listed-place-is-allowed

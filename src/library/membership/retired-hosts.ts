@@ -8,7 +8,7 @@ import { type DiskReport, reportIn } from './disks.js'
 import type { GivenAddresses } from './given-addresses.js'
 import type { MessageOfKind } from './messages.js'
 import { findNode, type NodeList, retiredAddresses } from './node-list.js'
-import { type Place, type Resolve, type Standing, standingOf, statedIn } from './places.js'
+import { type NodePlace, type PlaceStanding, placeStanding, type Resolve, statedIn } from './places.js'
 
 /** A host that a supervisor restarts is logged once in this time. */
 const LOG_MS = 600_000
@@ -30,11 +30,11 @@ export class RetiredHosts {
   }
 
   /** Whether an empty disk may run as this node at that place. */
-  standingOf(list: NodeList, nodeId: number, place: Place): Standing {
+  standingOf(list: NodeList, nodeId: number, place: NodePlace): PlaceStanding {
     const { addresses, hasFolder, resolve } = this.#parts
     const listed = addresses.listedFor(list, nodeId)
     if (listed === undefined || !hasFolder) return { kind: 'allowed' }
-    return standingOf(place, listed, retiredAddresses(list, nodeId), resolve)
+    return placeStanding(place, listed, retiredAddresses(list, nodeId), resolve)
   }
 
   /** `own` is the report of this node's disk, or `opening` while that is being read. */
@@ -43,7 +43,7 @@ export class RetiredHosts {
     own: DiskReport | 'opening' | undefined,
     source: string,
     hello: MessageOfKind<'hello'>,
-  ): Standing {
+  ): PlaceStanding {
     const { nodeId, id, addresses } = hello
     const report = reportIn(hello)
     // rule: current-disk-may-return

@@ -5,7 +5,7 @@ import { firstMoveOf, type RingPeer } from '../../../../src/library/membership/f
 import { GivenAddresses } from '../../../../src/library/membership/given-addresses.js'
 import { type GossipMessage, ListGossip } from '../../../../src/library/membership/gossip.js'
 import { findNode, givenList, type NodeList, retiredAddresses } from '../../../../src/library/membership/node-list.js'
-import { type Resolve, standingOf } from '../../../../src/library/membership/places.js'
+import { placeStanding, type Resolve } from '../../../../src/library/membership/places.js'
 import {
   packFormerNodes,
   RETIRED_PER_NODE_MAX,
@@ -107,7 +107,7 @@ describe('the place of an empty disk', () => {
     failing: { found: [], failure: 'timeout' },
   }
   const kindOf = (source: string, stated: string | undefined, listed: string, ...retired: string[]) =>
-    standingOf({ source, stated }, listed, retired, name => names[name]).kind
+    placeStanding({ source, stated }, listed, retired, name => names[name]).kind
 
   it('is retired if it has a retired address or name, or if such a name leads to it now', () => {
     assert.equal(kindOf('10.0.0.3', undefined, 'n4', '10.0.0.3'), 'retired')
