@@ -4,7 +4,7 @@
 import { checkServerRelease } from '../../library/coordination/lifecycle/finalize.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
 import type { UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
-import { FEATURE_LEVEL, isUpgrade } from '../../library/replication/consensus/feature-rules.js'
+import { isUpgrade } from '../../library/replication/consensus/feature-rules.js'
 import type { Terminal } from '../tool.js'
 import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'
@@ -14,8 +14,8 @@ export async function finalizeCommand(cluster: ClusterAdministration, terminal: 
   const switched = await cluster.finalizeUpgrade()
   // A server reports no levels during an election, so the first check may have seen nothing.
   const services = await cluster.upgradeStatus()
-  checkServerRelease(services)
-  if (services.length === 0 || services.some(({ featureLevel }) => isUpgrade(featureLevel, FEATURE_LEVEL)))
+  if (switched.length === 0) checkServerRelease(services)
+  if (services.length === 0 || services.some(each => isUpgrade(each.featureLevel, each.supportedLevel)))
     throw servicesFailure('the server does not confirm that the upgrade is finalized; do not roll back, and try again')
   terminal.out(switched.length === 0 ? 'the upgrade is already finalized' : `finalized: ${switched.join(', ')}`)
 }

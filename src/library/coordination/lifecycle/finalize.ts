@@ -39,10 +39,13 @@ export async function finalizeOnServer(
 
 /**
  * Throws if this is the status of a server of an older release. It knows no higher level, so it would report success,
- * or switch to its own level.
+ * or switch to its own level. The latter is right only if every node runs that release.
  */
 export function checkServerRelease(services: readonly UpgradeStatus[]): void {
   if (!services.some(({ supportedLevel }) => isUpgrade(supportedLevel, FEATURE_LEVEL))) return
+  const versions = new Set(services.flatMap(({ nodes }) => nodes).map(({ version }) => version))
+  const isPending = services.some(({ featureLevel, supportedLevel }) => isUpgrade(featureLevel, supportedLevel))
+  if (isPending && versions.size === 1 && !versions.has(UNKNOWN_VERSION)) return
   const nodesByVersion = new Map<string, Set<number>>()
   for (const { nodeId, version } of services.flatMap(({ nodes }) => nodes))
     if (version !== PACKAGE_VERSION) nodesByVersion.set(version, (nodesByVersion.get(version) ?? new Set()).add(nodeId))

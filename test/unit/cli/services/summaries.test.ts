@@ -90,4 +90,13 @@ describe('--finalize-upgrade', () => {
     await assert.rejects(finalize([], []), /does not confirm/)
     await assert.rejects(finalize([], [{ ...older[0], supportedLevel: FEATURE_LEVEL }]), /does not confirm/)
   })
+
+  it('finalizes an earlier upgrade if every node runs that release', async () => {
+    const held = { ...older[0], featureLevel: 5, nodes: nodes.slice(1) }
+    const replies = [[held], [{ ...held, featureLevel: 6 }]]
+    const lines: string[] = []
+    const cluster = { upgradeStatus: async () => replies.shift(), finalizeUpgrade: async () => ['maps'] }
+    await finalizeCommand(cluster as never, { out: line => lines.push(line), err: assert.fail })
+    assert.deepEqual(lines, ['finalized: maps'])
+  })
 })

@@ -23,7 +23,13 @@ describe('the help of a corosync-services command', () => {
   })
 
   it('lists all subcommands of a command group', async () => {
-    assert.deepEqual((await helpOf('node')).match(/(?<=services node )\S+/g), ['list', 'add', 'replace', 'remove', 'set-address'])
+    assert.deepEqual((await helpOf('node')).match(/(?<=services node )\S+/g), [
+      'list',
+      'add',
+      'replace',
+      'remove',
+      'set-address',
+    ])
   })
 
   it('lists only options that the command accepts', async () => {
