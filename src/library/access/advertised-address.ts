@@ -44,6 +44,12 @@ export function isLocalListener({ boundAddress, ringHosts }: ListenerPlace): boo
   return isLoopbackHost(boundAddress) && !ringHosts.every(isLoopbackHost)
 }
 
+/** True if the ring uses a network, but the listener's name leads to loopback, as a host's own does on Debian. */
+export function isLocalByMistake({ host, boundAddress, ringHosts }: ListenerPlace): boolean {
+  const hasNetwork = ringHosts.some(each => isIP(each) !== 0 && !isLoopbackHost(each))
+  return hasNetwork && isLoopbackHost(boundAddress) && !isLoopbackHost(host)
+}
+
 /** Undefined if the certificate covers no host that leads to this listener alone. */
 export async function advertisedHost(place: ListenerPlace, facts: HostFacts): Promise<string | undefined> {
   const { host, boundAddress, ringHosts, certificate } = place

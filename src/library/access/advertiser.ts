@@ -5,7 +5,14 @@ import type { X509Certificate } from 'node:crypto'
 import { type AddressInfo, isIP } from 'node:net'
 import type { ClusterHandle } from '../core/handle.js'
 import { readNodeKeys } from '../core/nodelist/node-keys.js'
-import { advertisedHost, covers, isLocalListener, type ListenerPlace, THIS_HOST } from './advertised-address.js'
+import {
+  advertisedHost,
+  covers,
+  isLocalByMistake,
+  isLocalListener,
+  type ListenerPlace,
+  THIS_HOST,
+} from './advertised-address.js'
 import { endpointText, type NetworkSettings } from './options.js'
 
 /** While no host is found, the search is repeated this often: a new host's name may appear late. */
@@ -19,6 +26,7 @@ export class Advertiser {
   #searched: { readonly certificate: X509Certificate | undefined; readonly ringSeq: number } | undefined
   #retryAt = Number.POSITIVE_INFINITY
   #isSearching = false
+  #hasWarned = false
   #found: { readonly place: ListenerPlace; readonly host: string | undefined } | undefined
 
   constructor(
@@ -56,7 +64,10 @@ export class Advertiser {
     const { host, advertised } = this.#settings
     if (advertised !== undefined || certificate === undefined) return advertised?.host
     const place = { host, boundAddress: this.#bound.address, ringHosts: await this.#ringHosts(), certificate }
-    if (isLocalListener(place)) return undefined
+    if (isLocalListener(place)) {
+      if (!this.#hasWarned && isLocalByMistake(place)) this.#warnOfLoopback(place)
+      return undefined
+    }
     const last = this.#found
     const isSamePlace = last !== undefined && `${last.place.ringHosts}` === `${place.ringHosts}`
     const kept = isSamePlace && last.host !== undefined && covers(certificate, last.host) ? last.host : undefined
@@ -75,6 +86,13 @@ export class Advertiser {
       context.log('notice', `Clients cannot learn of this server: its certificate covers none of its hosts. ${advice}.`)
     }
     return undefined
+  }
+
+  #warnOfLoopback({ host, boundAddress }: ListenerPlace): void {
+    const cause = `${host} resolves to the loopback address ${boundAddress} here`
+    const advice = 'Listen on 0.0.0.0 or on the address of this host, or correct /etc/hosts'
+    this.#cluster.context.log('warning', `Clients on other hosts cannot reach this server: ${cause}. ${advice}.`)
+    this.#hasWarned = true
   }
 
   async #ringHosts(): Promise<readonly string[]> {

@@ -19,7 +19,7 @@ import {
 } from './own-history.js'
 import { type ContactSettings, reloadContact } from './settings.js'
 
-/** What a client has learned from its cluster. */
+/** The servers and the history that a client has learned from its cluster. */
 export interface Learned {
   readonly learned: ServerDirectory
   /** Undefined until a server has stated its history. */

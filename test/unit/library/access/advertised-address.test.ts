@@ -4,7 +4,12 @@ import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { certifyServer, createAuthority, createCertificateKey } from '../../../../src/cli/services/certificates.js'
-import { advertisedHost, isLocalListener, NAME_LOOKUPS_MAX } from '../../../../src/library/access/advertised-address.js'
+import {
+  advertisedHost,
+  isLocalByMistake,
+  isLocalListener,
+  NAME_LOOKUPS_MAX,
+} from '../../../../src/library/access/advertised-address.js'
 import { networkSettingsOf } from '../../../../src/library/access/options.js'
 
 const [authority, key] = [createAuthority(), createCertificateKey()]
@@ -89,5 +94,15 @@ describe('the host that a server advertises to clients', () => {
     for (const text of ['0.0.0.0', '::', 'a:0', 'tcp://a', '/run/a.sock', 'fe80::1%eth0', 'a'.repeat(254)])
       assert.throws(() => of(text), /listen\.advertise must be/, text)
     assert.throws(() => networkSettingsOf({ advertise: 'a' }), /needs listen\.address/)
+  })
+})
+
+describe('a listener on loopback', () => {
+  it('is a mistake only if a host name has led there while the ring uses a network', () => {
+    const isMistake = (host: string, ring: string) => isLocalByMistake({ ...placeOf('127.0.1.1', ring, []), host })
+    assert.equal(isMistake('n1', 'n1 10.0.0.1'), true)
+    assert.equal(isMistake('n1', 'n1 127.0.1.1'), false)
+    assert.equal(isMistake('127.0.1.1', 'n1 10.0.0.1'), false)
+    assert.equal(isMistake('localhost', '10.0.0.1'), false)
   })
 })
