@@ -97,7 +97,7 @@ export function addNodeCommand(request: AdminRequest): Promise<AdminOutput> {
   const given = id === undefined ? undefined : nodeIdOf(id)
   return admit(request, host, async view => {
     const { server, listing, hosts } = view
-    const found = await hosts.find(host, listing)
+    const found = await (given === undefined ? hosts.find(host, listing) : hosts.findAtTarget(host, given, listing))
     const nodeId = given ?? found?.nodeId ?? listing.unusedNodeId
     if (nodeId === undefined)
       throw servicesFailure('the server runs a release before 0.5.0, which does not choose ids; use node add ID HOST')
@@ -119,7 +119,9 @@ async function movingNode(
   old: string,
   host: string,
 ): Promise<{ node: ListedNode; isThere: boolean }> {
-  const [listed, atHost] = await Promise.all([hosts.find(old, listing), hosts.find(host, listing)])
+  const listed = await hosts.find(old, listing)
+  const atHost = await (listed ? hosts.findAtTarget(host, listed.nodeId, listing) : hosts.find(host, listing))
+  if (atHost !== listed) await hosts.findLeaving(old, listing)
   const formerIds = listed !== undefined || isNodeId(old) ? [] : await hosts.formerIds(old, listing)
   const node = atHost !== undefined && formerIds.includes(atHost.nodeId) ? atHost : listed
   if (node === undefined) throw notMemberFailure(old, listing)
@@ -171,7 +173,7 @@ interface Removal {
 }
 
 async function removalOf(text: string, { listing, hosts }: ClusterView): Promise<Removal> {
-  const node = await hosts.find(text, listing)
+  const node = await hosts.findLeaving(text, listing)
   if (node !== undefined) return { nodeId: node.nodeId, isListed: true, result: `node ${node.nodeId} was removed` }
   const [nodeId] = isNodeId(text) ? [nodeIdOf(text)] : await hosts.formerIds(text, listing)
   // An older server does not list the removed ids, but refuses to remove any other.
@@ -210,7 +212,7 @@ export async function removeNodesCommand({ operands: [list], settings, terminal 
     const calls = ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))
     await Promise.all(calls).finally(() => clearTimeout(timer))
     const after = await listingOf(server)
-    const remaining = (await Promise.all(texts.map(text => hosts.find(text, after)))).find(Boolean)
+    const remaining = after.nodes.find(({ nodeId }) => ids.includes(nodeId))
     if (remaining !== undefined) throw servicesFailure(`${nodeText(remaining)} is still a member; repeat this`)
     if (listed.length < texts.length) note(`the members are ${after.nodes.map(nodeText).join(', ')}`)
     for (const text of await credentialNotes(settings.source?.path, servingNodes(after.nodes, server), hosts))

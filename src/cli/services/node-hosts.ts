@@ -84,6 +84,31 @@ export class NodeHosts {
     throw servicesFailure(`${text} is ambiguous, because it fits ${ids}; use an id or an address of 'node list'`)
   }
 
+  /** Like `find`, for a node that is to leave. A name that has left the list may now lead to another member. */
+  async findLeaving(text: string, listing: NodeListing): Promise<ListedNode | undefined> {
+    const node = await this.find(text, listing)
+    if (node === undefined || isNodeId(text) || isSameName(node.address, text) || node.name === text) return node
+    const former = [
+      ...(listing.removed ?? []).map(({ address }) => address ?? ''),
+      ...listing.nodes.flatMap(({ retiredAddresses = [] }) => retiredAddresses),
+    ]
+    if (!former.some(address => isSameName(address, text))) return node
+    const fact = `${text} is no longer listed, but leads to ${nodeText(node)}`
+    throw servicesFailure(`the node list was not changed: ${fact}. If you mean that node, use its id`)
+  }
+
+  /**
+   * The node at a host to which node `nodeId` is to move. Through a tunnel, this machine may resolve all names to one
+   * address, so the server decides whether a name leads to another member that runs.
+   */
+  async findAtTarget(host: string, nodeId: number, listing: NodeListing): Promise<ListedNode | undefined> {
+    const found = await this.find(host, listing).catch(() => undefined)
+    return (
+      listing.nodes.find(({ address }) => isSameName(address, host)) ??
+      (found?.nodeId === nodeId || !found?.isRunning ? found : undefined)
+    )
+  }
+
   /** The ids that a host had before it was removed, the latest first, and then those that other hosts have taken. */
   async formerIds(host: string, { nodes, removed = [] }: NodeListing): Promise<readonly number[]> {
     const former = [

@@ -22,9 +22,12 @@ export type DiskVerdict = 'counted' | 'removed' | 'superseded' | 'restored' | 'u
 export function diskVerdict(own: StoppedDisk, replies: readonly InquiryReply[]): DiskVerdict {
   const current = replies.filter(({ isCurrent }) => isCurrent)
   // After a forced recovery, the abandoned nodes may have a majority too.
-  const [latest] = current.filter(reply => continues(own, reply)).sort((a, b) => compareLists(b.id, a.id))
+  const [latest] = current
+    .filter(reply => continues(own, reply))
+    .sort((a, b) => compareLists(b.id, a.id) || Number(b.isListed) - Number(a.isListed))
   if (latest !== undefined) {
-    if (!latest.isListed) return 'removed'
+    // A list that was never changed is only the setting of that sender, unless it has a `config_version`.
+    if (!latest.isListed) return latest.id.version > 0 || latest.id.configVersion > 0 ? 'removed' : 'unknown'
     const recorded = recordedDisk(latest.report, own.nodeId)
     // Without both ids, nothing shows that the listed node has another disk.
     if (own.disk === undefined || recorded === undefined) return 'counted'

@@ -43,6 +43,20 @@ describe('a node that an operator names', () => {
   })
 
   it('is refused if the name fits several', () => assert.rejects(hosts.find('all', { nodes }), /fits nodes 1 2 3/))
+
+  it('does not leave under the name of a former host whose address it has taken', async () => {
+    const removed = [{ nodeId: 7, address: 'n2.example' }]
+    await assert.rejects(hosts.findLeaving('n2.example', { nodes, removed }), /no longer listed, but leads to node 2/)
+    assert.equal((await hosts.findLeaving('n2.example', { nodes }))?.nodeId, 2)
+  })
+
+  it('can move to a name that this machine resolves to running members, but not to one that is down', async () => {
+    const found = ['all', 'n2.example', 'n1', '192.0.2.3'].map(host => hosts.findAtTarget(host, 4, { nodes }))
+    assert.deepEqual(
+      (await Promise.all(found)).map(node => node?.nodeId),
+      [undefined, undefined, 1, 3],
+    )
+  })
 })
 
 describe('the settings of a new host', () => {

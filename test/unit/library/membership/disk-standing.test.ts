@@ -46,6 +46,13 @@ describe('the disk of a stopped node', () => {
     ['removed', 'the committed list lacks the node', [removal]],
     ['removed', 'it has stored its removal, and no node replies', [], { knowsOfRemoval: true }],
     ['counted', 'it has stored its removal, but was added again', [reply({ id: listId(5) })], { knowsOfRemoval: true }],
+    ['counted', 'only one of two equal lists lacks it', [reply({ isListed: false }), reply()]],
+    [
+      'unknown',
+      "only the sender's setting lacks it",
+      [reply({ isListed: false, id: listId(0) })],
+      { listId: undefined },
+    ],
     ['unknown', 'the sender has no majority', [{ ...removal, isCurrent: false }]],
     ['unknown', 'the sender has an older list', [reply({ isListed: false, id: listId(1) })]],
     [
