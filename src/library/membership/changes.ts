@@ -6,8 +6,17 @@ import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { ClusterError } from '../core/errors.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
-import { type ClusterMember, entryOf, findNode, hasVote, listedVoters, type NodeList } from './node-list.js'
+import {
+  type ClusterMember,
+  entryOf,
+  findNode,
+  hasVote,
+  listedVoters,
+  type NodeList,
+  retiredAddresses,
+} from './node-list.js'
 import { withAddress, withoutAddress } from './retired.js'
+import { isUnedited, markedList } from './unedited.js'
 
 /** The list remembers this many removed ids, which keeps it within a few datagrams. */
 export const REMOVED_MAX = 1024
@@ -19,6 +28,13 @@ export type ListChange =
   | { readonly kind: 'move'; readonly nodeId: number; readonly address: string; readonly isRunning?: boolean }
   /** A move that the members have followed. It applies only to a list that has never changed. */
   | { readonly kind: 'follow'; readonly nodeId: number; readonly address: string }
+  /** A node reports that it runs at another address. `previous` is that of its last start, if it is known. */
+  | {
+      readonly kind: 'announce'
+      readonly nodeId: number
+      readonly address: string
+      readonly previous: string | undefined
+    }
   /** The first step of a removal, which takes the node's vote. */
   | { readonly kind: 'remove'; readonly nodeId: number }
   /** The second step. It applies only to the list for which `droppableNodes` has returned these nodes. */
@@ -43,7 +59,8 @@ export function changedList(list: NodeList, change: ListChange, facts: ChangeFac
   if (contents === undefined) return list
   const { clusterId, configVersion, era } = list.id
   const id = { clusterId: clusterId || facts.clusterId, configVersion, era: Math.max(era, facts.era), version }
-  return { ...contents, id, nodes: contents.nodes.toSorted((a, b) => a.nodeId - b.nodeId) }
+  const next = { ...contents, id, nodes: contents.nodes.toSorted((a, b) => a.nodeId - b.nodeId) }
+  return markedList(next, isUnedited(list) && (change.kind === 'follow' || change.kind === 'announce'))
 }
 
 function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, version: number): Contents | undefined {
@@ -60,6 +77,8 @@ function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, v
       return moved(list, change.nodeId, change.address, version)
     case 'follow':
       return list.id.version === 0 ? moved(list, change.nodeId, change.address, version) : undefined
+    case 'announce':
+      return announced(list, change, version)
     case 'remove':
       return leaving(list, change.nodeId, facts)
     case 'drop':
@@ -105,6 +124,17 @@ function moved(list: NodeList, nodeId: number, address: string, version: number)
   const nodes = list.nodes.map(node => (node === known ? { ...node, address, movedAt: version } : node))
   const others = withoutAddress(list.retired, { nodeId, address })
   return { ...list, nodes, retired: /* rule: move-retires-address */ withAddress(others, known) }
+}
+
+/** A disk that returns before its replacement has started must not retire the address of that replacement. */
+function announced(
+  list: NodeList,
+  { nodeId, address, previous }: Extract<ListChange, { kind: 'announce' }>,
+  version: number,
+): Contents | undefined {
+  const next = moved(list, nodeId, address, version)
+  const isUnused = retiredAddresses(list, nodeId).includes(address) && previous !== findNode(list, nodeId)?.address
+  return next && isUnused ? { ...next, retired: withoutAddress(list.retired, { nodeId, address }) } : next
 }
 
 function leaving(list: NodeList, nodeId: number, { present, voters }: ChangeFacts): Contents | undefined {

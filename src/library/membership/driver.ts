@@ -17,7 +17,7 @@ import { MembershipDatagrams } from './datagrams.js'
 import { editorHostOf } from './editor-host.js'
 import { NotAMemberError, retiredError, supersededError } from './errors.js'
 import { REPLIES_MS } from './first-contact.js'
-import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
+import { describeList, type GossipOutput, type JoinedPlace, type KnownList, ListGossip } from './gossip.js'
 import { Inquiries } from './inquiries.js'
 import { ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
@@ -46,8 +46,8 @@ export interface MembershipSetup {
   readonly peers: PeerControl
   /** The list with which the engine has started. */
   readonly given: NodeList
-  /** If true, the addresses of the peers come from the cluster, not from the application. */
-  readonly hasJoined: boolean
+  /** If set, the addresses of the peers come from the cluster, not from the application. */
+  readonly joined: JoinedPlace | undefined
   readonly stored: KnownList | undefined
   /** The addresses and host names of peers in the application's options. */
   readonly seeds: readonly string[]
@@ -80,7 +80,7 @@ export class MembershipDriver {
   #hasWarnedOfLoopback = false
 
   constructor(cluster: ClusterHandle, setup: MembershipSetup) {
-    const { peers, given, hasJoined, stored, clusterName, ringKey, settings, nodeIdMax } = setup
+    const { peers, given, joined, stored, clusterName, ringKey, settings, nodeIdMax } = setup
     const { nodeId } = cluster
     const isAuthenticated = ringKey !== undefined
     this.#cluster = cluster
@@ -90,8 +90,9 @@ export class MembershipDriver {
     this.gossip = new ListGossip({
       nodeId,
       clusterName,
-      given: hasJoined ? { ...given, nodes: given.nodes.filter(node => node.nodeId === nodeId) } : given,
+      given: joined ? { ...given, nodes: given.nodes.filter(node => node.nodeId === nodeId) } : given,
       stored,
+      joined,
       isAuthenticated,
       hasFolder: setup.folder !== undefined,
       output: this.#output,
@@ -124,7 +125,7 @@ export class MembershipDriver {
 
   /** Applies the stored list, and starts to talk to the peers. Call it before the services start. */
   async start(): Promise<void> {
-    const { peers, given, stored, hasJoined } = this.#setup
+    const { peers, given, stored, joined } = this.#setup
     const cluster = this.#cluster
     peers.onDatagram((bytes, address, port) => this.#receive(bytes, address, port))
     cluster.on('ring', ({ members }) => {
@@ -136,8 +137,8 @@ export class MembershipDriver {
       this.gossip.ringTrafficSeen(this.#now)
       this.#schedule()
     })
-    if (hasJoined && stored !== undefined) this.#writer?.store(stored)
-    if (hasJoined || this.gossip.list.id.version > 0) this.#apply()
+    if (joined && stored !== undefined) this.#writer?.store(stored)
+    if (joined || this.gossip.list.id.version > 0) this.#apply()
     await this.#applied
     if (stored !== undefined && stored.list.id.version > 0 && stored.list.id.configVersion < given.id.configVersion) {
       const higher = `config_version ${given.id.configVersion} is higher than that of the stored node list`
@@ -206,7 +207,15 @@ export class MembershipDriver {
     if (this.#exclusion !== undefined) throw this.#exclusion
     if (gossip.isRemoved) throw new NotAMemberError(nodeId, true)
     gossip.started()
-    if (!this.#setup.hasJoined) this.#logDifferences()
+    if (!this.#setup.joined) this.#logDifferences()
+    else if (gossip.standsInForName) this.#logFallback()
+  }
+
+  #logFallback(): void {
+    const { nodeId, context } = this.#cluster
+    const [name, address] = [findNode(this.gossip.list, nodeId)?.address, this.#setup.peers.addressOf(nodeId)]
+    const state = `This node runs at ${address}, but stays listed as ${name}, which does not lead to this host`
+    context.log('warning', `${state}. Update that name, or call setNodeAddress(${nodeId}, '${address}').`)
   }
 
   #logDifferences(): void {

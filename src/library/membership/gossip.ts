@@ -16,7 +16,6 @@ import {
   restoreTimeOf,
 } from './disks.js'
 import { FirstContact } from './first-contact.js'
-import { type Announcement, firstMoveOf } from './first-move.js'
 import { GivenAddresses, type GivenEntry } from './given-addresses.js'
 import type { MessageOfKind } from './messages.js'
 import {
@@ -33,8 +32,9 @@ import {
   type NodeList,
   restoredClusterId,
 } from './node-list.js'
-import { type NodePlace, type PlaceStanding, type Resolve, statedEntry, statedIn } from './places.js'
+import { MEMORY_ONLY_ENTRY, type NodePlace, type PlaceStanding, type Resolve, statedEntry, statedIn } from './places.js'
 import { RetiredHosts } from './retired-hosts.js'
+import { type Announcement, firstMoveOf, isUnedited, withOwnNodes } from './unedited.js'
 
 /** The interval between greetings doubles from the first to the second value, and restarts at every change. */
 const HELLO_MIN_MS = 100
@@ -99,12 +99,21 @@ export interface GossipOutput {
   log(level: 'notice' | 'warning' | 'error', message: string): void
 }
 
+/** How a node of `joinCluster` has come to its own address. */
+export interface JoinedPlace {
+  /** The address or name of this disk's last start, if it is known. */
+  readonly previous: string | undefined
+  /** True if it runs at its local address only because its listed name does not lead to this host. */
+  readonly isFallback: boolean
+}
+
 export interface GossipOptions {
   readonly nodeId: number
   readonly clusterName: string
   /** The list from the application, version 0. For a node that has joined, only its own entry. */
   readonly given: NodeList
   readonly stored: KnownList | undefined
+  readonly joined?: JoinedPlace | undefined
   /** True if only holders of the cluster's key can send messages. Otherwise their source address has to be known. */
   readonly isAuthenticated: boolean
   /** False if the node keeps its state in memory only. */
@@ -141,12 +150,13 @@ export class ListGossip {
   #doubtsUntil: number | undefined
 
   constructor(options: GossipOptions) {
-    const { nodeId, given, stored, hasFolder, output } = options
+    const { nodeId, given, stored, joined, hasFolder, output } = options
     this.#options = options
     // rule: stored-list-wins
     const isStoredNewer = stored !== undefined && compareLists(stored.list.id, given.id) >= 0
     const clusterId = stored?.list.id.clusterId ?? ''
     this.#list = isStoredNewer ? stored.list : { ...given, id: { ...given.id, clusterId } }
+    if (joined === undefined) this.#list = withOwnNodes(this.#list, given, nodeId)
     const removedAt = stored?.removedAt
     this.#removedAt = removedAt !== undefined && compareLists(removedAt, this.#list.id) > 0 ? removedAt : undefined
     const addresses = new GivenAddresses(nodeId, given.nodes, isStoredNewer ? stored.given : undefined)
@@ -157,6 +167,22 @@ export class ListGossip {
 
   get list(): NodeList {
     return this.#list
+  }
+
+  /** A committed list as this node would use it. */
+  viewOf(list: NodeList): NodeList {
+    return withOwnNodes(list, this.#list, this.#options.nodeId)
+  }
+
+  /** This node's own address or name at its last start, if it is known. */
+  get previousAddress(): string | undefined {
+    const { nodeId, stored, joined } = this.#options
+    return joined ? joined.previous : stored?.given?.find(each => each.nodeId === nodeId)?.address
+  }
+
+  /** True if this node's address must not replace its listed name, which may lead to this host later. */
+  get standsInForName(): boolean {
+    return this.#options.joined?.isFallback === true
   }
 
   /** True while this node knows of its removal, and of no later list that has it again. */
@@ -276,8 +302,9 @@ export class ListGossip {
   }
 
   /** A list from this node's own replica. */
-  committed(now: number, list: NodeList): void {
-    if (!this.#isNews(list.id)) return
+  committed(now: number, committed: NodeList): void {
+    if (!this.#isNews(committed.id)) return
+    const list = this.viewOf(committed)
     const { nodeId } = this.#options
     if (findNode(list, nodeId) !== undefined) this.#adopt(now, list)
     // Any other list without this node is from before it was added, and the replica is only catching up.
@@ -368,7 +395,8 @@ export class ListGossip {
     // Before its first change a cluster has no id. If it works, it takes no list from a host that it does not know.
     const mayAdopt = isAtAddress || isOfCluster || (isTrusted && !this.#hasMajority)
     if (message.list !== undefined && mayAdopt && this.#isNews(message.list.id)) {
-      if (findNode(message.list, self) !== undefined) this.#adopt(now, message.list)
+      const list = this.viewOf(message.list)
+      if (findNode(list, self) !== undefined) this.#adopt(now, list)
     }
     // rule: retired-address-is-refused
     if (this.#refusesAddress(now, source, message, isTrusted)) return
@@ -491,6 +519,8 @@ export class ListGossip {
       if (isTrusted && !hello.isReply) output.send(source, this.#hello(now, true))
       return
     }
+    // The members may be about to restart with options that list the sender.
+    if (isUnedited(list)) return
     // The sender may have been added by a list that this node has yet to receive.
     this.#whenCurrent(() => this.#sendExclusion(source, hello.nodeId, isTrusted))
   }
@@ -669,7 +699,9 @@ export class ListGossip {
     const report = this.#report
     if (report !== undefined) addresses.push(reportEntry(report))
     const own = findNode(this.#list, self)
-    if (own !== undefined) addresses.push(statedEntry(this.addressFor(own)))
+    // The peers commit no move of a node that is listed by name and states no address.
+    if (own !== undefined && !this.standsInForName) addresses.push(statedEntry(this.addressFor(own)))
+    if (!this.#options.hasFolder) addresses.push(MEMORY_ONLY_ENTRY)
     return { kind: 'hello', clusterName, nodeId: self, id: this.#list.id, isReply, addresses, list: undefined }
   }
 }

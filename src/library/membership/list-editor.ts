@@ -69,6 +69,8 @@ export class ListEditor {
   readonly #parts: EditorParts
   /** Addresses that this node uses already, and commits when it has a majority. */
   readonly #moves = new Map<number, string>()
+  /** This node's own move, until it is committed. */
+  #announcement: ListChange | undefined
   #isBusy = false
   #retryAt = 0
   #isExcluded = false
@@ -123,7 +125,8 @@ export class ListEditor {
       this.#checkOpen()
     }
     this.#moves.delete(nodeId)
-    if (this.hasMajority) {
+    if (nodeId === this.#host.nodeId) this.#announcement = undefined
+    if (this.hasMajority || this.canCommit) {
       await this.change(() => ({ kind: 'move', nodeId, address })).catch(error => {
         if (!(error instanceof NoQuorumError)) throw error
         this.#moves.set(nodeId, address)
@@ -211,8 +214,9 @@ export class ListEditor {
 
   /** The entry is older than this node's list after a higher `config_version`, or after the maps have lost writes. */
   #baseOf(committed: NodeList | undefined): NodeList {
-    const { list } = this.#parts.gossip
-    return committed !== undefined && compareLists(committed.id, list.id) >= 0 ? committed : list
+    const { gossip } = this.#parts
+    const isCurrent = committed !== undefined && compareLists(committed.id, gossip.list.id) >= 0
+    return isCurrent ? gossip.viewOf(committed) : gossip.list
   }
 
   /** Refuses a change that a member of the ring would not follow. */
@@ -259,12 +263,16 @@ export class ListEditor {
     // Without a majority, this node may have yet to learn that the list has another address for it.
     if (this.#hasAnnounced || own === undefined || gossip.list.id.version === 0 || !this.hasMajority) return
     this.#hasAnnounced = true
-    if (gossip.addressFor(own) !== own.address) this.#moves.set(own.nodeId, gossip.addressFor(own))
+    const address = gossip.addressFor(own)
+    if (address === own.address || gossip.standsInForName) return
+    this.#moves.delete(own.nodeId)
+    this.#announcement = { kind: 'announce', nodeId: own.nodeId, address, previous: gossip.previousAddress }
   }
 
   get hasWork(): boolean {
     if (!this.hasMajority) return false
-    const hasMoves = this.#moves.size > 0 || this.#parts.gossip.firstMove !== undefined
+    const hasMoves =
+      this.#moves.size > 0 || this.#announcement !== undefined || this.#parts.gossip.firstMove !== undefined
     return hasMoves || (this.#completesRemovals && this.#hasLeavingNodes)
   }
 
@@ -313,6 +321,9 @@ export class ListEditor {
       }
       if (this.#moves.get(nodeId) === address) this.#moves.delete(nodeId)
     }
+    const announcement = this.#announcement
+    if (announcement !== undefined) await this.change(() => announcement)
+    if (this.#announcement === announcement) this.#announcement = undefined
     const move = this.#parts.gossip.firstMove
     // rule: followed-move-is-committed
     if (move !== undefined) await this.change(() => ({ kind: 'follow', ...checkedMember(move, this.limits) }))

@@ -29,7 +29,7 @@ export const MEMBERSHIP_MESSAGE = variantOf({
   join: [
     3,
     recordOf({
-      /** Random; the reply repeats it. It ends in `WITH_STATE` if the node has a stored state. */
+      /** Random; the reply repeats it. It ends in `WITH_STATE` if the node has a stored state, or never has one. */
       request: TEXT,
       clusterId: TEXT,
       /** 0 if the cluster is to choose one. */

@@ -10,6 +10,8 @@ import type { MessageOfKind } from './messages.js'
 type Hello = MessageOfKind<'hello'>
 /** It is not a character of base64, which tells this entry of a greeting from the report of the disk. */
 const STATED = '@'
+/** The entry of `addresses` by which a sender says that it never has a disk. Older releases skip it. */
+export const MEMORY_ONLY_ENTRY: Hello['addresses'][number] = { nodeId: NO_NODE, address: '!memory' }
 
 export interface NodePlace {
   /** Numeric. */
@@ -56,6 +58,10 @@ export function placeStanding(
 /** The entry of `addresses` that states the sender's address. It follows the report, and older releases skip it. */
 export function statedEntry(address: string): Hello['addresses'][number] {
   return { nodeId: NO_NODE, address: `${STATED}${address}` }
+}
+
+export function isFromMemoryOnlyNode({ addresses }: Hello): boolean {
+  return addresses.some(({ nodeId, address }) => nodeId === NO_NODE && address === MEMORY_ONLY_ENTRY.address)
 }
 
 export function statedIn({ addresses }: Hello): string | undefined {

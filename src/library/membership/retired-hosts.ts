@@ -8,7 +8,14 @@ import { type DiskReport, reportIn } from './disks.js'
 import type { GivenAddresses } from './given-addresses.js'
 import type { MessageOfKind } from './messages.js'
 import { findNode, type NodeList, retiredAddresses } from './node-list.js'
-import { type NodePlace, type PlaceStanding, placeStanding, type Resolve, statedIn } from './places.js'
+import {
+  isFromMemoryOnlyNode,
+  type NodePlace,
+  type PlaceStanding,
+  placeStanding,
+  type Resolve,
+  statedIn,
+} from './places.js'
 
 /** A host that a supervisor restarts is logged once in this time. */
 const LOG_MS = 600_000
@@ -34,6 +41,8 @@ export class RetiredHosts {
     const { addresses, hasFolder, resolve } = this.#parts
     const listed = addresses.listedFor(list, nodeId)
     if (listed === undefined || !hasFolder) return { kind: 'allowed' }
+    // A node without a replica need not have a disk, and may get an earlier address again.
+    if (findNode(list, nodeId)?.sharedState === false) return { kind: 'allowed' }
     return placeStanding(place, listed, retiredAddresses(list, nodeId), resolve)
   }
 
@@ -45,12 +54,12 @@ export class RetiredHosts {
     hello: MessageOfKind<'hello'>,
   ): PlaceStanding {
     const { nodeId, id, addresses } = hello
+    if (isFromMemoryOnlyNode(hello)) return { kind: 'allowed' }
     const report = reportIn(hello)
     // rule: current-disk-may-return
     if (typeof own === 'object' && own.origin === report?.origin) return { kind: 'allowed' }
     // Where there are no logs to compare, the stored list shows that a disk is not empty.
-    const canCompare = own !== undefined && findNode(list, nodeId)?.sharedState === true
-    if (!canCompare && id.version > 0 && id.clusterId === list.id.clusterId) return { kind: 'allowed' }
+    if (own === undefined && id.version > 0 && id.clusterId === list.id.clusterId) return { kind: 'allowed' }
     const standing = this.standingOf(list, nodeId, { source, stated: statedIn(hello) })
     // A sender announces its own address only when it has read its disk.
     const isRead = addresses.some(each => each.nodeId === nodeId)

@@ -3,6 +3,7 @@
 //
 // A listed name stays in use, because the other nodes find this one by it, even if it resolves to this host only after
 // a while. But host n4, which replaces host n3 as node 3, must not wait for the name n3 to lead to it.
+// It runs at its local address, and the list keeps the name, because nothing tells whether that name will follow.
 
 import { hostname } from 'node:os'
 import { parseIp } from '../../engine/config/ip.js'

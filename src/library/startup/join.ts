@@ -71,7 +71,7 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
   await prepareListener(options)
   const stored = await findStored(options)
   const hasState = await hasReplicas(options, nodeId ?? stored?.nodeId)
-  const welcome = await admission(options, stored, hasState)
+  const welcome = await admission(options, stored, hasState || !options.stateDir || options.memoryOnly === true)
   const isStoredNewer = stored !== undefined && compareLists(stored.list.id, welcome.list.id) > 0
   const { list } = isStoredNewer ? stored : welcome
   const members = [member].flat()
@@ -94,7 +94,9 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
     nodes: nodes.filter(n => n === own || n.address !== own?.address),
   }
   const given = [{ nodeId: welcome.nodeId, address: ownAddress }]
-  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt, given, members }).catch(error => {
+  const isFallback = typeof address !== 'string' && parseIp(listed) === undefined && parseIp(ownAddress) !== undefined
+  const joined = { list, removedAt: stored?.removedAt, given, members, previous: recorded, isFallback }
+  return launchNode({ ...start, config }, joined).catch(error => {
     if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
       const id = welcome.nodeId
       error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`

@@ -13,6 +13,7 @@ import { writeListFile } from '../membership/list-file.js'
 import { listIn } from '../membership/list-store.js'
 import { givenList, restoredClusterId } from '../membership/node-list.js'
 import { settingsOf } from '../membership/settings.js'
+import { isUnedited } from '../membership/unedited.js'
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 import { describedNodes } from './start-membership.js'
 
@@ -41,7 +42,8 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
     nodeId,
     allowedLevel: configuredLevel(configuration),
     readMaps: (maps, restoredAt) => {
-      const staying = listIn(maps, restoredAt)?.nodes.filter(({ isLeaving }) => !isLeaving)
+      const list = listIn(maps, restoredAt)
+      const staying = list && !isUnedited(list) ? list.nodes.filter(({ isLeaving }) => !isLeaving) : undefined
       nodes = staying?.map(({ nodeId, address }) => ({ nodeId, address }))
     },
     addFiles: async (unfinished, restoredAt) => {

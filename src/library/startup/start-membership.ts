@@ -8,7 +8,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { U32_MAX } from '../core/validation/arguments.js'
 import type { NodeDescription } from '../embedded/node-description.js'
 import { MembershipDriver } from '../membership/driver.js'
-import type { KnownList } from '../membership/gossip.js'
+import type { JoinedPlace, KnownList } from '../membership/gossip.js'
 import { readListFile } from '../membership/list-file.js'
 import { KNET_NODE_ID_MAX, normalAddress } from '../membership/member-checks.js'
 import { type ClusterMember, givenList, isProvisional } from '../membership/node-list.js'
@@ -16,7 +16,7 @@ import { settingsOf } from '../membership/settings.js'
 import { servicesLoaded } from '../operations/services.js'
 
 /** The node list from `joinCluster`. */
-export interface JoinedList extends KnownList {
+export interface JoinedList extends KnownList, JoinedPlace {
   /** Its option `member`. */
   readonly members: readonly string[]
 }
@@ -80,7 +80,7 @@ export async function withMembership(
   const membership = new MembershipDriver(cluster, {
     peers,
     given,
-    hasJoined: joined !== undefined,
+    joined,
     // Until the first change, the given list applies.
     stored: joined
       ? { list: joined.list, removedAt: joined.removedAt, given: joined.given }

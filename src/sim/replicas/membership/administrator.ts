@@ -5,6 +5,7 @@ import { ClosedError, ClusterError, NoQuorumError, WaitTimeoutError } from '../.
 import type { ListChange } from '../../../library/membership/changes.js'
 import type { ListEditor } from '../../../library/membership/list-editor.js'
 import { compareLists, findNode, givenList, listedVoters } from '../../../library/membership/node-list.js'
+import { isUnedited } from '../../../library/membership/unedited.js'
 import type { Prng } from '../../prng.js'
 import type { OperatedNode } from '../operator/cluster.js'
 import { Operator, type Turns } from '../operator/operator.js'
@@ -121,7 +122,7 @@ export class Administrator {
       listedVoters(latest).some(id => process?.addressOf(id) === cluster.host(id).address)
     const others = cluster.hosts.filter(host => !listed.includes(host))
     // Before the first change, no node can tell that another is not a member.
-    if (latest.id.version > 0) yield* expect(this.operator, 'removed nodes stop', () => !others.some(reachesVoter))
+    if (!isUnedited(latest)) yield* expect(this.operator, 'removed nodes stop', () => !others.some(reachesVoter))
     if (!isOutdated()) for (const host of others) cluster.crash(host, false)
     const voters = `${listedVoters(latest)}`
     for (const [i, operator] of this.#operators.entries()) {

@@ -4,6 +4,7 @@
 
 import { describeList } from '../../../library/membership/gossip.js'
 import { compareLists, findNode, type NodeList } from '../../../library/membership/node-list.js'
+import { isUnedited } from '../../../library/membership/unedited.js'
 import type { OperatorChecker } from '../operator/checker.js'
 import type { StateNode } from '../operator/state-tree.js'
 
@@ -96,7 +97,8 @@ export class MembershipChecker {
   /** Addresses are not compared, because a member passes its own on to a node that joins. */
   stored(nodeId: number, list: NodeList): void {
     const committed = this.#versions.get(versionOf(list))
-    if (list.id.version === 0 || (committed !== undefined && describeList(committed) === describeList(list))) return
+    if (list.id.version === 0) return
+    if (committed !== undefined && (isUnedited(committed) || describeList(committed) === describeList(list))) return
     this.#checker.violated(`node ${nodeId} stores a version ${versionOf(list)} that was not committed`)
   }
 

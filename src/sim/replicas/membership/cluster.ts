@@ -2,7 +2,7 @@
 // get the same rings and faults. In: what an operator or a fault does to a host, and turns. The real ring
 // (ring.ts) decides the membership. Its packets pass only between nodes that have each other's current address.
 
-import type { GossipMessage, KnownList } from '../../../library/membership/gossip.js'
+import type { GossipMessage, JoinedPlace, KnownList } from '../../../library/membership/gossip.js'
 import { findNode, givenList, type NodeList } from '../../../library/membership/node-list.js'
 import { Prng } from '../../prng.js'
 import { OperatedCluster, type OperatedNode } from '../operator/cluster.js'
@@ -116,10 +116,10 @@ export class MembershipCluster {
   }
 
   /** Starts a node as `startNode` does. */
-  start(host: MemberHost, given: NodeList): void {
+  start(host: MemberHost, given: NodeList, joined?: JoinedPlace): void {
     if (host.process !== undefined) return
     this.tell(`node ${host.id} starts at ${host.address}, given ${given.nodes.map(({ nodeId }) => nodeId).join(' ')}`)
-    host.process = new MemberProcess(this, host, given)
+    host.process = new MemberProcess(this, host, given, joined)
     this.#inServices(host, (service, node) => service.start(node))
   }
 
@@ -131,9 +131,10 @@ export class MembershipCluster {
     if (own === undefined || gossip.list.id.version === 0) return false
     const nodes = gossip.list.nodes.map(node => ({ ...node, address: gossip.addressFor(node) }))
     const { stored } = host
+    const previous = stored?.given?.find(({ nodeId }) => nodeId === host.id)?.address
     const isStoredNewer = stored !== undefined && stored.list.id.version > gossip.list.id.version
     host.stored = { list: isStoredNewer ? stored.list : { ...gossip.list, nodes }, removedAt: stored?.removedAt }
-    this.start(host, givenList([{ nodeId: host.id, address: host.address }], 0))
+    this.start(host, givenList([{ nodeId: host.id, address: host.address }], 0), { previous, isFallback: false })
     if (!this.plan.hasDisks) host.stored = undefined
     return true
   }

@@ -2,7 +2,12 @@
 // does, the real ring, and a model of its peers. Input: datagrams, rings and turns. Output: datagrams, the stored list,
 // and the lists that the engine and the services use, each with a delay.
 
-import { type GossipMessage, type GossipOutput, ListGossip } from '../../../library/membership/gossip.js'
+import {
+  type GossipMessage,
+  type GossipOutput,
+  type JoinedPlace,
+  ListGossip,
+} from '../../../library/membership/gossip.js'
 import { ListEditor } from '../../../library/membership/list-editor.js'
 import { KNET_NODE_ID_MAX } from '../../../library/membership/member-checks.js'
 import { type ClusterMember, leavingVoters, memberOf, type NodeList } from '../../../library/membership/node-list.js'
@@ -53,7 +58,7 @@ export class MemberProcess {
   #ringTraffic: 'none' | 'dropped' | 'reported' = 'none'
   readonly #hasStoredState: boolean
 
-  constructor(cluster: MembershipCluster, host: MemberHost, given: NodeList) {
+  constructor(cluster: MembershipCluster, host: MemberHost, given: NodeList, joined: JoinedPlace | undefined) {
     this.host = host
     this.#cluster = cluster
     this.#startedAt = cluster.turns
@@ -62,6 +67,7 @@ export class MemberProcess {
       clusterName: 'simulated',
       given,
       stored: host.stored,
+      joined,
       isAuthenticated: cluster.plan.isAuthenticated,
       hasFolder: cluster.plan.hasDisks,
       output: this.#output,

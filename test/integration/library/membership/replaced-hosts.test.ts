@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import type { Cluster } from '../../../../src/index.js'
-import { addressed, changingCluster, KEY, untilVoters } from '../../../support/library/changing-cluster.js'
+import { addressed, changingCluster, idsOf, KEY, untilVoters } from '../../../support/library/changing-cluster.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { unless } from '../../../support/requirements.js'
 
@@ -113,7 +113,12 @@ describe('a replaced host that returns with an empty disk', {
     await one.setNodeAddress(3, '127.0.0.33')
     const back = await site.join(3, { nodeId: 3 })
     await untilVoters(ALL, one, two, back)
-    await untilRetired(['127.0.0.33'], one, two, back)
+    await eventually('node 3 has moved back', () => [one, two].every(node => !thirdOf(node).retiredAddresses))
+
+    await back.close()
+    const replacement = await site.join(33, { nodeId: 3 })
+    await untilVoters(ALL, one, two, replacement)
+    await untilRetired(['127.0.0.3'], one, two, replacement)
   })
 
   it('is not looked for by a member that restarts, unless its option has changed', async t => {
@@ -149,4 +154,70 @@ describe('a replaced host that returns with an empty disk', {
     await assert.rejects(site.join(3, { nodeId: 3, member: '127.0.0.11', address: '127.0.0.1' }), retired)
     await assert.rejects(refusalOf(start(3)), retired)
   })
+})
+
+describe('a node that has moved', { skip: unless('loopback network'), timeout: 180_000 }, () => {
+  const COMMON = { engine: 'dgram', encryption: { key: KEY }, handOverMs: 0 } as const
+
+  it('leaves the ids to the options, which may then grow and shrink', async t => {
+    const site = await changingCluster(t, COMMON)
+    const nodes: Cluster[] = await site.found(...ALL)
+    const listOf = (ids: number[]) =>
+      addressed(...ids).map(node => (node.nodeId === 3 ? { ...node, address: '127.0.0.33' } : node))
+    async function restart(nodeId: number, ids: number[]) {
+      await nodes[nodeId - 1]?.close()
+      nodes[nodeId - 1] = await site.start(nodeId, listOf(ids))
+      assert.deepEqual(idsOf(nodes[nodeId - 1]!), ids)
+    }
+    await restart(3, ALL)
+    await untilRetired(['127.0.0.3'], ...nodes)
+
+    const five = [...ALL, 4, 5]
+    for (const nodeId of [4, 5, ...ALL]) await restart(nodeId, five)
+    await untilVoters(five, ...nodes)
+
+    await Promise.all(nodes.splice(3).map(node => node.close()))
+    for (const nodeId of ALL) await restart(nodeId, ALL)
+    await untilVoters(ALL, ...nodes)
+    await nodes[0]!.close()
+    await eventually('node 1 has left', () => !nodes[1]!.members.includes(1))
+    assert.equal(await nodes[1]!.map('orders').get('first'), 1)
+    assert.deepEqual(thirdOf(nodes[1]!).retiredAddresses, ['127.0.0.3'])
+  })
+
+  it('is stored by a single voter whose second node has yet to start', async t => {
+    const site = await changingCluster(t, COMMON)
+    const [one] = await site.found(1)
+    await one.addNode({ nodeId: 2, address: '127.0.0.22' })
+    await one.setNodeAddress(2, '127.0.0.2')
+    assert.deepEqual(one.nodeList()[1]?.retiredAddresses, ['127.0.0.22'])
+  })
+
+  it('keeps its listed name if it only falls back to its local address', async t => {
+    const site = await changingCluster(t, COMMON)
+    const peers = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.1${nodeId}` }))
+    const list = [...peers, { nodeId: 3, address: 'db3.invalid' }]
+    const [one, two] = await Promise.all([site.start(1, list), site.start(2, list)])
+    const three = await site.join(3, { nodeId: 3, member: '127.0.0.11', address: undefined as never })
+    await untilVoters(ALL, one, two, three)
+    await one.addNode({ nodeId: 4, address: '127.0.0.4', sharedState: false })
+    await eventually('node 3 has the list', () => idsOf(three).includes(4))
+    await three.removeNode(4)
+    assert.deepEqual([thirdOf(three).retiredAddresses, thirdOf(one).address], [undefined, 'db3.invalid'])
+    assert.ok(site.lines.some(line => /^3: This node runs at .*, but stays listed as db3\.invalid/.test(line)))
+  })
+
+  for (const kind of [{ sharedState: false }, { memoryOnly: true }]) {
+    it(`may return to an earlier address without a disk, with ${JSON.stringify(kind)}`, async t => {
+      const site = await changingCluster(t, COMMON)
+      const [one] = await site.found(1, 2)
+      for (const host of [3, 33, 3]) {
+        const node = await site.join(host, { nodeId: 3, ...kind })
+        await eventually(`node 3 is at ${host}`, () => thirdOf(one).address === `127.0.0.${host}`)
+        await eventually('node 3 is in the ring', () => one.members.includes(3))
+        await node.close()
+        site.wipe(host)
+      }
+    })
+  }
 })

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { changedList, type ListChange } from '../../../../src/library/membership/changes.js'
-import { firstMoveOf, type RingPeer } from '../../../../src/library/membership/first-move.js'
 import { GivenAddresses } from '../../../../src/library/membership/given-addresses.js'
 import { type GossipMessage, ListGossip } from '../../../../src/library/membership/gossip.js'
 import { findNode, givenList, type NodeList, retiredAddresses } from '../../../../src/library/membership/node-list.js'
@@ -13,6 +12,7 @@ import {
   unpackFormerNodes,
   withAddress,
 } from '../../../../src/library/membership/retired.js'
+import { firstMoveOf, isUnedited, type RingPeer, withOwnNodes } from '../../../../src/library/membership/unedited.js'
 
 const NODES = [1, 2, 3].map(nodeId => ({ nodeId, address: `10.0.0.${nodeId}` }))
 const FIRST = givenList(NODES, 0)
@@ -36,6 +36,12 @@ describe('the retired addresses of a node', () => {
     ]
     assert.deepEqual(retiredAddresses(after(...removal), 3), ['10.0.0.3'])
     assert.deepEqual(after(...removal, { kind: 'add', node: NODES[2]! }).retired, [])
+  })
+
+  it('do not include one at which a returning disk has never run', () => {
+    const back = (previous: string | undefined) =>
+      retiredAddresses(after(move('n4'), { kind: 'announce', nodeId: 3, address: '10.0.0.3', previous }), 3)
+    assert.deepEqual([back(undefined), back('10.0.0.3'), back('n4')], [[], [], ['n4']])
   })
 
   it('never include the listed one, to which an older release may have moved it back', () => {
@@ -67,6 +73,30 @@ describe('the retired addresses of a node', () => {
   it('are forgotten if an older release has cut their encoding', () => {
     const packed = packFormerNodes(MOVED)
     for (const cut of [packed.slice(1), packed.slice(0, -1)]) assert.deepEqual(unpackFormerNodes(cut).retired, [])
+  })
+})
+
+describe('a list with only followed moves', () => {
+  const follow: ListChange = { kind: 'follow', nodeId: 3, address: 'n4' }
+  const followed = after(follow, { kind: 'announce', nodeId: 2, address: 'n5', previous: undefined })
+  const own = givenList([NODES[0]!, NODES[2]!, { nodeId: 6, address: 'n6' }], 0)
+
+  it('takes the ids of the options, and keeps the moves', () => {
+    const list = withOwnNodes(followed, own, 1)
+    assert.deepEqual(
+      list.nodes.map(({ address }) => address),
+      ['10.0.0.1', 'n4', 'n6'],
+    )
+    assert.deepEqual(retiredAddresses(list, 3), ['10.0.0.3'])
+  })
+
+  it('keeps its ids after a call, or after any change by an older release', () => {
+    const byOlder = { ...followed, id: { ...followed.id, version: 3 } }
+    for (const list of [after(follow, move('n7')), byOlder]) {
+      assert.equal(withOwnNodes(list, own, 1), list)
+      const next = changedList(list, { kind: 'announce', nodeId: 1, address: 'n8', previous: undefined }, FACTS)
+      assert.equal(isUnedited(next), false)
+    }
   })
 })
 
