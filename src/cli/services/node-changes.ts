@@ -12,6 +12,7 @@ import { hostSettings, settingLines } from './host-settings.js'
 import { isNodeId, NodeHosts, nodeIdOf, nodeText, notMemberFailure } from './node-hosts.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 import { certificateNotes, credentialNotes, servingNodes } from './outdated-files.js'
+import { refuseSecondCluster } from './second-cluster.js'
 
 /** After this long, a removal says what it waits for. */
 const SLOW_REMOVAL_MS = 2000
@@ -60,6 +61,7 @@ async function admit(
   const work = async (server: CallClient): Promise<AdminOutput> => {
     const view = await viewOf(server, new NodeHosts())
     const { listing, hosts, serverId } = view
+    await refuseSecondCluster(host, server, settings)
     const { nodeId, address, result, notes = [] } = await change(view)
     const { variables, notes: aboutSettings } = hostSettings(listing, serverId, { nodeId, address })
     const before = servingNodes(listing.nodes, server)

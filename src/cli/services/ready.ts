@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
+import type { ServedHistory } from '../../library/call-protocol/served-history.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
 import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
@@ -20,6 +21,7 @@ import { Failure, type Terminal } from '../tool.js'
 import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { connectToDaemon } from './administration.js'
 import { grantPauseLine } from './lines.js'
+import { secondClusterIn } from './second-cluster.js'
 import type { Target } from './target.js'
 
 const NOT_READY = 2
@@ -83,12 +85,22 @@ async function waitForDaemon(waitMs: number, grants: GrantPause): Promise<void> 
 
 /** Every server must be ready. One that cannot be reached may be restarting. */
 async function findMissingOnServers(settings: ClientSettings, grants: GrantPause): Promise<string | undefined> {
-  const ask = (address: ServerAddress): Promise<string | undefined> => findMissingOnServer(address, settings, grants)
+  const histories = new Map<string, ServedHistory>()
+  const check = async (server: CallClient): Promise<string | undefined> => {
+    const missing = await askServer(server, grants)
+    if (server.history !== undefined) histories.set(server.name, server.history)
+    return missing
+  }
+  const ask = async (address: ServerAddress): Promise<string | undefined> => {
+    const missing = await withServer({ ...settings, servers: [address] }, check, { connectMs: CONNECT_MS })
+    return missing && `${address.text}: ${missing}`
+  }
   const ofNames = await Promise.all(settings.servers.map(listed => findMissingOnName(listed, ask).catch(reasonToWait)))
   const reasons = ofNames.flat()
-  if (reasons.length === 0) return undefined
+  const secondCluster = secondClusterIn(histories)
+  if (reasons.length === 0 && secondCluster === undefined) return undefined
   await pause(RECONNECT_MS)
-  return joinServerReasons(reasons)
+  return secondCluster ?? joinServerReasons(reasons)
 }
 
 async function findMissingOnName(
@@ -101,16 +113,6 @@ async function findMissingOnName(
   )
   if (byIpVersion(servers).some(ofVersion => ofVersion.every(({ missing }) => missing === undefined))) return []
   return servers.flatMap(({ missing }) => missing ?? [])
-}
-
-async function findMissingOnServer(
-  address: ServerAddress,
-  settings: ClientSettings,
-  grants: GrantPause,
-): Promise<string | undefined> {
-  const ask = (server: CallClient): Promise<string | undefined> => askServer(server, grants)
-  const missing = await withServer({ ...settings, servers: [address] }, ask, { connectMs: CONNECT_MS })
-  return missing && `${address.text}: ${missing}`
 }
 
 async function askServer(server: CallClient, grants: GrantPause): Promise<string | undefined> {

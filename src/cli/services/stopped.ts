@@ -21,6 +21,7 @@ const UNREACHABLE_CODES = ['EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH', 'ETIMEDOU
 interface Probe {
   readonly state: 'running' | 'unreachable' | 'stopped'
   readonly reason?: string
+  readonly isUnresolved?: boolean
 }
 
 export async function checkStopped(target: Target | undefined, terminal: Terminal): Promise<void> {
@@ -29,6 +30,8 @@ export async function checkStopped(target: Target | undefined, terminal: Termina
   const probes = await Promise.all(servers.map(async server => ({ ...(await probeServer(server)), name: server.text })))
   for (const { name, state, reason } of probes)
     terminal.out(escapeControls(`${name}: ${state}${reason === undefined ? '' : ` (${reason})`}`))
+  if (probes.every(({ isUnresolved }) => isUnresolved))
+    throw servicesFailure('nothing was checked, because no name resolves; check their spelling, or pass addresses')
   const namesOf = (wanted: Probe['state']): string =>
     probes.flatMap(({ name, state }) => (state === wanted ? name : [])).join(', ')
   const [unreachable, running] = [namesOf('unreachable'), namesOf('running')]
@@ -46,7 +49,7 @@ async function probeServer(server: ServerAddress): Promise<Probe> {
     : { found: [host], failure: undefined }
   const probes = await Promise.all(found.map(address => probe(server.text, { host: address, port })))
   const worst = (['running', 'unreachable', 'stopped'] as const).flatMap(state => probes.filter(p => p.state === state))
-  return worst[0] ?? { state: 'unreachable', reason: failure ?? 'the name does not resolve' }
+  return worst[0] ?? { state: 'unreachable', reason: failure ?? 'the name does not resolve', isUnresolved: true }
 }
 
 async function probe(name: string, place: { path: string } | { host: string; port: number }): Promise<Probe> {

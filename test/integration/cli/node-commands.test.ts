@@ -70,6 +70,17 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
       assert.match(await tool(`node ${line}`), /^# node 1 \(localhost\) is .*; nothing was changed$/m, line)
   })
 
+  it('name a second cluster with the same secrets, and do not admit its host', async () => {
+    const options = `--node-id 1 --nodes 127.0.0.8 ${ring()} --listen ${servers(8)} --state-dir d8 --max-lease 1`
+    await tool(`init s --renew --host ${servers(8)}`)
+    await tool(`credential update s/admin.json s/app.json --hosts ${servers(1, 2, 3)}`)
+    running.set(8, await site.startNode(options))
+    await tool(`--ready --server ${servers(8)}`)
+    assert.match(await tool(`--ready --timeout 1 --server ${servers(1, 8)}`, 2), /serve different clusters/)
+    assert.match(await tool('node add 127.0.0.8', 1), /127.0.0.8 serves another cluster/)
+    await stop(8)
+  })
+
   it('refuse wrong operands before they change anything', async () => {
     for (const [line, message] of [
       ['add 4', /HOST is missing/],
