@@ -8,11 +8,11 @@ export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
     'are contacted only over TLS': [['a client learns addresses without TLS', set('learned-server-needs-tls', 'true')]],
     'are not replaced by an older list': [['an older list wins', force('older-server-list-is-ignored', false)]],
   }),
-  ...caughtIn('integration/library/network-client/histories', {
-    'beside a trial restore that advertises': [
+  ...caughtIn('unit/library/network-client/contacts', {
+    'waits while one of its own servers may run': [
       ['a client follows a successor at once', set('own-history-comes-first', 'false')],
     ],
-    'only its lease thread has seen': [
+    'takes it over from its lease thread': [
       ['the main thread keeps its history', force('main-thread-follows-lease-thread', false)],
     ],
   }),
