@@ -1,5 +1,5 @@
 // The code blocks of docs/how-to/operate-node.md as actions of an operator. In: a block's tag and position, and the
-// values that replace those of the example. Out: commands for a machine, which must be of the kind that the block names.
+// values that replace those of the example. Out: commands for a machine of the kind that the block names.
 
 import assert from 'node:assert/strict'
 import { blocksOf } from '../tools/page-examples.js'

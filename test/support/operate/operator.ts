@@ -395,6 +395,9 @@ export class Operator {
   async #recover(): Promise<string> {
     const lost = this.#prng.shuffled(this.#machines)
     const remaining = lost.splice(0, 1 + this.#prng.int(Math.floor(this.#members.size / 2)))
+    const checking = (machines: readonly Machine[]): Action =>
+      this.#here(['lost', 0], { 'node2,node3': namesOf(machines) })
+    if (this.#mistakes.makes('took running hosts for lost')) await this.#mistakes.refused(checking(lost))
     // After this read, that node has every write that was acknowledged before it.
     const copy = this.#ledger.copy(monotonicMs())
     await this.#command(`corosync-services key list ${WRITES_MAP} none`, remaining.at(-1))
@@ -405,6 +408,7 @@ export class Operator {
       this.#on(remaining[0]!, ['recover', 0]),
       { ...removing, updatesClients: true, needsPrevious: true },
     ]
+    await this.#mistakes.run(checking(lost))
     await this.#mistakes.follow(actions, [])
     this.#retireMajority(lost)
     const names = namesOf(lost)
