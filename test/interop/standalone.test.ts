@@ -71,7 +71,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
     const ask = (line: string, status: number) =>
       tool(`--server ${join(site.home, 'd9/corosync-ts.sock')} ${line}`.trim(), status)
     const lines = await Promise.all([ask('', 0), ask('lock -n a -- true', 1)])
-    for (const line of lines) assert.match(line, /no lock is granted .* in about \d+ s/)
+    for (const line of lines) assert.match(line, /no lock is granted .* in at most \d+ s/)
     await node.stop()
   })
 

@@ -20,20 +20,28 @@ interface CredentialFile {
 /** Returns the files that could not be changed, with the reasons. */
 export function addServers(folder: string, servers: readonly TcpEndpoint[], terminal: Terminal): readonly string[] {
   const failures: string[] = []
+  const filesByAddition = new Map<string, readonly string[]>()
   const names = servers.length === 0 ? [] : readdirSync(folder).filter(name => name.endsWith('.json'))
   for (const path of names.sort().map(name => join(folder, name))) {
     try {
-      const line = addToFile(path, servers)
-      if (line !== undefined) terminal.out(escapeControls(line))
+      const added = addToFile(path, servers)
+      if (added === 'fixed') terminal.out(escapeControls(`${path} keeps its servers.`))
+      else if (added !== undefined) {
+        const addition = added.join(', ')
+        filesByAddition.set(addition, [...(filesByAddition.get(addition) ?? []), path])
+      }
     } catch (error) {
       // A syntax error would quote the token.
       failures.push(`${path}: ${error instanceof SyntaxError ? 'it is not JSON' : (error as Error).message}`)
     }
   }
+  for (const [addition, files] of filesByAddition)
+    terminal.out(escapeControls(`Added ${addition} to the servers in ${files.join(' and ')}.`))
   return failures
 }
 
-function addToFile(path: string, servers: readonly TcpEndpoint[]): string | undefined {
+/** Returns the servers that were added, if any, or 'fixed' if the file's list must stay as it is. */
+function addToFile(path: string, servers: readonly TcpEndpoint[]): readonly string[] | 'fixed' | undefined {
   if (!statSync(path).isFile()) return undefined
   const file: CredentialFile = JSON.parse(textFileText(readFileSync(path))) ?? {}
   const listed = typeof file.servers === 'string' ? file.servers.split(',') : file.servers
@@ -41,11 +49,11 @@ function addToFile(path: string, servers: readonly TcpEndpoint[]): string | unde
   const known = listed.map(text => parseEndpoint(`${text}`.trim().replace(/^tls:\/\//i, '')))
   // Sockets and tcp:// are local, and a fixed list may name a load balancer.
   if (file.learnServers === false || listed.some((text, i) => known[i] === undefined || /\.sock$/.test(text)))
-    return `${path} keeps its servers.`
+    return 'fixed'
   const added = [...new Set(servers.filter(server => !known.some(each => covers(each!, server))).map(endpointText))]
   if (added.length === 0) return undefined
   replaceFile(path, `${JSON.stringify({ ...file, servers: [...listed, ...added] }, undefined, 2)}\n`)
-  return `Added ${added.join(', ')} to the servers in ${path}; copy it to the clients.`
+  return added
 }
 
 /** A host that is repeated without its port is not a new server. */

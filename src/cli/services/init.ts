@@ -51,7 +51,7 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
       ? renewCertificate(folder, servers, wildcards)
       : createSecrets(folder, servers, wildcards)
     const until = dayOf(expiryOf(certificate))
-    terminal.out(isRenewal ? `Copy ${join(folder, CERTIFICATE)} to every node; no restart is needed.` : summary(folder))
+    terminal.out(isRenewal ? copyAdvice(folder, [...servers.map(({ host }) => host), ...wildcards]) : summary(folder))
     terminal.out(`The certificate is valid until ${until} for ${certifiedHosts(certificate).join(', ')}.`)
     if (expiryOf(certificate) >= expiryOf(textFileText(readFileSync(join(folder, 'ca.crt')))))
       terminal.err(`${SERVICES_PROGRAM}: warning: the CA in ca.crt expires on ${until}. ${NEW_AUTHORITY} before then.`)
@@ -66,6 +66,13 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
     throw servicesFailure(
       escapeControls(`the certificate is renewed, but the new servers are not in ${failures.join('; ')}`),
     )
+}
+
+function copyAdvice(folder: string, hosts: readonly string[]): string {
+  const copy = `Copy ${join(folder, CERTIFICATE)} to`
+  if (hosts.length === 0) return `${copy} every node; no restart is needed.`
+  const names = [...new Set(hosts)].join(', ')
+  return `${copy} each node that clients reach as ${names}; no restart is needed. Others need it only before theirs expires.`
 }
 
 function dayOf(timeMs: number): string {

@@ -61,7 +61,7 @@ export function isEmptyOverview({ grantPauses: _, ...overview }: SharedOverview)
 }
 
 export function grantPauseLine(remainingMs: number): string {
-  return `${ERROR_SENTENCES.grants_paused}, in about ${Math.ceil(remainingMs / 1000)} s`
+  return `${ERROR_SENTENCES.grants_paused}, in at most ${Math.ceil(remainingMs / 1000)} s`
 }
 
 /** Formats the overview. If `name` is given, the overview is already filtered by it and nothing is truncated. */

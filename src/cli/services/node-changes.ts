@@ -16,6 +16,9 @@ import { refuseSecondCluster } from './second-cluster.js'
 
 /** After this long, a removal says what it waits for. */
 const SLOW_REMOVAL_MS = 2000
+/** An ordinary removal takes much less time. */
+const STUCK_REMOVAL_MS = 20_000
+const RECOVERY_NOTICE = 'if you have forced a recovery over the network, repeat that with --server SOCKET'
 
 /** One server's view, before a change. */
 interface ClusterView {
@@ -118,6 +121,7 @@ export function addNodeCommand(request: AdminRequest): Promise<AdminOutput> {
 /** The node that is to move to `host`, and whether it is there already. `old` may have left the list by that move. */
 async function movingNode(
   { listing, hosts }: ClusterView,
+  command: 'replace' | 'set-address',
   old: string,
   host: string,
 ): Promise<{ node: ListedNode; isThere: boolean }> {
@@ -126,7 +130,13 @@ async function movingNode(
   if (atHost !== listed) await hosts.findLeaving(old, listing)
   const formerIds = listed !== undefined || isNodeId(old) ? [] : await hosts.formerIds(old, listing)
   const node = atHost !== undefined && formerIds.includes(atHost.nodeId) ? atHost : listed
-  if (node === undefined) throw notMemberFailure(old, listing)
+  if (node === undefined) {
+    const moved = listing.nodes.find(each => formerIds.includes(each.nodeId) && !each.isRunning && !each.isLeaving)
+    if (moved === undefined || atHost !== undefined) throw notMemberFailure(old, listing)
+    const fact = `${old} is not a member any more: it was node ${moved.nodeId}, which is now listed at ${moved.address}`
+    const advice = `To move that node to ${host}, run: ${SERVICES_PROGRAM} node ${command} ${moved.address} ${host}`
+    throw servicesFailure(`${fact}, and is not running. ${advice}`)
+  }
   refuseOtherMember(host, atHost, node.nodeId)
   return { node, isThere: atHost !== undefined }
 }
@@ -134,7 +144,7 @@ async function movingNode(
 export function replaceNodeCommand(request: AdminRequest): Promise<AdminOutput> {
   const [old, host] = request.operands as [string, string]
   return admit(request, host, async view => {
-    const { node, isThere } = await movingNode(view, old, host)
+    const { node, isThere } = await movingNode(view, 'replace', old, host)
     const { nodeId } = node
     if (node.isLeaving) throw servicesFailure(`${nodeText(node)} is being removed; use node add for the new host`)
     // Only a majority can admit an empty disk.
@@ -152,7 +162,7 @@ export function setNodeAddressCommand(request: AdminRequest): Promise<AdminOutpu
   const [old, host] = request.operands as [string, string]
   return admit(request, host, async view => {
     const { serverId } = view
-    const { nodeId } = (await movingNode(view, old, host)).node
+    const { nodeId } = (await movingNode(view, 'set-address', old, host)).node
     const isStored = await setAddressOn(view, nodeId, host)
     const notes = isStored
       ? []
@@ -176,7 +186,8 @@ interface Removal {
 
 async function removalOf(text: string, { listing, hosts }: ClusterView): Promise<Removal> {
   const node = await hosts.findLeaving(text, listing)
-  if (node !== undefined) return { nodeId: node.nodeId, isListed: true, result: `node ${node.nodeId} was removed` }
+  if (node !== undefined)
+    return { nodeId: node.nodeId, isListed: true, result: `node ${node.nodeId} was removed (${node.address})` }
   const [nodeId] = isNodeId(text) ? [nodeIdOf(text)] : await hosts.formerIds(text, listing)
   // An older server does not list the removed ids, but refuses to remove any other.
   if (nodeId === undefined || (isNodeId(text) && listing.removed?.some(each => each.nodeId === nodeId) === false))
@@ -209,10 +220,14 @@ export async function removeNodesCommand({ operands: [list], settings, terminal 
       )
     const listed = idsOf(removals.filter(({ isListed }) => isListed))
     if (ids.length === 0) requireMajority(view)
-    const timer = setTimeout(() => note(removalNotice(ids, view.listing.nodes)), SLOW_REMOVAL_MS)
+    const absent = view.listing.nodes.flatMap(({ nodeId, isRunning }) =>
+      isRunning || ids.includes(nodeId) ? [] : nodeId,
+    )
+    const timers = [setTimeout(() => note(removalNotice(ids, absent)), SLOW_REMOVAL_MS)]
+    if (absent.length === 0) timers.push(setTimeout(() => note(`still waiting; ${RECOVERY_NOTICE}`), STUCK_REMOVAL_MS))
     // The removals overlap, because one of them may need a majority without the other absent nodes.
     const calls = ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))
-    await Promise.all(calls).finally(() => clearTimeout(timer))
+    await Promise.all(calls).finally(() => timers.forEach(clearTimeout))
     const after = await listingOf(server)
     const remaining = after.nodes.find(({ nodeId }) => ids.includes(nodeId))
     if (remaining !== undefined) throw servicesFailure(`${nodeText(remaining)} is still a member; repeat this`)
@@ -228,10 +243,8 @@ export async function removeNodesCommand({ operands: [list], settings, terminal 
   return withServer(settings, remove, { avoided })
 }
 
-function removalNotice(ids: readonly number[], nodes: readonly ListedNode[]): string {
+function removalNotice(ids: readonly number[], absent: readonly number[]): string {
   const waiting = `waiting until a majority in every service has removed ${nodesInWords(ids)} from its voters`
-  const absent = nodes.filter(node => !node.isRunning && !ids.includes(node.nodeId)).map(({ nodeId }) => nodeId)
-  if (absent.length === 0)
-    return `${waiting}; if you have forced a recovery over the network, repeat that with --server SOCKET`
+  if (absent.length === 0) return waiting
   return `${waiting}. Start ${nodesInWords(absent)}, or remove all lost nodes together: node remove ${[...ids, ...absent]}`
 }

@@ -2,6 +2,7 @@
 // their results. node-changes.ts has the commands that change the list.
 
 import type { ListedNode } from '../../library/access/node-listing.js'
+import { servicesInWords } from '../../library/coordination/replica/service-status.js'
 import { keyFileFingerprint } from '../../library/membership/key-files.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
 import { nodeStatusOf, withServer } from './admin-connection.js'
@@ -60,7 +61,7 @@ async function listNodes({ settings, options }: AdminRequest): Promise<AdminOutp
       isRunning ? 'running' : 'absent',
       ...(isLeaving ? ['leaving'] : []),
       ...(sharedState === false ? ['no vote'] : []),
-      ...(haltedServices ? [`halted: ${haltedServices.join(', ')}`] : []),
+      ...(haltedServices ? [`halted: ${servicesInWords(haltedServices)}`] : []),
     ].join(', '),
   ])
   const output = adminOutput('nodes', { nodes }, [

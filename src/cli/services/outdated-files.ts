@@ -68,8 +68,7 @@ export async function credentialNotes(
   }
   return Array.from(outdated, ([servers, files]) => {
     const command = `${SERVICES_PROGRAM} credential update ${files.map(shellWord).join(' ')} --hosts ${shellWord(servers)}`
-    const fact = `the servers in ${files.join(' and ')} are outdated`
-    return `${fact}. Run this, and copy the result to the clients: ${command}`
+    return `credential files are outdated. As the last step, run this, and give them to the clients: ${command}`
   })
 }
 

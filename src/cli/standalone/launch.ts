@@ -102,15 +102,27 @@ export async function restoreStandalone(file: string, options: StandaloneOptions
   const { ring } = options
   const node = await startOptionsOf(options)
   const { takenAt, directory, nodes } = await withoutPartialFiles(() => restoreBackup(file, node))
-  const done = `restored the backup of ${takenAt.toISOString()} into ${directory}; now start this node without --restore`
-  if (ring.kind !== 'listed') return done
-  const next = `${done}, and the others with empty state directories`
+  const done = `restored the backup of ${takenAt.toISOString()} into ${directory}`
+  // Without --nodes, this is often only a check of the file.
+  if (ring.kind !== 'listed')
+    return `${done}; the file is intact. A node that starts on this state directory serves its data`
+  const next = `${done}; now start this node without --restore, and the others with empty state directories`
   const [given, saved] = [ring.nodes, nodes ?? ring.nodes].map(nodesOption)
   if (given === saved) return next
+  const inBackup = `The backup has --nodes ${saved}`
+  if (hostsText(ring.nodes) === hostsText(nodes ?? []))
+    return `${next}\nThe hosts get new ids, so start all of them with --nodes ${given}. ${inBackup}`
   return (
-    `${next}\nwarning: the cluster starts only when all of --nodes ${given} run. ` +
-    `If that list is outdated, empty the state directory, and restore and start with the present one. The backup has --nodes ${saved}`
+    `${next}\nwarning: the hosts differ from those of the backup, and the cluster starts only when all of --nodes ${given} run. ` +
+    `If you did not intend that, run 'corosync-node --set-aside --force', and restore with the right list. ${inBackup}`
   )
+}
+
+function hostsText(nodes: readonly ClusterMember[]): string {
+  return nodes
+    .map(({ address }) => normalAddress(address))
+    .sort()
+    .join()
 }
 
 function nodesOption(nodes: readonly ClusterMember[]): string {

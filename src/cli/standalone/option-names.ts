@@ -2,12 +2,23 @@
 // In: a message. Out: the same, with the names of options and shell commands.
 
 const SERVICES = 'corosync-services'
+const SET_ASIDE = "run 'corosync-node --set-aside'"
+/** For a disk that its cluster still counts, or about which no node can give evidence. */
+const FORCE_ASIDE = "run 'corosync-node --set-aside --force'"
+const AS_NEW_NODE = `as a new node with '${SERVICES} node add', which prints its settings`
 
 /** Each phrase of the library, and its replacement. A test checks that the sources still have the phrases. */
 export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: string])[] = [
   ['a release with joinCluster', 'a release with --join'],
   [' A higher totem.config_version would override it.', ` '${SERVICES} node' shows and changes it.`],
-  ['as a new node with joinCluster', 'as a new node with --join'],
+  ['as a new node with joinCluster, without an id', AS_NEW_NODE],
+  ['as a new node with joinCluster', AS_NEW_NODE],
+  ['again, move that folder away', `again, ${SET_ASIDE}`],
+  ['stop the node and move that folder away first', `to give that state up, ${FORCE_ASIDE} first`],
+  ['move the old directories away', `stop each such node, and ${FORCE_ASIDE} on its host`],
+  ['move their directories away', `${FORCE_ASIDE} on their hosts`],
+  ['move the state of every node away', `${FORCE_ASIDE} on every host`],
+  ['either move the directory away', `either ${FORCE_ASIDE}`],
   ['alone and call forceRecovery', `alone and run '${SERVICES} --force-recovery' on it`],
   ['setNodeAddress changes', `'${SERVICES} node set-address' changes`],
   ['a member must call addNode first', `run '${SERVICES} node add' first`],
@@ -42,6 +53,18 @@ const OPTION_PATTERNS: readonly (readonly [pattern: RegExp, replacement: string]
   [/\b(?:system\.)?status_(token|cert|key)_file\b/g, '--status-$1-file'],
   [/\bcall removeNode\((\d+)\) on a member/g, `run '${SERVICES} node remove $1'`],
   [/\bcall setNodeAddress\((\d+), '([^']+)'\)(?: on a member)?/g, `run '${SERVICES} node set-address $1 $2'`],
+  [/\bmove its state away/g, FORCE_ASIDE],
+  [/\bMove the directory away:/g, `Stop this node, ${FORCE_ASIDE}, and start it:`],
+  [
+    /its state directory belongs to another cluster$/g,
+    `$&. Check --join and --state-dir. If that cluster no longer needs this disk, ${FORCE_ASIDE}`,
+  ],
+  // A new host that drops the other nodes from its list would start a second cluster.
+  [
+    /, or take (it|them) out of --nodes/g,
+    `. If this host is to join an existing cluster, run '${SERVICES} node add' first, and use the settings that it ` +
+      'prints. Only for a new cluster, take $1 out of --nodes',
+  ],
   [/\bencryption\.nextKeyFile\b/g, '--next-key-file'],
   [/\bencryption\.keyFile\b/g, 'the ring key of --secrets-dir'],
   [/, or give (?:it|them) shared_state: no/g, ''],

@@ -15,7 +15,8 @@ const ROUTINE =
 const ADVICE: readonly (readonly [start: string, advice: string])[] = [
   [
     'Digest does not match. ',
-    'if the key is being changed, restart the node that has only the old key with the new one; ' +
+    'if the sender is no longer a member, stop its node. ' +
+      'Otherwise, if the key is being changed, restart the node that has only the old key with the new one; ' +
       'every node needs it as its next key before any node gets it as its key',
   ],
   [

@@ -22,7 +22,7 @@ describe('a cluster of corosync-node that loses its majority', { skip: unless('l
     const [one, ...lost] = await Promise.all(
       [1, 2, 3].map(id => site.startNode(`--node-id ${id} ${ring} --listen ${server(id)} --state-dir d${id}`)),
     )
-    assert.match(await tool('--ready'), /^ready\n.*no lock is granted .* in about \d+ s/)
+    assert.match(await tool('--ready'), /^ready\n.*no lock is granted .* in at most \d+ s/)
     await tool('set shop mode on')
     assert.match(await tool('backup b'), /^wrote \d+ bytes to b: all services\n$/)
     const recover = () => tool(`--server ${server(1)} --force-recovery`)

@@ -138,6 +138,10 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
     ])
     for (const line of advice) await tool(line)
     assert.doesNotMatch(await tool('node replace 127.0.0.3 127.0.0.4'), /outdated|certificate/)
+    assert.match(
+      await tool('node replace 127.0.0.3 127.0.0.5', 1),
+      /it was node 3, .* run: corosync-services node replace 127.0.0.4 127.0.0.5\n/,
+    )
     await startWith(4, printed)
     assert.match(await tool('node replace 127.0.0.3 127.0.0.4'), /^# node 3 .* running already/)
     assert.match(await tool('node remove 127.0.0.3'), /no longer a member; node 3 \(127.0.0.4\) has taken its place/)
@@ -164,7 +168,7 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
     assert.match(printed, /^# node 4 \(127.0.0.3\) is a member already, but is not running/)
     await startWith(3, printed)
     await stop(3)
-    assert.match(await tool('node remove 127.0.0.3'), /^node 4 was removed\n$/)
+    assert.match(await tool('node remove 127.0.0.3'), /^node 4 was removed \(127.0.0.3\)\n$/)
     assert.match(await tool('node remove 127.0.0.3'), /^node 4 \(127.0.0.3\) had been removed before/)
     assert.match(await tool('node remove 4'), /^node 4 had been removed before.*the members are node 1/s)
     assert.match(await setAside(3), /node 4 is no longer a member/)

@@ -6,7 +6,9 @@ import { describe, it } from 'node:test'
 import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/target.js'
 import { OPTION_PHRASES, withOptionNames } from '../../../src/cli/standalone/option-names.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
+import { retiredReason, supersededError } from '../../../src/library/membership/errors.js'
 import { connectClient } from '../../../src/library/network-client/client.js'
+import { haltError } from '../../../src/library/replication/majority/halt-errors.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { eventually, WAIT_MS } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
@@ -49,6 +51,24 @@ describe('corosync-node', () => {
     assert.equal(withOptionNames('or call removeNode(4) on a member'), "or run 'corosync-services node remove 4'")
   })
 
+  it('advises the commands of the guide, even if a message is reworded twice', () => {
+    for (const [message, advice] of [
+      [supersededError(3, 1, 'folder').message, /--set-aside', and add it as a new node with '.* node add'/],
+      [retiredReason(3, 'node3'), /node add', which prints its settings$/],
+      [haltError('restored').message, /--force' on every host.* stop this node and run .* --force'$/],
+      [haltError('old cluster').message, /--set-aside --force/],
+      [haltError('other cluster').message, /--set-aside --force/],
+      [haltError('diverged').message, /--set-aside --force/],
+      ['its state directory belongs to another cluster', /--set-aside --force/],
+      ['start or reconnect nodes 1 2, or take them out of the nodelist', /node add' first.* take them out of --nodes$/],
+    ] as const) {
+      const reworded = withOptionNames(message)
+      assert.match(reworded, advice)
+      assert.doesNotMatch(reworded, /\baway\b/)
+      assert.equal(withOptionNames(reworded), reworded)
+    }
+  })
+
   it('rewrites library errors to name its own command-line options', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
@@ -74,6 +94,11 @@ describe('corosync-node', () => {
     const outdated = await site.run(`node ${options} --nodes 127.0.0.1,127.0.0.2 --state-dir a --restore b`)
     assert(outdated.includes(`The backup has ${current}`), outdated)
     assert.doesNotMatch(await site.run(`node ${options} ${current} --state-dir c --restore b`), /warning/)
+    const renumbered = await site.run(`node ${options} --nodes 127.0.0.1,127.0.0.4 --state-dir d --restore b`)
+    assert.match(renumbered, /^The hosts get new ids/m)
+    assert.doesNotMatch(renumbered, /warning/)
+    assert.match(await site.run('node --state-dir trial --restore b'), /; the file is intact/)
+    assert.match(await site.run('node --state-dir trial --restore b', 1), /not empty; .* --set-aside --force/)
   })
 
   it('keeps the node id stored on disk when a founding node rejoins from another address', {

@@ -157,7 +157,7 @@ export class ServedSession implements SessionMember {
           seconds > 0 &&
           isNonBlockingRequest(typeof command === 'function' ? command(RULE_LEVELS.sessions) : command)
         ) {
-          const timeout = new WaitTimeoutError(`${ERROR_SENTENCES.grants_paused}, in about ${seconds} s`)
+          const timeout = new WaitTimeoutError(`${ERROR_SENTENCES.grants_paused}, in at most ${seconds} s`)
           throw withFate(withCondition(timeout, 'grants_paused'), 'no')
         }
         await grantsResumed(cause, this.replica.timers)

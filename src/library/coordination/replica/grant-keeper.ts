@@ -46,7 +46,10 @@ export function keepGrants(
   if (gate !== undefined) new GrantKeeper(cluster, gate, driver, clocks, sessions).run()
 }
 
-/** How much longer grants wait for the leases of earlier holders. It is 0 in a pause that the next request ends. */
+/**
+ * How much longer grants wait for the leases of earlier holders. It is an upper bound, because a replica that has seen
+ * the pause for longer ends it sooner. It is 0 in a pause that the next request ends.
+ */
 export function grantPauseMs(gate: GrantGate | undefined): number {
   return (gate && keepers.get(gate)?.remainingPauseMs) ?? 0
 }

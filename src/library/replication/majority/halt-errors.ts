@@ -1,6 +1,7 @@
 // The errors with which a replica stops when it must not join the state of its group. Each says what to do.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { inProgramWording } from '../../../base/program-wording.js'
 import { PACKAGE_VERSION } from '../../../base/version.js'
 import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
 import { ClusterError, withCondition } from '../../core/errors.js'
@@ -42,10 +43,8 @@ const reasons = new WeakMap<Error, HaltReason>()
 export function haltError(reason: HaltReason, hasDirectory = true): ClusterError {
   const isDiverged = reason === 'diverged' || reason === 'ahead'
   const advice = isDiverged ? `. ${hasDirectory ? BACKUP_ADVICE : MEMORY_ADVICE}` : ''
-  const error = withCondition(
-    new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${HALT_TEXTS[reason]}${advice}`),
-    'halted',
-  )
+  const text = inProgramWording(`${HALT_TEXTS[reason]}${advice}`)
+  const error = withCondition(new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${text}`), 'halted')
   reasons.set(error, reason)
   return error
 }

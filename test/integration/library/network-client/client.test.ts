@@ -134,7 +134,7 @@ describe('the session of a network client', () => {
     await eventually(async () => /^corosync_lock_grant_pause_seconds [1-9].*/m.test(await node.health.metrics()))
     await eventually(async () => (await node.health.readiness()).isOk)
     const client = await open()
-    const paused = { name: 'WaitTimeoutError', message: /^no lock is granted .* in about \d+ s$/ }
+    const paused = { name: 'WaitTimeoutError', message: /^no lock is granted .* in at most \d+ s$/ }
     await assert.rejects(client.lock('l', { waitMs: 0 }), paused)
     await assert.rejects(client.elect('l', { waitMs: 0, value: 1 }), paused)
   })
