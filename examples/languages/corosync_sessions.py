@@ -28,6 +28,7 @@ REBALANCE_MIN, REBALANCE_MAX = 40, 300  # between the tests of the preferred ser
 BRIEF, BRIEF_CONNECTIONS = 15, 2  # after more such connections in a row, the first servers are no longer preferred
 SESSION_LEVEL = 5  # the feature level of a server that reports none
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
+UNANSWERED = 1  # the silence that an attempt counts for if it is closed without an answer
 UNREACHABLE = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH)
 REFUSALS = ("WriteSkippedError", "OwnershipLostError")  # no other server would decide otherwise
 EARLY_REFUSALS = ("CS_ERR_ACCESS", "CS_ERR_TOO_BIG")  # a server has not looked for a stored result
@@ -396,7 +397,7 @@ class Session:
 
     def _count_silence(self, server: str, connection: Connection, error: BaseException) -> None:
         """It counts attempts, not the clock, so that a frozen process does not make running servers look gone."""
-        seconds = self._silence(self._backoff) if isinstance(error, socket.timeout) else PROBE_INTERVAL
+        seconds = self._silence(self._backoff) if isinstance(error, socket.timeout) else UNANSWERED
         if isinstance(error, socket.gaierror) or getattr(error, "errno", None) in UNREACHABLE:
             seconds = math.inf
         elif isinstance(error, socket.timeout) and connection.transport and seconds < SILENT:

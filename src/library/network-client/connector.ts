@@ -28,6 +28,8 @@ const ATTEMPT_MS = 10_000
 const SILENT_MS = 4000
 /** Silence is counted in ticks, so that a blocked event loop does not make running servers look gone. */
 const SILENCE_TICK_MS = 500
+/** The silence that an attempt counts for if it is closed without an answer, as by a port forwarder. */
+const UNANSWERED_MS = 1000
 /** The range of the delay after all servers have failed. It doubles with each round. */
 const RETRY_MIN_MS = 50
 const RETRY_MAX_MS = 1000
@@ -256,7 +258,7 @@ export class Connector {
       if (this.#attempts.get(server) !== client || this.#isStopped) return
       const { syscall } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
       if (syscall === 'connect') server.silentMs = Number.POSITIVE_INFINITY
-      else if (!client?.hasReceived) server.silentMs += SILENCE_TICK_MS
+      else if (!client?.hasReceived) server.silentMs += UNANSWERED_MS
       else server.silentMs = 0
       this.#failed(server, error as Error)
     }
