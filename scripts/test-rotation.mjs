@@ -31,6 +31,9 @@ const SLOW_FILES = {
   'integration/base/sys/disk': 8,
   'integration/base/sys/exit-by-signal': 8,
   'integration/cli/amf': 15,
+  'integration/cli/force-recovery': 8,
+  'integration/cli/interruption': 8,
+  'integration/cli/node-commands': 50,
   'integration/cli/programs': 8,
   'integration/cli/services': 25,
   'integration/cli/services-backup': 8,
@@ -73,7 +76,9 @@ const SLOW_FILES = {
   'integration/library/health/usage': 6,
   'integration/library/network-client/client': 13,
   'integration/library/network-client/contacts': 20,
+  'integration/library/network-client/histories': 55,
   'integration/library/network-client/old-directory': 11,
+  'integration/library/network-client/recoveries': 25,
   'integration/library/operations/upgrade': 11,
   'integration/library/replication/storage/damage': 12,
   'integration/library/replication/storage/lock': 8,
@@ -156,7 +161,7 @@ const INTEROP_FILES = `
   sharing shell-data shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page
   status-tls status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service
   former-active make-install moving-addresses stateful-failover two-nodes udpu-ipv6 upgrade-daemons
-  upgrade-files upgrade-primary voters
+  upgrade-files upgrade-node-list upgrade-primary voters
 `
   .trim()
   .split(/\s+/)

@@ -8,10 +8,10 @@ from typing import AbstractSet, Mapping, NamedTuple, Sequence
 
 OWN_HISTORY_WAIT = 15  # seconds for which a client prefers its own history, if one of its servers may still run
 DATA_SERVICES, OTHER_SERVICES = ("maps", "queues"), ("locks", "events")
-ADVICE = "To use that cluster, change this client's servers or restart it"
+ADVICE = "If that is the right one, list only its servers in this client's credential file"
 REFUSALS = {
     "wait": "it serves a restored, recovered or other cluster, while this client's may still run",
-    "superseded": f"it serves a state that a forced recovery or a restore has superseded. {ADVICE}",
+    "superseded": "it serves a state that a forced recovery or a restore has superseded. Stop that server",
     "unrelated": f"it serves another cluster than the one that this client has used. {ADVICE}",
 }
 

@@ -43,7 +43,7 @@ class DirectJobSource(JobSource):
     async def _connected(self) -> Connection:
         if not self._opening or (self._opening.done() and not self._connection.is_usable):
             await self._close()
-            self._connection, self._served = Connection(lambda: None), {}
+            self._connection, self._served = Connection(lambda: None, self.settings), {}
             self._opening = spawn(self._connect(self._connection))
         connection = self._connection
         await asyncio.shield(self._opening)

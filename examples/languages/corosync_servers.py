@@ -17,7 +17,16 @@ from time import monotonic
 from typing import AbstractSet, Any, AsyncIterator, Collection, Dict, Iterable
 
 from corosync_client import default_socket
-from corosync_history import REFUSALS, History, Offer, Surroundings, is_same_history, judge_history, relation_of
+from corosync_history import (
+    DATA_SERVICES,
+    REFUSALS,
+    History,
+    Offer,
+    Surroundings,
+    is_same_history,
+    judge_history,
+    relation_of,
+)
 
 NEXT_SERVER = 0.4  # seconds until the next server is tried, while an attempt is pending
 PASS = 1.2  # sooner if all configured, or all learned servers would take longer; retired hosts often stay silent
@@ -180,6 +189,8 @@ class Servers:
                 log.warning("%s: refused, because %s.", server, REFUSALS[verdict])
             self._refusals[server] = verdict
             raise ConnectionError(f"refused, because {REFUSALS[verdict]}")
+        if verdict == "follow" and any(name in history.services for name in DATA_SERVICES):
+            log.warning("The cluster has been recovered, restored or reset, and may have lost acknowledged writes.")
         is_new, own_names = verdict == "follow" or not self._history, {server, *around.names.values()}
         # A file that names another cluster must still count after a learned server has served the client.
         if is_new or around.configured & own_names:

@@ -17,7 +17,7 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
 /** The paths of the system, and those at which clients and other software look for the daemon. */
 const FIXED_PATHS = [
-  /^\/etc\/(passwd|group|machine-id|debian_version|libqb\/.*|dbus-1\/.*|\$\{\w+\})$/,
+  /^\/etc\/(passwd|group|hosts|systemd\/system\/corosync-node\.service|machine-id|debian_version|libqb\/.*|dbus-1\/.*|\$\{\w+\})$/,
   /^\/var\/(run(\/corosync-ipc|\/corosync\.pid)?|lib\/corosync-node)$/,
   /^\/usr\/(local\/)?s?bin(\/(env|getent|id|setpriv|systemd-run|test|\$\{\w+\}))?$/,
   /^\/usr\/(lib\/ocf|share\/(fence|dbus-1)\/.*)$/,

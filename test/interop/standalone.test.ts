@@ -1,7 +1,7 @@
 // The tools against three corosync-node processes on loopback, over TLS. The tests build on each other.
 
 import assert from 'node:assert/strict'
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { CallClient } from '../../src/library/call-protocol/client.js'
@@ -175,7 +175,8 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
     await site.run('node --restore b')
     const node = await site.startNode()
     assert((await tool(`--server ${site.socket} get large e`)) === `${large}\n`)
-    assert.match(await tool(`--server ${site.socket} backup c`), /events, amf/)
+    assert.match(await tool(`--server ${site.socket} backup c`), /^wrote \d+ bytes to c: all services\n$/)
+    assert(readFileSync(join(site.home, 'c')).includes('amf'))
     assert.match(await tool(`--server ${site.socket} node add 2 127.0.0.2`, 1), /no node can join/)
     await node.stop()
   })

@@ -9,7 +9,7 @@ import { withOptionNames } from '../standalone/option-names.js'
 import { type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { changeOn, nodeStatusOf, withServer } from './admin-connection.js'
 import { hostSettings, settingLines } from './host-settings.js'
-import { isNodeId, NodeHosts, nodeIdOf, nodeText, notMemberFailure } from './node-hosts.js'
+import { isNodeId, isUnreachableLoopback, NodeHosts, nodeIdOf, nodeText, notMemberFailure } from './node-hosts.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 import { certificateNotes, credentialNotes, servingNodes } from './outdated-files.js'
 import { refuseSecondCluster } from './second-cluster.js'
@@ -54,6 +54,11 @@ function refuseOtherMember(host: string, found: ListedNode | undefined, nodeId: 
     throw servicesFailure(`the node list was not changed: node ${found.nodeId} has the address ${host}`)
 }
 
+function refuseLoopback(host: string, listing: NodeListing): void {
+  if (isUnreachableLoopback(host, listing))
+    throw servicesFailure(`the node list was not changed: ${host} is a loopback host, which no other node can reach`)
+}
+
 /** Runs a command that ends with a node at `host`, and prints the settings of that host. */
 async function admit(
   { settings, terminal }: AdminRequest,
@@ -64,6 +69,7 @@ async function admit(
   const work = async (server: CallClient): Promise<AdminOutput> => {
     const view = await viewOf(server, new NodeHosts())
     const { listing, hosts, serverId } = view
+    refuseLoopback(host, listing)
     await refuseSecondCluster(host, server, settings)
     const { nodeId, address, result, notes = [] } = await change(view)
     const { variables, notes: aboutSettings } = hostSettings(listing, serverId, { nodeId, address })

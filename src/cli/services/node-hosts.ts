@@ -2,6 +2,7 @@
 // or none; a host that fits several nodes is an error. Names are looked up on this machine, each once.
 
 import { parseIp } from '../../engine/config/ip.js'
+import { isLoopbackHost } from '../../library/access/advertised-address.js'
 import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { U32_MAX } from '../../library/core/validation/arguments.js'
@@ -28,6 +29,12 @@ export function nodeText({ nodeId, address }: Pick<ListedNode, 'nodeId' | 'addre
 export function notMemberFailure(text: string, { nodes }: NodeListing): Error {
   const subject = isNodeId(text) ? `node ${text}` : text
   return servicesFailure(`${subject} is not a member of the cluster, which has ${nodes.map(nodeText).join(', ')}`)
+}
+
+/** True for a loopback host, if every running node uses a network. */
+export function isUnreachableLoopback(host: string, { nodes }: NodeListing): boolean {
+  const addresses = nodes.filter(({ isRunning }) => isRunning).map(node => node.currentAddress ?? node.address)
+  return isLoopbackHost(host) && addresses.every(address => parseIp(address) !== undefined && !isLoopbackHost(address))
 }
 
 export function isSameName(a: string, b: string): boolean {

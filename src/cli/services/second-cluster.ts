@@ -19,8 +19,11 @@ export function secondClusterIn(histories: ReadonlyMap<string, ServedHistory>): 
     Array.from(histories, ([other, { services }]) => ({ name, other, relation: relationOf(own.services, services) })),
   )
   const abandoned = pairs.find(({ relation }) => relation === 'superseded')
-  if (abandoned !== undefined)
-    return `${abandoned.other} serves a state that a recovery or restore on ${abandoned.name} has superseded: ${REMEDY}`
+  if (abandoned !== undefined) {
+    const { name, other } = abandoned
+    const advice = `If ${name} is only a trial, remove it from the servers. If ${other} is abandoned, ${REMEDY}`
+    return `${name} serves a recovered or restored copy of the cluster of ${other}. ${advice}`
+  }
   const pair = pairs.find(({ relation }) => relation === 'unrelated')
   return pair && `${pair.name} and ${pair.other} serve different clusters: stop one, or remove it from the servers`
 }
@@ -37,7 +40,7 @@ export async function refuseSecondCluster(host: string, server: CallClient, sett
   if (relation === 'same') return
   const reason =
     relation === 'successor'
-      ? `${server.name} serves a state that a recovery or restore on ${host} has superseded; use --server ${host}`
+      ? `${host} serves a recovered or restored copy of this cluster. If that is the real one, use --server ${host}`
       : `${host} serves another cluster, which accepts this cluster's credentials. If that is abandoned, ${REMEDY}`
   throw servicesFailure(`the node list was not changed: ${reason}`)
 }

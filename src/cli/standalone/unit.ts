@@ -12,8 +12,8 @@ export const UNIT_OPTIONS: Readonly<Record<string, string>> = {
   'state-dir': '/var/lib/corosync-node',
   socket: '/run/corosync-node/corosync-ts.sock',
 }
-const ENVIRONMENT_FILE = 'etc/corosync-node/environment'
-const LOCAL_UNIT = 'etc/systemd/system/corosync-node.service'
+const ENVIRONMENT_FILE = '/etc/corosync-node/environment'
+const LOCAL_UNIT = '/etc/systemd/system/corosync-node.service'
 const QUOTED = /"((?:[^"\\]|\\.)*)"|'([^']*)'/g
 const WORD = /(?:"(?:[^"\\]|\\.)*"|'[^']*'|\S)+/g
 

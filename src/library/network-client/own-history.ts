@@ -149,9 +149,8 @@ export function relationOf(own: HistoryIds, offered: HistoryIds): Relation {
 export function reasonToRefuse(verdict: Exclude<HistoryVerdict, 'same' | 'follow'>): string {
   if (verdict === 'wait')
     return "refused, because it serves a restored, recovered or other cluster, while this client's may still run"
-  const what =
-    verdict === 'superseded'
-      ? 'it serves a state that a forced recovery or a restore has superseded'
-      : 'it serves another cluster than the one that this client has used'
-  return `refused, because ${what}. To use that cluster, change this client's servers or restart it`
+  if (verdict === 'superseded')
+    return 'refused, because it serves a state that a forced recovery or a restore has superseded. Stop that server'
+  const advice = "If that is the right one, list only its servers in this client's credential file"
+  return `refused, because it serves another cluster than the one that this client has used. ${advice}`
 }

@@ -168,7 +168,7 @@ describe('the commands that operate corosync-node', { skip: unless('loopback net
     assert.match(printed, /^# node 4 \(127.0.0.3\) is a member already, but is not running/)
     await startWith(3, printed)
     await stop(3)
-    assert.match(await tool('node remove 127.0.0.3'), /^node 4 was removed \(127.0.0.3\)\n$/)
+    assert.match(await tool('node remove 127.0.0.3'), /^node 4 was removed \(127.0.0.3\)\n(.*: waiting until .*\n)?$/)
     assert.match(await tool('node remove 127.0.0.3'), /^node 4 \(127.0.0.3\) had been removed before/)
     assert.match(await tool('node remove 4'), /^node 4 had been removed before.*the members are node 1/s)
     assert.match(await setAside(3), /node 4 is no longer a member/)

@@ -173,6 +173,7 @@ describe('a network client that has used a cluster', { concurrency: 8 }, () => {
         const site = new Site(t, client)
         const servers = await play(site, row)
         await check(site, row, servers)
+        if (client === 'the Python client' && name.startsWith('follows')) await site.child!.until(/may have lost/)
         if (row.refuses === undefined) return
         writeFileSync(join(site.folder, 'resume'), '')
         await site.child!.until(new RegExp(`${servers(row.refuses)[0]!.address}: refused, because`))

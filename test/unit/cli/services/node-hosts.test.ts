@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { hostSettings, settingLines } from '../../../../src/cli/services/host-settings.js'
-import { NodeHosts } from '../../../../src/cli/services/node-hosts.js'
+import { isUnreachableLoopback, NodeHosts } from '../../../../src/cli/services/node-hosts.js'
 import { credentialNotes } from '../../../../src/cli/services/outdated-files.js'
 import { parseStandaloneOptions } from '../../../../src/cli/standalone/options.js'
 import { UNIT_OPTIONS, unitVariables } from '../../../../src/cli/standalone/unit.js'
@@ -43,6 +43,15 @@ describe('a node that an operator names', () => {
   })
 
   it('is refused if the name fits several', () => assert.rejects(hosts.find('all', { nodes }), /fits nodes 1 2 3/))
+
+  it('may be on loopback only if a running node is', () => {
+    assert.equal(isUnreachableLoopback('localhost', { nodes }), true)
+    assert.equal(isUnreachableLoopback('n4', { nodes }), false)
+    assert.equal(
+      isUnreachableLoopback('127.0.0.2', { nodes: [{ nodeId: 1, address: '127.0.0.1', ...running }] }),
+      false,
+    )
+  })
 
   it('does not leave under the name of a former host whose address it has taken', async () => {
     const removed = [{ nodeId: 7, address: 'n2.example' }]
