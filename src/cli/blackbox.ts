@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { printableJson } from '../base/printable.js'
 import { type FlightData, FlightDataError, readFlightData } from '../base/wire/flight-data.js'
 import { flightCodeOf } from '../base/wire/released-sentences.js'
-import { configurationSource } from '../daemon/configuration-source.js'
-import { errorText, findStateDirectory } from '../engine/config/index.js'
+import { errorText } from '../engine/config/index.js'
 import { ConfigurationMap } from '../library/core/cmap.js'
+import { ClusterError } from '../library/core/errors.js'
 import { pause } from '../library/core/service-client.js'
 import { daemonAccess, daemonOptions } from '../library/daemon-ipc/daemon-access.js'
 import { flightLine, levelOf, recordedObjects } from '../runtime/log/flight-text.js'
@@ -17,6 +17,7 @@ import { taggedSubsystem } from '../runtime/log/subsystem-tags.js'
 import { membershipSentence } from '../runtime/observe/explain-membership.js'
 import { MEMBERSHIP_SCHEMA, type MembershipRecord } from '../runtime/observe/membership-record.js'
 import { getopt } from './getopt.js'
+import { leftBehind, stateDirectory, whyDaemonIsSilent } from './silent-daemon.js'
 import { errorOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-blackbox'
@@ -65,13 +66,6 @@ export async function blackbox(args: readonly string[], terminal: Terminal): Pro
   return 1
 }
 
-/** The notice that the output comes from an earlier file because the daemon did not respond. */
-export function leftBehind({ records }: FlightData): string {
-  const last = records.at(-1)
-  const until = last === undefined ? '' : `, until ${new Date(last.timeMs).toLocaleString('sv-SE')}`
-  return `the daemon is not responding; these are the last records that it wrote${until}`
-}
-
 interface Answer {
   readonly file: string
   /** When the daemon was asked to write; undefined when it did not answer. */
@@ -93,17 +87,12 @@ async function askDaemon(terminal: Terminal): Promise<Answer> {
     asked = now
   } catch (error) {
     terminal.err(`Failed to initialize the cmap API. Error ${errorOf(error).name}`)
+    const silence = error instanceof ClusterError ? await whyDaemonIsSilent(error) : undefined
+    if (silence?.state === 'waiting') terminal.err(`${PROGRAM}: ${silence.summary}`)
   } finally {
     map.close()
   }
-  return { file: await flightDataFile(directory), asked }
-}
-
-/**
- * The path of the local daemon's flight data file. The directory defaults to the state directory in the configuration.
- */
-export async function flightDataFile(directory?: string): Promise<string> {
-  return join(directory ?? findStateDirectory(await configurationSource(undefined, process.env)), 'fdata')
+  return { file: join(directory ?? (await stateDirectory()), 'fdata'), asked }
 }
 
 /**

@@ -2,13 +2,10 @@
 // not join. It prints a sentence and the evidence for it. In: data of this host's daemon, or a server's reply. With a
 // C daemon only some topics are available.
 
-import { readFileSync } from 'node:fs'
 import { printableJson } from '../base/printable.js'
-import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
 import { ClusterError } from '../library/core/errors.js'
 import { ArgumentError } from '../library/core/validation/arguments.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
-import { explainRecords } from '../library/health/explain/membership.js'
 import {
   EXPLAIN_SCHEMA,
   EXPLAIN_TOPICS,
@@ -18,11 +15,10 @@ import {
 } from '../library/health/explain/options.js'
 import { ExplainError, type Explained, explainSession } from '../library/health/explain/session.js'
 import { explainTopic } from '../library/health/explain/topics.js'
-import { recordedObjects } from '../runtime/log/flight-text.js'
-import { MEMBERSHIP_SCHEMA, type MembershipRecord } from '../runtime/observe/membership-record.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { targetSettings, withServer } from './services/admin-connection.js'
 import { chooseTarget, splitTargetOptions, TARGET_USAGE, type Target } from './services/target.js'
+import { explainSilence } from './silent-daemon.js'
 import { errorOf, Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-explain'
@@ -90,6 +86,7 @@ export async function explain(all: readonly string[], terminal: Terminal): Promi
   } catch (error) {
     if (error instanceof Failure || error instanceof ExplainError) terminal.err(error.message)
     else if (error instanceof ArgumentError) terminal.err(`${PROGRAM}: ${error.message}`)
+    else if (error instanceof ClusterError) return explainSilence(terminal, error, { topic: operands[0], count, json })
     else terminal.err(`${PROGRAM}: cannot query the daemon: ${errorOf(error).name}`)
     return 1
   }
@@ -112,18 +109,9 @@ async function answerTo(
     const count = topic === 'membership' ? options.count : undefined
     return askServer(terminal, target, { ...options, topic, count, nodeId })
   }
-  try {
-    return await withDaemonClients({}, clients =>
-      explainTopic(explainSession(clients, `${PROGRAM}: `), topic, { ...options, nodeId }),
-    )
-  } catch (error) {
-    // If the daemon does not respond, fall back to the last membership changes in its flight data file.
-    const isDown = error instanceof ClusterError && !(error instanceof ExplainError)
-    if (!isDown || (topic !== undefined && topic !== 'membership')) throw error
-    const left = await leftChanges(terminal, topic === undefined ? 1 : (options.count ?? EXPLAINED_CHANGES))
-    if (left.length === 0) throw error
-    return explainRecords(left)
-  }
+  return withDaemonClients({}, clients =>
+    explainTopic(explainSession(clients, `${PROGRAM}: `), topic, { ...options, nodeId }),
+  )
 }
 
 async function askServer(terminal: Terminal, target: Target, args: object): Promise<Explained> {
@@ -134,19 +122,4 @@ async function askServer(terminal: Terminal, target: Target, args: object): Prom
   }).catch(error => {
     throw error instanceof ClusterError ? new Failure(`${PROGRAM}: ${error.message}`) : error
   })
-}
-
-/** The membership changes in the flight data file of a dead daemon, newest first. Empty if the file is unreadable. */
-async function leftChanges(terminal: Terminal, count: number): Promise<MembershipRecord[]> {
-  // Imported lazily: it loads the whole configuration parser, which queries to a running daemon do not need.
-  const { flightDataFile, leftBehind } = await import('./blackbox.js')
-  let data: FlightData
-  try {
-    data = readFlightData(readFileSync(await flightDataFile()))
-  } catch {
-    return []
-  }
-  const records = recordedObjects(data.records, MEMBERSHIP_SCHEMA) as MembershipRecord[]
-  if (records.length > 0) terminal.err(`${PROGRAM}: ${leftBehind(data)}`)
-  return records.slice(-count).reverse()
 }

@@ -1,11 +1,12 @@
 // Delays the start of a node until the host has its address. In: the rings' addresses, and a function that
-// loads the configuration. Out: a configuration with real addresses, and notifications for the service manager.
+// loads the configuration. Out: a configuration with real addresses, and notices for the service manager and the tools.
 
 import { setTimeout } from 'node:timers/promises'
 import type { Configuration } from '../engine/config/types.js'
 import { reportListening } from './background.js'
 import { ADDRESS_POLL_MS, type RingAddresses } from './ring-addresses.js'
 import type { ServiceManager } from './service-manager.js'
+import { type Wait, withWaitNotice } from './wait-notice.js'
 
 /** Units that need the daemon wait this long. Then the boot goes on, because even a login prompt may depend on it. */
 export const BOOT_DELAY_MAX_MS = 5 * 60_000
@@ -14,6 +15,7 @@ const NOTIFY_MS = 5000
 export interface AddressWaitOptions {
   readonly addresses: RingAddresses
   readonly serviceManager: Pick<ServiceManager, 'waiting' | 'status' | 'ready' | 'aliveIntervalMs'>
+  readonly stateDirectory: string
   /** Loads the configuration with `addresses.forStart`. */
   readonly load: () => Promise<Configuration>
 }
@@ -27,7 +29,8 @@ export function awaitedRing({ transport }: Configuration, addresses: RingAddress
 export async function withAddresses(loaded: Configuration, options: AddressWaitOptions): Promise<Configuration> {
   let configuration = loaded
   while (awaitedRing(configuration, options.addresses) !== undefined) {
-    await waitForAddresses(configuration, options)
+    const describe = (): Wait => options.addresses.waitFor(awaitedRing(configuration, options.addresses) ?? 0)
+    await withWaitNotice(options.stateDirectory, describe, waitForAddresses(configuration, options))
     configuration = await options.load()
   }
   return configuration

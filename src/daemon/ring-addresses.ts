@@ -12,6 +12,7 @@ import { bindHelp } from '../engine/config/legacy.js'
 import { type HostInfo, type HostInterface, matchInterface } from '../engine/config/localnode.js'
 import type { Configuration } from '../engine/config/types.js'
 import { hostInterfaces } from '../runtime/executive/host.js'
+import type { Wait } from './wait-notice.js'
 
 /** Well below any usual token timeout. */
 export const ADDRESS_POLL_MS = 250
@@ -111,6 +112,11 @@ export class RingAddresses {
     return `an address that matches bindnetaddr ${this.#choices.get(ring)?.bindnetaddr} on ring ${ring}`
   }
 
+  /** What the log says about the missing address of a ring. */
+  waitFor(ring: number): Wait {
+    return { awaited: this.describe(ring), details: this.#reported.get(ring) ?? [] }
+  }
+
   /** Returns undefined if nothing has changed. */
   #read(): HostInterface[] | undefined {
     this.#monitor ??= openMonitor()
@@ -137,19 +143,19 @@ export class RingAddresses {
       return
     }
     const waiting = `Waiting for ${this.describe(ring)}.`
-    if (reported === undefined && own !== undefined)
-      this.#log('warning', 'MAIN', `The address ${own.address} is gone. ${waiting}`)
-    else if (reported === undefined) {
-      const help = bindHelp(numericAddress(bindnetaddr)!, all)
-      this.#log('warning', 'MAIN', `${waiting} If bindnetaddr is wrong, correct it and restart the daemon: ${help}`)
-    }
+    const cause =
+      own === undefined
+        ? `If bindnetaddr is wrong, correct it and restart the daemon: ${bindHelp(numericAddress(bindnetaddr)!, all)}`
+        : `The address ${own.address} is gone.`
+    if (reported === undefined)
+      this.#log('warning', 'MAIN', own === undefined ? `${waiting} ${cause}` : `${cause} ${waiting}`)
     const lines = passedOver.map(
       ({ address, objection }) =>
         `Ring ${ring} does not use ${address}: ${OBJECTIONS[objection]}. ` +
         "If it is this host's own, set bindnetaddr to that address, and restart the daemon.",
     )
     for (const line of lines) if (!reported?.includes(line)) this.#log('warning', 'MAIN', line)
-    this.#reported.set(ring, lines)
+    this.#reported.set(ring, [cause, ...lines])
   }
 }
 

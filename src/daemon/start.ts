@@ -18,6 +18,7 @@ import {
   amfProblemLines,
   type Configuration,
   errorText,
+  findStateDirectory,
   followingNotice,
   type LoadResult,
   loadConfiguration,
@@ -50,10 +51,13 @@ import { RingAddresses } from './ring-addresses.js'
 import { ServiceManager } from './service-manager.js'
 import { programPath } from './service-programs.js'
 import { BUILT_IN_FEATURES, COROSYNC_VERSION } from './version.js'
+import { withWaitNotice } from './wait-notice.js'
 
 const DEFAULT_LOCK_FILE = '/var/run/corosync.pid'
 /** The process name that ps, pgrep and top show. */
 const PROCESS_NAME = 'corosync'
+/** If loading the configuration takes longer, the daemon is waiting for a name. */
+const SLOW_LOAD_MS = 250
 const JITLESS = 'Node.js runs with --jitless: the daemon needs several times more CPU time for each message.'
 const NO_BUS_GUARD =
   'This process may not make memory executable (MemoryDenyWriteExecute), so it has no SIGBUS handler: a client that truncates its shared memory files can kill the daemon.'
@@ -98,7 +102,17 @@ export async function start({
   const loadFile = async (warn: (message: string) => void): Promise<[Configuration, ConfigurationSource]> => {
     returnTo(here)
     const source = await configurationSource(path, environment)
-    const loaded = await loadWithOwnAddress(() => load(source, here, addresses, warn), warn)
+    const details = new Set<string>()
+    const note = (message: string): void => {
+      details.add(message)
+      warn(message)
+    }
+    const loaded = await withWaitNotice(
+      resolve(directory, findStateDirectory(source)),
+      () => ({ awaited: 'the host names in its configuration to resolve', details: [...details] }),
+      loadWithOwnAddress(() => load(source, here, addresses, note), note),
+      SLOW_LOAD_MS,
+    )
     if (!loaded.ok) return refuseFile(loaded, directory, logger)
     addresses.loaded(loaded.configuration)
     const logging = absoluteLogFiles(loaded.configuration.logging, directory)
@@ -138,7 +152,7 @@ export async function start({
     refuseBlocker(findBlocker(loaded, options, undefined), logger)
     return loaded
   }
-  const waiting = { addresses, serviceManager, load: loadAgain }
+  const waiting = { addresses, serviceManager, stateDirectory: resolve(directory, first.stateDir), load: loadAgain }
   const configuration = await withAddresses(first, waiting)
   const configFile = resolve(directory, path)
   const nodes = new DaemonNodes({ configFile, directory, environment, logger, addresses, withServer, startThread })
