@@ -8,12 +8,10 @@ import { Errno } from '../base/sys/errno.js'
 import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
 import { readWaitNotice } from '../daemon/wait-notice.js'
 import type { ClusterError } from '../library/core/errors.js'
-import { daemonOptions, isDaemonAbsent } from '../library/daemon-ipc/daemon-access.js'
+import { connectErrno, isDaemonAbsent } from '../library/daemon-ipc/daemon-access.js'
 import { explainRecords } from '../library/health/explain/membership.js'
 import { EXPLAIN_SCHEMA } from '../library/health/explain/options.js'
 import { explanationText } from '../library/health/explain/session.js'
-import { connectService } from '../runtime/ipc/connect.js'
-import { IpcError } from '../runtime/ipc/errors.js'
 import { recordedObjects } from '../runtime/log/flight-text.js'
 import { MEMBERSHIP_SCHEMA, type MembershipRecord } from '../runtime/observe/membership-record.js'
 import { errorOf, type Terminal } from './tool.js'
@@ -32,7 +30,7 @@ export interface DaemonSilence {
 
 /** Says why the local daemon did not answer. `error` is that of the failed query. Never rejects. */
 export async function whyDaemonIsSilent(error: ClusterError): Promise<DaemonSilence> {
-  const errno = await connectErrno()
+  const errno = await connectErrno(HANDSHAKE_MS)
   if (errno === Errno.EACCES || errno === Errno.EPERM) {
     const details = ['run the command as root, or allow this user in a uidgid section']
     return { state: 'access_denied', summary: 'This user may not query the daemon.', details }
@@ -48,18 +46,6 @@ export async function whyDaemonIsSilent(error: ClusterError): Promise<DaemonSile
   }
   const summary = escapeControls(`The daemon is waiting for ${wait.awaited}. Until then, this node is in no cluster.`)
   return { state: 'waiting', summary, details: wait.details.map(escapeControls) }
-}
-
-/** Why a new connection to the service that every daemon has fails; undefined if it works. */
-async function connectErrno(): Promise<number | undefined> {
-  const options = { ...daemonOptions(), handshakeTimeoutMs: HANDSHAKE_MS }
-  try {
-    const client = await connectService('cfg', options, { event: () => {}, lost: () => {} })
-    client.close()
-    return undefined
-  } catch (error) {
-    return error instanceof IpcError ? error.errno : undefined
-  }
 }
 
 /** The state directory in the configuration. */

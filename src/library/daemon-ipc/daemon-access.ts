@@ -90,6 +90,18 @@ export async function openConnection(
   }
 }
 
+/** Connects once to a service that every daemon has. Returns the errno of a failure. */
+export async function connectErrno(handshakeTimeoutMs: number): Promise<number | undefined> {
+  const options = { ...daemonOptions(), handshakeTimeoutMs }
+  try {
+    const client = await connectService('cfg', options, { event: () => {}, lost: () => {} })
+    client.close()
+    return undefined
+  } catch (error) {
+    return error instanceof IpcError ? error.errno : undefined
+  }
+}
+
 export function daemonAccess(options: DaemonAccessOptions): ServiceAccess {
   return {
     timeoutMs: options.timeoutMs,
