@@ -53,6 +53,10 @@ export class Heartbeat {
   /** The timestamps of recent pings, in microseconds. */
   readonly #stamps = new Float64Array(PINGS_KEPT)
   readonly #fates = new Uint8Array(PINGS_KEPT)
+  /** 1 for a ping that does not count as loss, because something else explains a missing pong. */
+  readonly #excused = new Uint8Array(PINGS_KEPT)
+  /** Whether the pings are excused until the next pong. */
+  #isPeerAbsent = false
   #next = 0
   #nextPing: number
   #lastPong = Number.NEGATIVE_INFINITY
@@ -148,6 +152,24 @@ export class Heartbeat {
   forgive(now: number, ms: number): void {
     // Cap the time of the last pong at `now`, because a queued pong may already have been processed.
     this.#lastPong = Math.min(now, this.#lastPong + ms)
+    // This node's own socket may have overflowed.
+    this.#excuse(this.inFlight)
+  }
+
+  /** The peer cannot answer for a known reason, such as a closed port. Until its next pong, no ping counts as loss. */
+  peerAbsent(): void {
+    this.#isPeerAbsent = true
+    this.#excuse(this.inFlight)
+  }
+
+  /** The peer's daemon has just started, so any earlier ping may have found no daemon. */
+  peerStarted(): void {
+    this.#excuse(PINGS_KEPT)
+    this.#measureLoss()
+  }
+
+  #excuse(newest: number): void {
+    for (let age = 1; age <= newest; age++) this.#excused[this.#recent(age)] = 1
   }
 
   /** Records an outgoing ping and returns its timestamp in microseconds, which is unique on this link. */
@@ -167,6 +189,7 @@ export class Heartbeat {
     this.#next = (place + 1) % PINGS_KEPT
     this.#stamps[place] = stamp
     this.#fates[place] = Fate.waiting
+    this.#excused[place] = Number(this.#isPeerAbsent)
     this.inFlight = Math.min(PINGS_KEPT, this.inFlight + 1)
     this.#undecided = Math.min(PINGS_KEPT, this.#undecided + 1)
     return stamp
@@ -177,6 +200,7 @@ export class Heartbeat {
     const place = this.#placeOf(stamp)
     if (place < 0) return false
     this.#fates[place] = Fate.answered
+    this.#isPeerAbsent = false
     const latency = Math.max(0, now - stamp / 1000)
     if (this.connected ? now > this.#lastPong + this.allowanceMs : !this.answered)
       this.resumedAt = now - Math.min(latency, this.#parameters.pingTimeoutMs)
@@ -216,7 +240,7 @@ export class Heartbeat {
   /** Updates the loss statistics, and resets the pong count of a link that timed out while it was coming up. */
   expire(now: number): void {
     if (!this.connected && this.#pongs > 0 && now > this.#lastPong + this.allowanceMs) this.#pongs = 0
-    this.#measureLoss(now)
+    this.#measureLoss()
   }
 
   /** The index of the `age`th newest ping, counted from 1. */
@@ -249,22 +273,26 @@ export class Heartbeat {
     stats.latency_ave = Math.round(this.#latencyMs * 1000)
   }
 
-  /** Updates the loss statistics, counting only pings that have a pong or are lost. */
-  #measureLoss(now: number): void {
-    const until = Math.max(now - this.#parameters.pingTimeoutMs, this.confirmedAt - REORDERING_MS) * 1000
+  /** Updates the loss statistics. A ping is lost only once a later one is answered: the peer may be paused. */
+  #measureLoss(): void {
+    const until = (this.confirmedAt - REORDERING_MS) * 1000
     let answered = 0
     let lost = 0
     let inRow = 0
+    let counted = 0
     for (let i = LOSS_PINGS; i > 0; i--) {
       const place = this.#recent(i)
       if (this.#fates[place] === Fate.answered) {
         // Pings lost before the first pong were sent before the peer was running, so they do not count.
-        if (inRow < OUTAGE && answered > 0) lost += inRow
+        if (inRow < OUTAGE && answered > 0) lost += counted
         inRow = 0
+        counted = 0
         answered++
-      } else if (this.#fates[place] === Fate.waiting && this.#stamps[place]! < until) inRow++
+      } else if (this.#fates[place] === Fate.waiting) {
+        inRow++
+        if (this.#excused[place] === 0 && this.#stamps[place]! < until) counted++
+      }
     }
-    if (inRow < OUTAGE && answered > 0) lost += inRow
     const between = lossShare(lost, answered)
     this.#stats.loss = this.connected ? between : ALL_LOST
     this.#stats.loss_between_outages = between

@@ -127,7 +127,9 @@ export class KnetHost {
     const { window } = this
     if (timed) {
       const marks = Math.abs(sent - this.#markedSent) >= OVERTAKING_US
-      if (number === 0 ? window.last !== 0 : marks && isBehind(number, this.#marked)) this.#forget()
+      const hasRestarted = number === 0 ? window.last !== 0 : marks && isBehind(number, this.#marked)
+      if (hasRestarted) this.#forget()
+      if (hasRestarted || number === 0) for (const { heartbeat } of this.links) heartbeat.peerStarted()
       window.moveTo(number)
       if (marks) {
         this.#marked = window.last

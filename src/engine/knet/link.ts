@@ -159,6 +159,7 @@ export class KnetLink {
     if (this.#isOver(now)) this.#refusedSince = now
     this.#refusal = why
     this.#refusedAt = now
+    this.heartbeat.peerAbsent()
     this.evaluate(now)
   }
 

@@ -62,8 +62,10 @@ export class SickNodes {
   readonly #removedAsSlow = new Recent<number, number>()
   readonly #logged = new Recent<string, true>()
   readonly #stallsMs = new Recent<number, number>()
-  /** The crashes that have been counted since each node was last a member. */
+  /** The restarts that are accounted for since each node was last a member: by a counted crash, or by a command. */
   readonly #absentCrashes = new Recent<number, number>()
+  /** The absent nodes that an administrator has killed or removed. The ring cannot tell that from a crash. */
+  readonly #stoppedByOrder = new Recent<number, true>()
   #holds = 0
 
   constructor(options: SickNodesOptions) {
@@ -143,7 +145,9 @@ export class SickNodes {
       const how = restarted.includes(nodeId) && !left.includes(nodeId) ? 'restarted' : departureOf(record, nodeId)
       const hasCrashed = how === 'ended' || how === 'restarted'
       const incident = { nodeId, stallMs: record.tookMs }
-      this.#absentCrashes.set(nodeId, hasCrashed ? 1 : 0)
+      const wasOrdered = how === 'killed' || how === 'removed'
+      this.#absentCrashes.set(nodeId, hasCrashed || wasOrdered ? 1 : 0)
+      if (wasOrdered) this.#stoppedByOrder.set(nodeId, true)
       if (hasCrashed) this.#count(now, 'crash_loop', incident)
       else if (isMajority && FAILURES.includes(how)) this.#count(now, 'flapping', incident)
       else if (how === 'left') this.#findings.delete(keyOf('crash_loop', incident))
@@ -151,6 +155,7 @@ export class SickNodes {
     for (const nodeId of joined) {
       this.#keptOut.delete(nodeId)
       this.#removedAsSlow.delete(nodeId)
+      this.#stoppedByOrder.delete(nodeId)
     }
     if (joined.length > 0) this.#keptOut.delete(localNodeId)
     return this.report(now).sick.flatMap(({ reason, nodeId }) => (reason === 'crash_loop' ? nodeId : []))
@@ -166,13 +171,13 @@ export class SickNodes {
   #delayed(now: number, { nodeId, cause, failures, restarts, waitMs }: EventOf<'readmissionDelayed'>): void {
     if (restarts > (this.#absentCrashes.get(now, nodeId) ?? 0)) {
       this.#absentCrashes.set(nodeId, restarts)
+      this.#stoppedByOrder.delete(nodeId)
       this.#count(now, 'crash_loop', { nodeId, stallMs: 0 })
     }
-    const why = this.#has(now, 'crash_loop', nodeId)
-      ? 'crash_loop'
-      : restarts > 0 && cause === 'timeout'
-        ? 'restarted'
-        : cause
+    let why: KeptOutNode['cause'] = cause
+    if (this.#stoppedByOrder.get(now, nodeId)) why = 'stopped'
+    else if (this.#has(now, 'crash_loop', nodeId)) why = 'crash_loop'
+    else if (restarts > 0 && cause === 'timeout') why = 'restarted'
     this.#keepOut(now, { nodeId, cause: why, waitMs }, `failures=${failures}`)
   }
 

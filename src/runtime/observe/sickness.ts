@@ -26,8 +26,8 @@ export interface Sickness extends Suspect {
 /** A node that must answer steadily for `waitMs` before it is readmitted. */
 export interface KeptOutNode {
   readonly nodeId: number
-  /** `unknown` is for the local node, which is not told why. */
-  readonly cause: FailureCause | 'crash_loop' | 'unknown'
+  /** `stopped`: an administrator killed or removed it. `unknown` is for the local node, which is not told why. */
+  readonly cause: FailureCause | 'crash_loop' | 'stopped' | 'unknown'
   readonly waitMs: number
 }
 
@@ -47,6 +47,7 @@ const CAUSES: Readonly<Record<KeptOutNode['cause'], string>> = {
   silent: 'its host stopped answering',
   timeout: 'it stopped answering',
   slow: 'it stalled the ring',
+  stopped: 'an administrator stopped it',
   unknown: 'it has failed recently',
 }
 

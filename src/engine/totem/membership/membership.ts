@@ -839,7 +839,9 @@ export class Membership {
     )
     if (this.#outsiders.someAbsent) timers.startCall([...this.#outsiders.awaited()].length > 0)
     this.majority.noteSize(this.#sets.proc.size)
-    this.readmission.ringInstalled(this.#failures(left))
+    this.readmission.ringInstalled(this.#failures(left), processor =>
+      this.#restarts.lastSeenAt(processor, left.includes(processor) || this.#members.includes(processor)),
+    )
     this.keptOut.ringInstalled(this.#members)
     this.features.ringInstalled(this.#members)
     this.#restarts.ringInstalled()

@@ -40,7 +40,6 @@ export class Readmission {
   readonly #membership: Membership
   readonly #histories = new Map<Processor, History>()
   readonly #probations = new Map<Processor, Probation>()
-  #installedAt = 0
 
   constructor(environment: RingEnvironment, membership: Membership) {
     this.#environment = environment
@@ -65,7 +64,7 @@ export class Readmission {
   }
 
   /** `failed` holds the nodes that have failed since the last ring. One that has restarted can be a member again. */
-  ringInstalled(failed: ReadonlyMap<Processor, FailureCause>): void {
+  ringInstalled(failed: ReadonlyMap<Processor, FailureCause>, lastSeenAt: (processor: Processor) => number): void {
     const { timers, event, wire, self } = this.#environment
     const { now, parameters } = timers
     const { members, majority, features } = this.#membership
@@ -74,11 +73,10 @@ export class Readmission {
     for (const [processor, cause] of counts ? failed : []) {
       if (!this.#histories.has(processor) && this.#histories.size >= PROCESSOR_COUNT_MAX) continue
       if (features.has(processor, Feature.probation) === false) continue
-      const probation = new Probation(now, cause, this.failuresOf(processor), parameters, this.#installedAt)
+      const probation = new Probation(now, cause, this.failuresOf(processor), parameters, lastSeenAt(processor))
       this.#probations.set(processor, probation)
       this.#recordFailures(processor, probation)
     }
-    this.#installedAt = now
     for (const [processor, { isReported, beganAt }] of this.#probations) {
       const history = this.#histories.get(processor)
       if (history === undefined || !members.includes(processor)) continue

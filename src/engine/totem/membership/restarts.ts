@@ -22,6 +22,7 @@ export class Restarts {
   /** The runs that formed the installed ring, and those that have sent joins since. */
   #installed = new Map<Processor, Run>()
   #latest = new Map<Processor, Run>()
+  #installedAt = 0
   /** When each restarted member was first noticed. */
   readonly #noticedAt = new Map<Processor, number>()
   /** When the first join of this membership change arrived in GATHER. */
@@ -36,7 +37,20 @@ export class Restarts {
     return this.#noticedAt.has(processor)
   }
 
+  /**
+   * A time at which a node that has failed in this change was still running. Only a later start is a restart.
+   *
+   * A new node that only the others have heard may have started at any time until now. For a member, the time must be
+   * recent: after days, a clock that is a little slow makes its uptime too short.
+   */
+  lastSeenAt(processor: Processor, wasMember: boolean): number {
+    const { now, parameters } = this.#environment.timers
+    if (!wasMember) return this.#latest.get(processor)?.at ?? now
+    return Math.max(this.#installedAt, Math.min(now, this.#gatheringSince) - 2 * parameters.tokenTimeoutMs)
+  }
+
   ringInstalled(): void {
+    this.#installedAt = this.#environment.timers.now
     this.#installed = this.#latest
     this.#latest = new Map()
     this.#noticedAt.clear()

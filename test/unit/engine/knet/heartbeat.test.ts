@@ -81,13 +81,13 @@ describe('a knet pong', () => {
 describe('the statistics of a knet link', () => {
   it('report latency in microseconds, jitter and ping loss', () => {
     const { beat, stats } = heartbeat()
-    for (let i = 0; i <= 100; i++) {
+    for (let i = 0; i <= 101; i++) {
       const now = i * LINK.pingIntervalMs
       const stamp = beat.pinged(now, 'timed')
       if (i % 4 !== 0) beat.ponged(now + (i % 2 === 0 ? 1 : 3), stamp)
     }
     beat.expire(60_000)
-    assert.deepEqual([stats.latency_min, stats.latency_max, stats.latency_samples], [1000, 3000, 75])
+    assert.deepEqual([stats.latency_min, stats.latency_max, stats.latency_samples], [1000, 3000, 76])
     assert.ok(stats.latency_ave > 2000 && stats.latency_ave < 2700)
     assert.ok(stats.jitter > 500 && stats.jitter < 2000)
     assert.deepEqual([stats.loss, stats.loss_between_outages], [250, 250])
@@ -104,6 +104,43 @@ describe('the statistics of a knet link', () => {
     assert.equal(stats.loss, 1000)
     beat.expire(last + 60_000)
     assert.deepEqual([stats.loss, stats.loss_between_outages], [1000, 0])
+  })
+
+  for (const [when, before, during, after] of [
+    ['its host refuses one of them', undefined, 'peerAbsent', undefined],
+    ['its host has refused an earlier packet', 'peerAbsent', undefined, undefined],
+    ['it turns out to have restarted', undefined, undefined, 'peerStarted'],
+    ['this node was paused meanwhile', undefined, 'forgive', undefined],
+  ] as const) {
+    it(`do not count a few pings that the peer did not answer if ${when}, but count later loss`, () => {
+      const { beat, stats } = heartbeat()
+      let now = answer(beat, 10)
+      const miss = () => {
+        now += LINK.pingIntervalMs
+        beat.pinged(now, 'timed')
+      }
+      const lossAfterPongs = (told?: 'peerStarted') => {
+        now = answer(beat, 4, 1, now + LINK.pingIntervalMs)
+        if (told) beat[told]()
+        beat.expire(now)
+        return stats.loss
+      }
+      if (before) beat[before]()
+      miss()
+      miss()
+      if (during) beat[during](now, 100)
+      assert.equal(lossAfterPongs(after), 0)
+      miss()
+      miss()
+      assert.equal(lossAfterPongs(), 100)
+    })
+  }
+
+  it('do not count pings as lost while a paused peer may still answer them', () => {
+    const { beat, stats } = heartbeat()
+    beat.pinged(answer(beat, 10) + LINK.pingIntervalMs, 'timed')
+    beat.expire(60_000)
+    assert.equal(stats.loss_between_outages, 0)
   })
 
   it('do not count a complete outage as packet loss afterwards', () => {
