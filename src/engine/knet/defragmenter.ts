@@ -62,7 +62,9 @@ export class Defragmenter {
     if (assembly.fragments !== fragments || assembly.seen[fragment] === 1) return false
     if (fragment < fragments) {
       if (assembly.size === 0) {
-        if (len * (fragments - 1) >= KNET_PACKET_MAX || len < assembly.lastLength) return false
+        // The last fragment may have arrived first. Otherwise it will add at least one byte.
+        const total = len * (fragments - 1) + Math.max(assembly.lastLength, 1)
+        if (total > KNET_PACKET_MAX || len < assembly.lastLength) return false
         this.#fix(assembly, len)
       }
       if (len !== assembly.size) return false

@@ -373,7 +373,8 @@ export class KnetEndpoint implements KnetEndpointApi {
       return
     }
     if (link.address !== from) {
-      if (this.#settings.blockUnlistedIps) {
+      // Without authentication, only the address ties a packet to its link. Any host could keep a dead link up.
+      if (this.#settings.blockUnlistedIps || !this.#slots.sealed) {
         this.#reject(now, host, from)
         return
       }

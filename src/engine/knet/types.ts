@@ -47,7 +47,7 @@ export interface KnetSettings {
   readonly pmtudIntervalMs: number
   /** A fixed IP packet size (totem.knet_mtu), or 0 to use path MTU discovery. */
   readonly manualMtu: number
-  /** If true, control packets are accepted only from their link's configured address (totem.block_unlisted_ips). */
+  /** If false, authenticated control packets are accepted from any address (totem.block_unlisted_ips). */
   readonly blockUnlistedIps: boolean
 }
 
