@@ -1,7 +1,7 @@
 // corosync-cfgtool: shows links and nodes, reloads the configuration, and stops nodes. Its options, messages and exit
 // codes match the C tool (spec: tools 3). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
-import { RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
+import { LOCAL_RELOAD_NOTICE, RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
 import { readJsonStat, wireOf } from '../library/health/explain/session.js'
 import { EXPLAIN_SICK } from '../runtime/observe/keys.js'
 import { missedReloadWarning, type SickReport } from '../runtime/observe/sickness.js'
@@ -180,6 +180,7 @@ async function reenable({ cfg }: DaemonClient, terminal: Terminal): Promise<numb
 async function reload({ cfg, map, stats }: DaemonClient, terminal: Terminal): Promise<number> {
   // Read this first, because the reload may end a node's wait. A C daemon has no such report.
   const sickness = await readJsonStat<SickReport>(stats, EXPLAIN_SICK).catch(() => undefined)
+  const isLocal = (await wireOf(map)) === '1.4'
   let status = 0
   try {
     await cfg.reload()
@@ -196,7 +197,7 @@ async function reload({ cfg, map, stats }: DaemonClient, terminal: Terminal): Pr
     terminal.err('Errors in applying config, corosync.conf might not match the running system')
     return 1
   }
-  const warning = sickness && missedReloadWarning(sickness)
+  const warning = isLocal ? LOCAL_RELOAD_NOTICE : sickness && missedReloadWarning(sickness)
   if (warning !== undefined) terminal.err(warning)
   if (status === 0) terminal.out('Done')
   return status

@@ -82,7 +82,7 @@ export class ClusterConfiguration {
 
   /**
    * Makes every node reload its configuration file. Resolves when this node has done so; rejects with INVALID_PARAM if
-   * its file is invalid.
+   * its file is invalid. With the protocol of 1.4, which has no reload message, only this node reloads.
    */
   async reload(): Promise<void> {
     await this.#bare(CfgRequest.reloadConfig, 'reloading the configuration')

@@ -20,6 +20,10 @@ export const RELOAD_ERROR_KEY = 'config.reload_error_message'
 /** The maximum length of the reload error, in characters. It may quote the file, and map values are limited in size. */
 export const RELOAD_ERROR_MAX = 1024
 
+export const LOCAL_RELOAD_NOTICE =
+  'Only this node reloads, because the protocol of corosync 1.4 has no reload message. ' +
+  'Run corosync-cfgtool -R on every other node too.'
+
 /** Keys with these prefixes come from the file, so a reload deletes those that the file lacks, in this order. */
 const OWNED_PREFIXES = [
   'logging.',

@@ -10,7 +10,7 @@ import { messageId, SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/
 import type { LiveMap } from '../cmap/live-map.js'
 import type { RingHandler, RingPort, Service } from '../types.js'
 import { CfgLibrary } from './library.js'
-import { beginReload, finishReload, type ReloadOptions } from './reload.js'
+import { beginReload, finishReload, LOCAL_RELOAD_NOTICE, type ReloadOptions } from './reload.js'
 import { ShutdownNegotiation } from './shutdown.js'
 import { type CfgEnvironment, type CfgProgram, type ConfigurationRead, NO_LINKS } from './types.js'
 
@@ -111,15 +111,10 @@ export class CfgService implements Service {
   }
 
   /**
-   * Requests a cluster-wide reload. Calls the client's `reloaded` on rejection, or once this node has read its file.
+   * Requests a reload of all nodes, or on a 1.4 ring of this node alone. Calls the client's `reloaded` on rejection, or
+   * once this node has read its file.
    */
   reloadConfiguration(program: CfgProgram): void {
-    if (this.#hasReloadMessage) this.reloadWherePossible(program)
-    else program.reloaded(CsError.NOT_SUPPORTED)
-  }
-
-  /** Like `reloadConfiguration`, but on a 1.4 ring it reloads this node alone. */
-  reloadWherePossible(program: CfgProgram): void {
     if (this.#host === undefined) {
       program.reloaded(CsError.NOT_SUPPORTED)
       return
@@ -281,6 +276,8 @@ export class CfgService implements Service {
     this.#reading = this.#waiting
     this.#waiting = []
     for (const { nodeId } of this.#reading) this.#log('notice', 'CFG', `Config reload requested by node ${nodeId}`)
+    // The C tool and libcfg cannot say this to their user.
+    if (!this.#hasReloadMessage) this.#log('warning', 'CFG', LOCAL_RELOAD_NOTICE)
     beginReload(this.#map)
     this.#host?.readConfiguration()
   }

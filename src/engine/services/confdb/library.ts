@@ -35,7 +35,7 @@ const NOT_WRITTEN = 'confdb_write does not change the configuration file: change
 export interface ConfdbOptions {
   readonly map: LiveMap
   readonly stats: ProgramMap
-  readonly cfg: Pick<CfgService, 'reloadWherePossible' | 'disconnected'>
+  readonly cfg: Pick<CfgService, 'reloadConfiguration' | 'disconnected'>
   readonly log: LogSink
 }
 
@@ -120,7 +120,7 @@ export class ConfdbLibrary implements LibraryInterface {
     if (session === undefined) throw new Error('request from a client that is not connected')
     try {
       const fields = readConfdbFields(body) ?? refuse(CsError.INVALID_PARAM)
-      if (name === 'reload') this.#options.cfg.reloadWherePossible(session.reloader)
+      if (name === 'reload') this.#options.cfg.reloadConfiguration(session.reloader)
       else respond(client, name, CsError.OK, this.#run(session, name, fields))
     } catch (error) {
       if (!(error instanceof ConfdbError)) throw error

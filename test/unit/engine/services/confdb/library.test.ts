@@ -47,7 +47,7 @@ function start(file = '') {
     map,
     stats,
     log() {},
-    cfg: { reloadWherePossible: program => program.reloaded(CsError.OK), disconnected() {} },
+    cfg: { reloadConfiguration: program => program.reloaded(CsError.OK), disconnected() {} },
   })
   library.setRepeatedItems(state.repeatedItems)
   client = new LibraryClient(library)
