@@ -73,6 +73,39 @@ groups:
           summary: Link {{ $labels.link }} from {{ $labels.instance }} to node {{ $labels.node_id }} loses packets.
           description: Traffic uses another link. /explain shows the loss.
 
+      # Only for a member that another link still reaches: all links to a missing node are down.
+      - alert: CorosyncLinkDown
+        expr: |
+          corosync_link_up == 0
+          and on (job, namespace, instance, node_id) corosync_link_up == 1
+          and on (job, namespace, instance, node_id) corosync_node_member == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Link {{ $labels.link }} from {{ $labels.instance }} to node {{ $labels.node_id }} is down.
+          description: Traffic uses another link, which may have no spare. See `corosync-cfgtool -n` on both nodes.
+
+      # The redundant rings of the protocols 1.4 and 2.4.
+      - alert: CorosyncRingFaulty
+        expr: corosync_ring_faulty == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Ring {{ $labels.ring }} is faulty on {{ $labels.instance }}.
+          description: The fault may be on any node's path. See `corosync-cfgtool -s`; after the repair, `-r` re-enables the ring.
+
+      # A working device withholds its vote from the losing side of a split, for which CorosyncQuorumLost fires.
+      - alert: CorosyncQuorumDeviceDown
+        expr: corosync_quorum_device_voting == 0 and corosync_ring_has_majority == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The quorum device does not vote for {{ $labels.instance }}.
+          description: The loss of a node may now end quorum. See /explain/quorum, and `corosync-qdevice-tool -s` on that node.
+
       - alert: CorosyncReplicaDiskError
         expr: max without (name) (corosync_replica_disk_error) == 1
         for: 1m

@@ -12,6 +12,7 @@ import { metricsText } from '../../src/runtime/observe/metrics.js'
 import { ALERT_RULES, AlertTimeline, promtool, type Scrapes } from '../support/health/alert-timeline.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
+import { SNAPSHOT } from '../support/tools/snapshot.js'
 
 const NODE = fileURLToPath(new URL('../support/health/monitored-node.js', import.meta.url))
 const SCRAPER = fileURLToPath(new URL('../support/health/scraper.js', import.meta.url))
@@ -34,7 +35,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass `promtool check rules`', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('27 rules found'), output)
+    assert.ok(isOk && output.includes('30 rules found'), output)
   })
 
   it('report lost quorum only for the partitioned node, even if a healthy cluster is monitored too', async () => {
@@ -88,6 +89,46 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
         'CorosyncLinkAvoided instance="b" node_id="3" link="1"',
       )
       .verify()
+  })
+
+  it('report a spare link, ring or quorum device that stays down, but not because a node is missing', async () => {
+    const scrape = (isMember: boolean, links: number[], faulty: number, castsVote: boolean, hasMajority = true) => {
+      const members = isMember ? [1, 2] : [1]
+      const ring = { nodeId: 1, clusterName: 'c', members, nodes: [1, 2], voters: [1, 2], isForming: false }
+      const device = { name: 'Qdevice', votes: 1, registered: true, alive: true, castsVote }
+      const node = {
+        ...SNAPSHOT,
+        links: links.map((up, link) => ({ ...SNAPSHOT.links[0]!, link, connected: up === 1 })),
+        rings: [0, faulty].map((is, number) => ({ number, address: `10.0.${number}.1`, faulty: is === 1, status: '' })),
+        quorum: { ...SNAPSHOT.quorum, device },
+      }
+      const counts = { loopDelayP99: 0, stalls: 0, startedAt: 0, changes: new Map(), departures: new Map() }
+      const main = { ...counts, residentBytes: 1, memoryLimitBytes: 2 }
+      const health = { ring: { ...ring, isQuorate: hasMajority }, hasMajority, isReady: true, replicas: [] }
+      return { a: metricsText(health, { node, main }, 'text') }
+    }
+    const healthy = scrape(true, [1, 1], 0, true)
+    const phases = [
+      [healthy],
+      [scrape(true, [1, 0], 0, true), 'CorosyncLinkDown instance="a" node_id="2" link="1"'],
+      [scrape(true, [0, 1], 0, true), 'CorosyncLinkDown instance="a" node_id="2" link="0"'],
+      [scrape(true, [1, 1], 1, true), 'CorosyncRingFaulty instance="a"'],
+      [scrape(true, [1, 1], 0, false), 'CorosyncQuorumDeviceDown instance="a"'],
+      [scrape(false, [0, 0], 0, true), 'CorosyncNodeLost node_id="2"'],
+      [scrape(false, [1, 0], 0, true), 'CorosyncNodeLost node_id="2"'],
+      [scrape(false, [0, 0], 0, false, false), 'CorosyncQuorumLost instance="a"'],
+    ] as const
+    assert.deepEqual(await promtool(['check', 'metrics'], healthy.a), { isOk: true, output: '' })
+    const timeline = new AlertTimeline()
+      .hold(4, scrape(true, [1, 0], 1, false))
+      .hold(1, healthy)
+      .expect()
+    for (const [scrapes, ...alerts] of phases)
+      timeline
+        .hold(6, scrapes)
+        .hold(1, healthy)
+        .expect(...alerts)
+    await timeline.verify()
   })
 
   it('report a diverged replica at once', async () => {

@@ -59,11 +59,17 @@ describe("the availability manager's web page", { skip, timeout: 120_000 }, () =
 
   it('is accompanied by a cluster status page that is green only if all nodes, links and votes are present', async () => {
     const [first, ...links] = HEALTHY.links
+    const device = { name: 'Qdevice', votes: 1, registered: true, alive: true, castsVote: false }
+    const withDevice = (state: object) => ({ quorum: { ...HEALTHY.quorum, device: { ...device, ...state } } })
     const cases: readonly (readonly [Partial<NodeSnapshot>, RegExp, number])[] = [
       [{ nodes: SNAPSHOT.nodes }, /needed\. Node 3 is absent\.$/m, 0],
       [{ links: [{ ...first!, connected: false }, ...links] }, /needed\. Link 0 to node 2 is down\.$/m, 0],
       [{ rings: [{ number: 1, address: '10.0.1.1', faulty: true, status: '' }] }, /Ring 1 is faulty\./, 0],
       [{ quorum: SNAPSHOT.quorum }, /2 of 3 votes are here, 2 are needed\.$/m, 0],
+      [withDevice({ registered: false, alive: false }), /The quorum device is not connected to this node\./, 0],
+      [withDevice({ alive: false }), /The quorum device does not respond\..*NOT VOTING, votes 1/s, 0],
+      [withDevice({}), /The quorum device does not vote for this partition\./, 0],
+      [withDevice({ castsVote: true }), /Quorum device\s+voting, votes 1/, 1],
       [{}, /3 of 3 votes are here, 2 are needed\.$/m, 1],
     ]
     for (const [change, text, green] of cases) {

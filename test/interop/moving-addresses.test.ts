@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { generateNodeId } from '../../src/engine/config/addresses.js'
 import { UnixReceiver } from '../support/daemon/unix-receiver.js'
 import {
@@ -19,6 +20,12 @@ import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 const NEVER_EXPIRE = ['base_reachable_time_ms=3600000', 'delay_first_probe_time=3600', 'locktime=0'].map(
   setting => `net.ipv4.neigh.eth0.${setting}`,
 )
+
+const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))
+
+async function explained(host: ReturnType<Testbed['host']>, ...args: string[]): Promise<string> {
+  return (await host.run(process.execPath, [EXPLAIN, ...args])).stderr
+}
 
 describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, () => {
   it('waits for an address, takes a new node id when the address changes, and ignores a floating address', async t => {
@@ -41,10 +48,19 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
     host.start([DAEMON])
     changeAddresses(host, 0, 'add 100 label eth0:vip')
     await logs(host, /does not use \S+\.100/)
+    assert.match(
+      await explained(host, 'quorum'),
+      /waiting for an address .*\n.*bindnetaddr is wrong.*\n.*not use \S+\.100/,
+    )
     changeAddresses(host, 0, 'add 2')
     await hasMembers(peer, '1 2')
     changeAddresses(host, 0, 'add 101', 'del 2')
     await logs(host, /does not use \S+\.101/)
+    await until(
+      'the node to stop',
+      30_000,
+      async () => /waiting for.*\n.*is gone/.test(await explained(host)) || undefined,
+    )
     changeAddresses(host, 0, 'add 12')
     const [, id] = await hasMembers(host, '1 12')
     assert.equal(id, generateNodeId(addressOn(host, 0, 12), 'big-endian', false))

@@ -10,13 +10,14 @@ import {
   sharedCountKey,
 } from '../../base/wire/shared-counts.js'
 import { readText } from '../../base/wire/text.js'
+import { NodeFlag } from '../../base/wire/votequorum.js'
 import { whyClearText } from '../../engine/config/clear-text.js'
 import type { ClusterNode } from '../../engine/node/node.js'
 import { CpgIteration } from '../../engine/services/cpg/iteration.js'
 import { isBuiltInGroup } from '../../engine/services/cpg/shared-groups.js'
 import type { IntervalHistogram } from '../observe/interval-histogram.js'
 import { ringStallMs, TOKEN_AGE_KEY, TOKEN_HOLD_KEY } from '../observe/ring-stall.js'
-import type { NodeSnapshot } from '../observe/snapshot.js'
+import type { DeviceReading, NodeSnapshot } from '../observe/snapshot.js'
 import type { Explanations } from './explanations.js'
 import type { RingTransport } from './transport/transport.js'
 
@@ -90,13 +91,27 @@ export function takeSnapshot({
       quorate: quorum.view.quorate,
       expected: state?.us.expected ?? 0,
       highestExpected: state?.highestExpected ?? 0,
-      total: state?.totalVotes(false) ?? 0,
+      total: state?.totalVotes(state.has(NodeFlag.QDEVICE_CAST_VOTE)) ?? 0,
       needed: state?.quorum ?? 0,
+      device: deviceOf(node),
     },
     groups: groupsOf(node),
     programs,
     shared: sharedCounts(node, time),
     heapBytes: getHeapStatistics().used_heap_size,
+  }
+}
+
+function deviceOf({ votequorum }: ClusterNode): DeviceReading | undefined {
+  if (votequorum === undefined) return undefined
+  const { state, device } = votequorum
+  if (device.settings === undefined && !device.registered) return undefined
+  return {
+    name: device.name ?? '',
+    votes: state.deviceVotes,
+    registered: device.registered,
+    alive: state.has(NodeFlag.QDEVICE_ALIVE),
+    castsVote: state.has(NodeFlag.QDEVICE_CAST_VOTE),
   }
 }
 

@@ -538,9 +538,14 @@ function redundantRingMetrics(out: Writer, { rings = [] }: NodeSnapshot): void {
 function quorumMetrics(out: Writer, { quorum }: NodeSnapshot): void {
   out.gauge('corosync_quorate', '1 when this partition is quorate.', quorum.quorate ? 1 : 0)
   if (quorum.needed === 0) return
-  out.gauge('corosync_votes', 'Votes present in this partition.', quorum.total)
+  out.gauge('corosync_votes', 'Votes present in this partition, including those of the quorum device.', quorum.total)
   out.gauge('corosync_votes_expected', 'Votes of the whole cluster.', quorum.expected)
   out.gauge('corosync_votes_needed', 'Votes needed for quorum.', quorum.needed)
+  const { device } = quorum
+  if (device === undefined) return
+  out.gauge('corosync_quorum_device_votes', 'Votes that the quorum device can cast.', device.votes)
+  out.gauge('corosync_quorum_device_alive', "1 while the device's daemon polls this node.", Number(device.alive))
+  out.gauge('corosync_quorum_device_voting', '1 while the device votes for this node.', Number(device.castsVote))
 }
 
 function exporterMetrics(out: Writer, { quorum, nodes, nodeId, links, rings, ring, members }: NodeSnapshot): void {
@@ -562,13 +567,18 @@ function exporterMetrics(out: Writer, { quorum, nodes, nodeId, links, rings, rin
     'Cluster quorum votes; one line per type',
     counted ? votes : [],
   )
+  const voters = nodes.filter(node => node.member).map(({ nodeId, name, votes }) => ({ nodeId, name, votes }))
+  // As in the table of corosync-quorumtool, the device is node 0.
+  const { device } = quorum
+  if (device?.registered) voters.push({ nodeId: 0, name: device.name, votes: device.castsVote ? device.votes : 0 })
   out.family(
     'ha_cluster_corosync_member_votes',
     'gauge',
     'How many votes each member node has contributed with to the current quorum',
-    nodes
-      .filter(node => node.member && counted)
-      .map(node => [{ node_id: node.nodeId, node: node.name, local: String(node.nodeId === nodeId) }, node.votes]),
+    (counted ? voters : []).map(node => [
+      { node_id: node.nodeId, node: node.name, local: String(node.nodeId === nodeId) },
+      node.votes,
+    ]),
   )
   out.gauge('ha_cluster_corosync_ring_errors', 'The total number of faulty corosync rings', down.size)
   const own = nodes.find(node => node.nodeId === nodeId)

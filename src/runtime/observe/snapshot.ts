@@ -18,6 +18,18 @@ export interface RingReading {
   readonly status: string
 }
 
+/** The quorum device, as this node sees it. */
+export interface DeviceReading {
+  /** Empty until the device has registered on some node. */
+  readonly name: string
+  readonly votes: number
+  /** Its daemon, such as corosync-qdevice, is connected to this node. */
+  readonly registered: boolean
+  /** Its daemon polls in time. It may do so without having reached its server. */
+  readonly alive: boolean
+  readonly castsVote: boolean
+}
+
 export interface NodeSnapshot {
   /** The time of the snapshot, in ms since 1970. */
   readonly time: number
@@ -74,8 +86,11 @@ export interface NodeSnapshot {
     readonly quorate: boolean
     readonly expected: number
     readonly highestExpected: number
+    /** Includes the votes of the quorum device while it votes for this node. */
     readonly total: number
     readonly needed: number
+    /** Undefined if no quorum device is configured or registered. */
+    readonly device?: DeviceReading | undefined
   }
   readonly groups: readonly { readonly name: string; readonly members: number; readonly isBuiltIn: boolean }[]
   readonly programs: number

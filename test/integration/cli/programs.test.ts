@@ -352,3 +352,62 @@ describe('corosync-objctl on a node that uses the 1.x protocol', {
     assert.match((await runTool(objctl, ['totem'])).stdout, /^totem\.interface\.bindnetaddr=127\.0\.0\.1$/m)
   })
 })
+
+describe('a node on the protocol of 1.4', { skip: unless('binding') }, () => {
+  it('reloads alone, and corosync-cfgtool and the log say that the others need the command too', async t => {
+    const daemon = await SingleDaemon.start(prefix, { totem: 'wire: 1.4\nsecauth: off' })
+    t.after(() => daemon.end())
+    await daemon.child.until(READY)
+    const file = join(daemon.folder, 'corosync.conf')
+    const text = readFileSync(file, 'utf8')
+    const notice = /Only this node reloads, .* Run corosync-cfgtool -R on every other node too\./
+    writeFileSync(file, text.replace('to_syslog: no', '$&\ntimestamp: hires'))
+    const { exit, stdout, stderr } = await runTool(cfgtool, ['-R'])
+    assert.deepEqual([exit, stdout], ['0', 'Reloading corosync.conf...\nDone\n'])
+    assert.match(stderr, notice)
+    await daemon.child.until(notice)
+    assert.match((await runTool(cmapctl, ['logging.timestamp'])).stdout, /hires/)
+    writeFileSync(file, `${text}}`)
+    const refused = await runTool(cfgtool, ['-R'])
+    assert.equal(refused.exit, '1')
+    assert.match(refused.stdout, /ERROR from reload/)
+  })
+})
+
+describe('a node with a quorum device', { skip: unless('binding') }, () => {
+  it('counts its votes in the metrics and the status while it votes', async t => {
+    const listen = `127.0.0.1:${await freePort()}`
+    const quorum = 'quorum {\nprovider: corosync_votequorum\ndevice {\nmodel: net\nvotes: 2\ntimeout: 600000\n}\n}'
+    const daemon = await SingleDaemon.start(prefix, { more: `${quorum}\nsystem {\nstatus_listen: ${listen}\n}` })
+    t.after(() => daemon.end())
+    await daemon.child.until(READY)
+    const cluster = await connect()
+    t.after(() => cluster.close())
+    const get = async (path: string) => (await fetch(`http://${listen}/${path}`)).text()
+    const shows = async (alive: number, voting: number, ...more: string[]) => {
+      const { totalVotes } = await cluster.votequorum.info()
+      assert.equal(totalVotes, 1 + 2 * voting)
+      const wanted = [
+        `corosync_votes ${totalVotes}`,
+        `ha_cluster_corosync_quorum_votes{type="total_votes"} ${totalVotes}`,
+        'corosync_quorum_device_votes 2',
+        `corosync_quorum_device_alive ${alive}`,
+        `corosync_quorum_device_voting ${voting}`,
+        ...more,
+      ]
+      await until(wanted.join(), WAIT_MS, async () => {
+        const lines = (await get('metrics')).split('\n')
+        return wanted.every(line => lines.includes(line)) || undefined
+      })
+      assert.equal(JSON.parse(await get('status.json')).quorum.total, totalVotes)
+    }
+    await shows(0, 0)
+    const { ring } = JSON.parse(await get('status.json'))
+    const { device } = cluster.votequorum
+    await device.register('Qdevice')
+    await device.poll('Qdevice', true, ring)
+    await shows(1, 1, 'ha_cluster_corosync_member_votes{node_id="0",node="Qdevice",local="false"} 2')
+    await device.poll('Qdevice', false, ring)
+    await shows(1, 0)
+  })
+})
