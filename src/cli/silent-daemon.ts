@@ -40,6 +40,10 @@ export async function whyDaemonIsSilent(error: ClusterError): Promise<DaemonSile
     const details = ['no process listens on its sockets; if it was started, see its log or corosync-blackbox']
     return { state: 'not_running', summary: 'The daemon is not running.', details }
   }
+  if (wait === 'denied') {
+    const details = ['only a user with access to its state directory can tell which: run the command as root']
+    return { state: 'access_denied', summary: 'The daemon is not running, or is waiting to start.', details }
+  }
   if (wait === 'silent') {
     const details = [`the query failed: ${error.message}`, 'it may be starting, stopping or stalled; see its log']
     return { state: 'not_responding', summary: 'The daemon is running, but did not answer the query.', details }

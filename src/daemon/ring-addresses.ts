@@ -112,7 +112,7 @@ export class RingAddresses {
     return `an address that matches bindnetaddr ${this.#choices.get(ring)?.bindnetaddr} on ring ${ring}`
   }
 
-  /** What the log says about the missing address of a ring. */
+  /** The missing address of a ring, with the advice from the log. */
   waitFor(ring: number): Wait {
     return { awaited: this.describe(ring), details: this.#reported.get(ring) ?? [] }
   }

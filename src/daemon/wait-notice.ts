@@ -10,8 +10,8 @@ import { join } from 'node:path'
 const SOCKET_NAME = 'waiting.sock'
 /** The limit of macOS and BSD. Node.js may truncate a longer path, and would then create another file. */
 const PATH_BYTES_MAX = 103
-const REPLY_MS = 2000
-const REPLY_LENGTH_MAX = 65_536
+const NOTICE_WAIT_MS = 2000
+const NOTICE_LENGTH_MAX = 65_536
 
 export interface Wait {
   /** Completes "waiting for". */
@@ -54,19 +54,24 @@ async function listen(stateDirectory: string, describe: () => Wait): Promise<Ser
   return server.on('error', () => {}).on('close', () => process.off('exit', close))
 }
 
-/** Returns 'silent' if a process listens, but sends no valid notice in time; undefined if none listens. */
-export function readWaitNotice(stateDirectory: string): Promise<Wait | 'silent' | undefined> {
+/**
+ * Returns 'silent' if a process listens, but sends no valid notice in time; 'denied' if this user may not ask;
+ * undefined if no process listens.
+ */
+export function readWaitNotice(stateDirectory: string): Promise<Wait | 'silent' | 'denied' | undefined> {
   const path = socketPath(stateDirectory)
   if (path === undefined) return Promise.resolve(undefined)
   return new Promise(resolve => {
     let text = ''
     const socket = connect(path).setEncoding('utf8')
-    const timer = setTimeout(() => socket.destroy(), REPLY_MS)
+    const timer = setTimeout(() => socket.destroy(), NOTICE_WAIT_MS)
     socket.on('data', part => {
       text += part
-      if (text.length > REPLY_LENGTH_MAX) socket.destroy()
+      if (text.length > NOTICE_LENGTH_MAX) socket.destroy()
     })
-    socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code === 'EAGAIN' ? 'silent' : undefined))
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(code === 'EAGAIN' ? 'silent' : code === 'EACCES' ? 'denied' : undefined),
+    )
     socket.on('close', () => {
       clearTimeout(timer)
       resolve(parseWait(text) ?? 'silent')

@@ -21,7 +21,7 @@ const TOKEN = 'a-token-for-this-test'
 const WAIT_MS = 90_000
 const ALL = [1, 2, 3]
 
-describe('the Prometheus alert rules', { skip: interopSkip() }, () => {
+describe('the Prometheus alert rules', { skip: interopSkip(), concurrency: 2 }, () => {
   const view = (cluster: string, majority: number, ...members: number[]) =>
     `corosync_ring_has_majority ${majority}\n` +
     ALL.map(

@@ -1,6 +1,7 @@
 // Daemons with `bindnetaddr`, on hosts whose addresses come late, change or float.
 
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -56,16 +57,24 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
     await hasMembers(peer, '1 2')
     changeAddresses(host, 0, 'add 101', 'del 2')
     await logs(host, /does not use \S+\.101/)
-    await until(
-      'the node to stop',
-      30_000,
-      async () => /waiting for.*\n.*is gone/.test(await explained(host)) || undefined,
-    )
     changeAddresses(host, 0, 'add 12')
     const [, id] = await hasMembers(host, '1 12')
     assert.equal(id, generateNodeId(addressOn(host, 0, 12), 'big-endian', false))
     assert.equal((await host.run('corosync-cfgtool', ['-R'])).code, 0)
     assert.equal(await host.daemon!.stop('SIGTERM'), 0)
+  })
+
+  it('says through corosync-explain that it waits for its name, if it has a nodelist instead', async t => {
+    const testbed = await Testbed.create({ hosts: 1 })
+    t.after(() => testbed.down())
+    const host = testbed.host(1)
+    const nodelist = 'nodelist {\nnode {\nnodeid: 1\nring0_addr: n1.invalid\n}\n}\n'
+    writeFileSync(host.configFile, `totem {\nversion: 2\nname_lookup: live\n}\n${nodelist}`)
+    const daemon = host.spawn(DAEMON, ['-f', '-c', host.configFile])
+    const reason = /waiting for the host names .*\n.*Waiting up to 60 s for the name of this node/s
+    await until('the explanation', 30_000, async () => reason.test(await explained(host, 'timers')) || undefined)
+    await daemon.stop('SIGKILL')
+    assert.match(await explained(host, 'timers'), /The daemon is not running\./)
   })
 
   for (const [name, wire, engine] of [

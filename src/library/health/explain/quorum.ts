@@ -50,8 +50,9 @@ export async function lastMembers({ records, cmap }: ExplainSession): Promise<re
 
 export async function explainVotes(session: ExplainSession): Promise<Explained> {
   const { cmap, quorum, votequorum } = session
-  const [given, present, listed, quorate] = await Promise.all([
-    cmap.get('quorum.provider'),
+  // Read this first: only if the map responds does a silent quorum service mean that a ring is forming.
+  const given = await cmap.get('quorum.provider')
+  const [present, listed, quorate] = await Promise.all([
     presentNodes(session),
     session.nodes(),
     promptly(quorum.isQuorate()),
