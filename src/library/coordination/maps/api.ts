@@ -3,11 +3,11 @@
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
-import { isDeepStrictEqual } from 'node:util'
 import { ArgumentError, checkFunction, checkWhole } from '../../core/validation/arguments.js'
 import { CALL_CHECKS, type CallOptions, trailingSignal } from '../../core/validation/call-options.js'
 import { STRICT } from '../../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/validation/options.js'
+import { isSameValue } from '../../core/validation/same-value.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import { checkName, type ValueFormat } from '../../core/validation/values.js'
 import { unlessAborted } from '../../core/validation/wait-options.js'
@@ -224,8 +224,7 @@ export class SharedMap<Value> {
     // Round-trip the expected value through the value format, so that it compares equal to a stored one.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
     const decision = { value: this.#bytesOf(value) }
-    const isExpected = (entry: VersionedValue | undefined): boolean =>
-      isDeepStrictEqual(this.#valueOf(key, entry), seen)
+    const isExpected = (entry: VersionedValue | undefined): boolean => isSameValue(this.#valueOf(key, entry), seen)
     return this.#maps.modify(this.name, key, entry => (isExpected(entry) ? decision : undefined), options, this.#access)
   }
 

@@ -74,6 +74,15 @@ function excerptOf(text: string): string {
   return escapeControls(text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}...` : text)
 }
 
+/** Quotes a value as JSON for a message. A value that is circular or nested too deeply is only described. */
+export function quoteValue(value: unknown): string {
+  try {
+    return JSON.stringify(value)
+  } catch {
+    return describeValue(value)
+  }
+}
+
 export function describeValue(value: unknown): string {
   if (typeof value === 'string') return `'${excerptOf(value)}'`
   if (typeof value === 'function') return 'a function'

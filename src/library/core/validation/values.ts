@@ -3,7 +3,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { pooledCopy } from '../../../base/pooled-bytes.js'
 import { ClusterError } from '../errors.js'
-import { argumentBytes, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
+import { ArgumentError, argumentBytes, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { reportIgnored, type Strictness } from './ignored-input.js'
 import { findJsonLoss } from './json-loss.js'
 import { checkOptions, type OptionChecks } from './options.js'
@@ -75,11 +75,28 @@ export function valueFormatOf<Value>(
   checkOptions(options, { bytes: checkBoolean, ...more }, call, strictness)
   if (options.bytes === true) return BYTE_VALUES as ValueFormat<Value>
   const encode = (value: unknown): Uint8Array => {
-    const bytes = JSON_VALUES.encode(value)
-    checkJson(value, call, name, strictness)
-    return bytes
+    try {
+      const bytes = JSON_VALUES.encode(value)
+      checkJson(value, call, name, strictness)
+      return bytes
+    } catch (error) {
+      throw structureError(error, `In ${call} '${name}', the value`) ?? error
+    }
   }
   return { encode, decode: JSON_VALUES.decode } as ValueFormat<Value>
+}
+
+/**
+ * Explains why JSON.stringify has failed, if the structure of the value is the cause. There is no fixed depth: it
+ * depends on the runtime and on the caller's stack. These errors have no codes.
+ */
+export function structureError(cause: unknown, subject: string): TypeError | undefined {
+  const { name, message } = Object(cause) as Partial<Error>
+  if (name === 'RangeError' && message?.startsWith('Maximum call stack'))
+    return new ArgumentError(`${subject} is nested too deeply to be stored as JSON. Flatten it`, { cause })
+  if (name === 'TypeError' && /(circular|cyclic) structure/.test(message ?? ''))
+    return new ArgumentError(`${subject} contains itself, so it cannot be stored as JSON. ${message}`, { cause })
+  return undefined
 }
 
 function checkJson(value: unknown, call: string, name: string, strictness: Strictness): void {

@@ -152,6 +152,8 @@ export type ComponentMessage =
 export const AGENT_VARIABLE = 'COROSYNC_AMF_SOCKET'
 
 const MESSAGE_BYTES_MAX = 1 << 20
+/** Valid messages have a few levels. The agent repeats parts of one in its reply, which it must be able to encode. */
+const MESSAGE_LEVELS_MAX = 500
 
 export function componentFrame(message: AgentMessage | ComponentMessage): Uint8Array {
   const body = new TextEncoder().encode(JSON.stringify(message))
@@ -166,6 +168,16 @@ export class ComponentFrames<Message extends AgentMessage | ComponentMessage> {
   readonly #frames = new FrameReader(MESSAGE_BYTES_MAX);
 
   *take(chunk: Uint8Array): Generator<Message> {
-    for (const bytes of this.#frames.take(chunk)) yield JSON.parse(new TextDecoder().decode(bytes))
+    for (const bytes of this.#frames.take(chunk)) {
+      const message: Message = JSON.parse(new TextDecoder().decode(bytes))
+      checkLevels(message, 1)
+      yield message
+    }
   }
+}
+
+function checkLevels(value: unknown, level: number): void {
+  if (typeof value !== 'object' || value === null) return
+  if (level > MESSAGE_LEVELS_MAX) throw new RangeError(`the message has more than ${MESSAGE_LEVELS_MAX} levels`)
+  for (const part of Object.values(value)) checkLevels(part, level + 1)
 }

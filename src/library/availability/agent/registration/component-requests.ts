@@ -4,6 +4,7 @@
 import { CsError, type CsErrorCode } from '../../../../base/cs-errors.js'
 import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../../engine/config/amf/model.js'
 import { ClusterError } from '../../../core/errors.js'
+import { quoteValue } from '../../../core/validation/arguments.js'
 import type { ReadinessState } from '../../manager/explanations/overview.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Host } from '../host/host.js'
@@ -354,7 +355,7 @@ function isText(value: unknown): boolean {
 function checkRequest(request: ComponentRequest): void {
   for (const [name, value] of Object.entries(request ?? {})) {
     if (FIELDS[name]?.(value) === false)
-      throw refusal(CsError.INVALID_PARAM, `${name} is invalid: ${JSON.stringify(value)}`)
+      throw refusal(CsError.INVALID_PARAM, `${name} is invalid: ${quoteValue(value)}`)
   }
 }
 

@@ -26,6 +26,7 @@ import { adviceOnModel } from '../../../../engine/config/amf/model-advice.js'
 import { DEFAULT_NOTIFY } from '../../../../engine/config/amf/notify-keys.js'
 import type { AmfProblem } from '../../../../engine/config/amf/object-reader.js'
 import { type AmfReading, defaultModel } from '../../../../engine/config/amf/read-model.js'
+import { quoteValue } from '../../../core/validation/arguments.js'
 
 type Needing<Thing, Needed extends keyof Thing> = Pick<Thing, Needed> & Partial<Thing>
 type Attributes = Readonly<Record<string, string | number | readonly (string | number)[]>>
@@ -280,7 +281,7 @@ class Describer {
     optional: object = {},
   ): Whole {
     if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-      this.#report(`${what} is ${JSON.stringify(given)}`, 'write an object')
+      this.#report(`${what} is ${quoteValue(given)}`, 'write an object')
       return least
     }
     const thing = 'name' in given && what !== 'the model' ? `${what.replace(/^an? /, '')} ${given.name}` : what
@@ -295,7 +296,7 @@ class Describer {
       if (!Object.hasOwn(known, key)) {
         this.#report(`${thing} has an unknown key: '${key}'`, `valid keys: ${Object.keys(known).join(', ')}`)
       } else if (usual !== undefined && kindOf(value) !== kindOf(usual)) {
-        this.#report(`${key} of ${thing} is ${JSON.stringify(value)}`, `write a ${kindOf(usual)}`)
+        this.#report(`${key} of ${thing} is ${quoteValue(value)}`, `write a ${kindOf(usual)}`)
       } else whole[key] = value
     }
     return whole as Whole

@@ -5,6 +5,7 @@ import type { AmfAttribute, AmfObject } from '../../../../engine/config/amf/gram
 import type { AmfProblem } from '../../../../engine/config/amf/object-reader.js'
 import { type AmfReading, readAmfTree } from '../../../../engine/config/amf/read-model.js'
 import { joinWords } from '../../../../engine/config/amf/words.js'
+import { quoteValue } from '../../../core/validation/arguments.js'
 
 type ParameterValues = Readonly<Record<string, string | number | boolean>>
 
@@ -121,7 +122,7 @@ export function describeServices(description: ServicesDescription): AmfReading {
 
 function objectOf(objectClass: string, given: unknown, problems: AmfProblem[]): AmfObject {
   const report = (message: string, help: string): number => problems.push({ line: 0, message, help })
-  if (!isObject(given)) report(`a ${objectClass} is ${JSON.stringify(given)}`, 'write an object')
+  if (!isObject(given)) report(`a ${objectClass} is ${quoteValue(given)}`, 'write an object')
   const entries = Object.entries(isObject(given) ? given : {}).filter(([, value]) => value !== undefined)
   const { name = '', parameters } = Object.fromEntries(entries)
   const thing = objectClass === '' ? 'the model' : `${objectClass} ${name}`

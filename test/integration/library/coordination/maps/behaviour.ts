@@ -24,6 +24,21 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(one.set('x', undefined), { code: 'CS_ERR_INVALID_PARAM' })
   })
 
+  it('a map reads and compares a deeply nested value, and refuses a circular one', async () => {
+    const nested = (depth: number) => `${'['.repeat(depth)}${']'.repeat(depth)}`
+    const map = stores.on(2).map('deep')
+    await stores
+      .on(1)
+      .map('deep', { bytes: true })
+      .set('raw', Buffer.from(nested(10_000)))
+    assert.ok(Array.isArray(await map.get('raw')))
+    await map.set('k', JSON.parse(nested(2000)))
+    assert.equal(await map.compareAndSet('k', JSON.parse(nested(2000)), 1), true)
+    const circular: unknown[] = []
+    circular.push(circular)
+    await assert.rejects(map.set('k', circular), { code: 'CS_ERR_INVALID_PARAM', message: /contains itself/ })
+  })
+
   it('a map returns a copy of a binary value, which the application may modify', async () => {
     const map = stores.on(1).map('blobs', { bytes: true })
     await map.set('x', Uint8Array.of(0, 255))
