@@ -17,6 +17,9 @@ const MARK_LENGTH = 16
 /** Shells and container runtimes report death by signal N as this status plus N. */
 const SIGNAL_STATUS = 128
 
+/** Node.js 21 to 22.2 lack `process.getBuiltinModule`, which 20.19 has. */
+const NODE_NEEDED = 'corosync-ts needs Node.js 20.19, or 22.3 or newer'
+
 const hasCache = existsSync(CACHE)
 /** The exports and the source maps of chunks, by file name. */
 const loaded = new Map()
@@ -156,6 +159,10 @@ function exitOnUnhandledSignals() {
 
 /** Loads modules of src/, and calls `run` with their exports. */
 module.exports = (names, run) => {
+  if (!process.getBuiltinModule) {
+    console.error(`${basename(process.argv[1])}: ${NODE_NEEDED}, not ${process.version} (${process.execPath})`)
+    process.exit(1)
+  }
   exitOnUnhandledSignals()
   const isBundled = existsSync(CHUNKS)
   // Coverage is measured on the separate modules.
@@ -171,4 +178,4 @@ module.exports = (names, run) => {
   }
 }
 
-Object.assign(module.exports, { CACHE, CHUNKS, chunkOf, compiledCode, markOf, scriptOf })
+Object.assign(module.exports, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf })

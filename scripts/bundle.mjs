@@ -31,9 +31,13 @@ const SPLIT_BUNDLE = {
 /** It has no file in bin/, which the archive of the client lacks. */
 const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread-program' }
 
-/** Runs before any chunk. Node.js 21 to 22.2 lack a function that 20.19 has. */
-const VERSION_CHECK =
-  "if (!process.getBuiltinModule) throw new Error('corosync-ts needs Node.js 20.19, or 22.3 or newer, not ' + process.version)\n"
+/** Runs before any chunk. A library must not exit the process, so it throws an error that has no stack trace. */
+const VERSION_CHECK = `if (!process.getBuiltinModule) {
+  const unsupportedVersion = new Error('${start.NODE_NEEDED}, not ' + process.version)
+  unsupportedVersion.stack = String(unsupportedVersion)
+  throw unsupportedVersion
+}
+`
 
 /** Provides `import.meta.url`. An application's bundle has either that or `__filename`, depending on its format. */
 const LOCATION = {

@@ -25,7 +25,7 @@ newest_symbol_version() {
   readelf --version-info "${@:2}" | grep -oP "$1"'_\K[\d.]+' | sort -V | tail -n 1
 }
 
-runtime='nodejs (>= 20.19), libc6 (>= 2.25), libstdc++6'
+runtime='nodejs (>= 20.19), nodejs (<< 21) | nodejs (>= 22.3), libc6 (>= 2.25), libstdc++6'
 if [ -n "$node_version" ]; then
   # dpkg-shlibdeps would need the libraries of the package's architecture on this machine.
   mapfile -t binaries < <(find "$root$programdir" -type f \( -name node -o -name '*.node' \))

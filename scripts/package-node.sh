@@ -9,15 +9,17 @@ needed_libraries() {
 
 # Sets node_version.
 check_node() {
-  local binary=$node_release/bin/node header=include/node/node_version.h file machine library oldest
+  local binary=$node_release/bin/node header=include/node/node_version.h file machine library
   local advice="unpack node-vVERSION-linux-$cpu.tar.xz from nodejs.org, and name that folder"
   command -v readelf >/dev/null || fail "--node needs readelf"
   for file in bin/node LICENSE $header; do
     [ -s "$node_release/$file" ] || fail "--node: $node_release has no $file; $advice"
   done
   node_version=$(sed -En 's/^#define NODE_(MAJOR|MINOR|PATCH)_VERSION ([0-9]+)$/\2/p' "$node_release/$header" | paste -sd.)
-  oldest=$(node -p 'require("./package.json").engines.node.replace(">=", "")')
-  printf '%s\n' "$oldest" "$node_version" | sort -CV || fail "--node: $node_release has Node.js '$node_version'; $oldest or newer is needed"
+  case $node_version in
+    20.19.* | 20.[2-9][0-9].* | 22.[3-9].* | 22.[1-9][0-9].* | 2[3-9].* | [3-9][0-9].*) ;;
+    *) fail "--node: $node_release has Node.js '$node_version'; 20.19, or 22.3 or newer, is needed" ;;
+  esac
   machine=$(LC_ALL=C readelf --file-header "$binary" 2>/dev/null | sed -n 's/^ *Machine: *//p') \
     || fail "--node: $binary is not a Linux executable; $advice"
   case $cpu:$machine in

@@ -86,7 +86,7 @@ fetch_packages() {
 
 # shellcheck source=/dev/null
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
-node_version=$(node -p "require('./package.json').engines.node.replace('>=', '')").0
+node_version=$(node -p "require('./package.json').engines.node.match(/[0-9.]+/)[0]").0
 runtime=node-$node_version-npm-$npm_version
 registry=$(npm config get registry)
 packages=packages-$({ echo "$registry" && git show HEAD:package-lock.json; } | sha256sum | cut -c1-12)

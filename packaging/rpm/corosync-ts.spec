@@ -26,7 +26,7 @@ Group:          Productivity/Clustering/HA
 Provides:       bundled(nodejs) = %{node_version}
 %else
 # The second name is that of NodeSource's packages.
-Requires:       (nodejs(engine) >= 20.19 or nodejs >= 2:20.19)
+Requires:       ((nodejs(engine) >= 20.19 with nodejs(engine) < 21) or nodejs(engine) >= 22.3 or (nodejs >= 2:20.19 with nodejs < 2:21) or nodejs >= 2:22.3)
 Requires(post): %{interpreter}
 %endif
 Recommends:     logrotate
