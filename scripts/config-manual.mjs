@@ -1,4 +1,5 @@
 // Renders man/corosync.conf.5: the meaning, values and reload behaviour of each key.
+import { FILE_BYTES_MAX } from '../dist/src/base/file-limit.js'
 import { sections, values } from './config-reference.mjs'
 
 const TYPES = { text: 'Text', u8: 'Number', u16: 'Number', u32: 'Number', i32: 'Number', u64: 'Number' }
@@ -70,6 +71,7 @@ const BEFORE = `.\\" Written by scripts/generate-config-doc.mjs from src/engine/
 .Nd configuration of the cluster engine
 .Sh DESCRIPTION
 The file is the same on all nodes.
+Like the key file, it has at most ${FILE_BYTES_MAX >> 20} MiB.
 It holds sections, items and comments, one per line of at most 510 bytes:
 .Bd -literal -offset indent
 totem {

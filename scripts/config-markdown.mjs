@@ -1,4 +1,5 @@
 // Renders docs/reference/configuration.md: one row per key that has an effect, then the names of the others.
+import { FILE_BYTES_MAX } from '../dist/src/base/file-limit.js'
 import { sections, values } from './config-reference.mjs'
 
 const UNUSED = { silent: 'Ignored', warn: 'Ignored with a warning', later: 'Only checked and stored' }
@@ -62,6 +63,7 @@ Most clusters need only \`totem.version\`, \`totem.cluster_name\`, \`totem.secau
 
 The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`, else \`/etc/ais/corosync.conf\`. Unused files in \`/etc/ais\` cause a warning. The state directory is \`system.state_dir\`, else \`STATE_DIRECTORY\`, else \`COROSYNC_RUN_DIR\`, else \`/var/lib/corosync\`.
 
+- A configuration, key or credential file has at most ${FILE_BYTES_MAX >> 20} MiB. A larger one is refused like an unreadable one, with its name and this limit.
 - Each line has at most 510 bytes, and holds \`section {\`, \`}\`, \`key: value\` or a \`#\` comment. Quotes and trailing comments become part of a value.
 - The last value of a repeated key wins. Unknown keys are only stored, with a warning if they look misspelt.
 - Numbers are decimal. Times are in milliseconds unless stated otherwise. Addresses have no prefix length, brackets or port.

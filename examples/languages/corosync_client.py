@@ -16,6 +16,7 @@ from urllib.parse import quote
 GREETING = struct.pack("<IIII", 18, 1, 1, 6) + b"?calls"
 TAG = 64
 TEXT_BYTES_MAX = 1 << 20
+FILE_BYTES_MAX = 16 << 20
 HOLDER_WRITES = "map.set map.swap map.delete map.clear map.increment map.transaction queue.put".split()
 # The socket of this user's standalone node.
 STANDALONE = os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "corosync-ts.sock")
@@ -61,6 +62,12 @@ def names_servers(servers: object, options: dict) -> bool:
     return servers is not None or bool(options) or any(map(os.environ.get, variables))
 
 
+def names_state_directory() -> bool:
+    with open("/etc/corosync/corosync.conf", "rb") as stream:
+        text = stream.read(FILE_BYTES_MAX + 1)
+    return len(text) > FILE_BYTES_MAX or bool(re.search(rb"(?m)^\s*state_dir\s*:", text))
+
+
 def host_has_daemon() -> bool:
     """A stopped daemon with stored state counts too: during its restart, a lock must not come from another cluster.
     The rule is that of corosync-services."""
@@ -75,7 +82,7 @@ def host_has_daemon() -> bool:
         lambda: os.lstat(f"/var/run/corosync-ipc{namespace}"),
         lambda: os.geteuid() and os.lstat(f"/tmp/corosync-{os.geteuid()}{namespace}").st_uid == os.geteuid(),
         lambda: any(name.startswith(("services-", "marker-services-")) for name in os.listdir("/var/lib/corosync")),
-        lambda: re.search(rb"(?m)^\s*state_dir\s*:", Path("/etc/corosync/corosync.conf").read_bytes()),
+        names_state_directory,
     )
     try:
         for is_present in signs:

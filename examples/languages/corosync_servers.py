@@ -16,7 +16,7 @@ from contextlib import suppress
 from time import monotonic
 from typing import AbstractSet, Any, AsyncIterator, Collection, Dict, Iterable
 
-from corosync_client import default_socket
+from corosync_client import FILE_BYTES_MAX, default_socket
 from corosync_history import (
     DATA_SERVICES,
     REFUSALS,
@@ -51,8 +51,12 @@ def read_credential_file(path: str) -> dict[str, Any]:
     if str(path).lstrip().startswith("cst_") and not os.path.exists(path):
         raise ValueError("the credential file must be a path, not a token")
     file = None
-    with open(path, "rb") as stream, suppress(ValueError):  # the error would quote the token
-        file = json.load(stream)
+    with open(path, "rb") as stream:
+        content = stream.read(FILE_BYTES_MAX + 1)
+    if len(content) > FILE_BYTES_MAX:
+        raise ValueError(f"the credential file {path} is larger than the limit of {FILE_BYTES_MAX >> 20} MiB")
+    with suppress(ValueError, RecursionError):  # the error would quote the token
+        file = json.loads(content)
     if not (isinstance(file, dict) and isinstance(file.get("token"), str)):
         raise ValueError(f"the credential file {path} must be JSON with a token")
     return file

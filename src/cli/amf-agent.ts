@@ -3,10 +3,10 @@
 // this node's components until SIGTERM or until the daemon exits. In: amf.conf. Out: log lines, to the daemon or the
 // terminal; an exit status.
 
-import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../base/log-types.js'
+import { readLimitedFileSync } from '../base/sys/limited-file.js'
 import { type AgentInput, type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.js'
 import { amfFilePath } from '../engine/config/index.js'
 import { ComponentCleanups } from '../library/availability/agent/components/component-cleanups.js'
@@ -122,7 +122,7 @@ async function openInModel(
   await holdAgentReplicas(cluster)
   const service = amfServiceOf(cluster)
   service.replica.keepRunning()
-  const file = amfFilePath({ read: path => readFileSync(path), environment: process.env })
+  const file = amfFilePath({ read: readLimitedFileSync, environment: process.env })
   const own = readModel(file, say)
   if (own === undefined) while (service.manager.state === undefined) await wait()
   else if (!(await service.loadWhenQuorate(own, 'file'))) {

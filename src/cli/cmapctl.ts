@@ -1,7 +1,8 @@
 // corosync-cmapctl: reads, changes and watches the maps of a running daemon. Its options, messages and exit codes match
 // the C tool (spec: tools 4). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
-import { readFileSync } from 'node:fs'
+import { FileTooLargeError } from '../base/file-limit.js'
+import { readLimitedFileSync } from '../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../base/wire/text-file.js'
 import { errorText } from '../engine/config/errors.js'
 import { ConfigurationMap, type MapChange } from '../library/core/cmap.js'
@@ -219,8 +220,9 @@ async function showPrefixes(job: Job): Promise<void> {
 async function setText({ map, terminal }: Job, key: string, type: string, text: string): Promise<void> {
   const value = parseValue(type, text, file => {
     try {
-      return readFileSync(file === '-' ? 0 : file)
+      return readLimitedFileSync(file === '-' ? 0 : file)
     } catch (error) {
+      if (error instanceof FileTooLargeError) throw new Failure(error.message)
       throw new Failure(`Can't open input file: ${errorText(error)}`)
     }
   })
@@ -237,8 +239,9 @@ async function load(job: Job, file: string): Promise<void> {
   const { map, terminal } = job
   let text: string
   try {
-    text = textFileText(readFileSync(file))
+    text = textFileText(readLimitedFileSync(file))
   } catch (error) {
+    if (error instanceof FileTooLargeError) throw new Failure(error.message)
     // The C tool exits with 0 here, and scripts may rely on that.
     terminal.err(`Couldn't open file.: ${errorText(error)}`)
     return

@@ -3,8 +3,9 @@
 // with `totem.`, so empty objects cannot exist. On a node that uses the 1.x or 2.x protocol, the ring's counters also
 // appear, under their old names.
 
-import { readFileSync } from 'node:fs'
 import { CsError } from '../base/cs-errors.js'
+import { FileTooLargeError } from '../base/file-limit.js'
+import { readLimitedFileSync } from '../base/sys/limited-file.js'
 import { textFileText } from '../base/wire/text-file.js'
 import { errorText } from '../engine/config/errors.js'
 import { findKey } from '../engine/config/keys.js'
@@ -205,8 +206,9 @@ async function write(map: ConfigurationMap, assignment: string, terminal: Termin
 function assignments(file: string): string[] {
   let text: string
   try {
-    text = textFileText(readFileSync(file))
+    text = textFileText(readLimitedFileSync(file))
   } catch (error) {
+    if (error instanceof FileTooLargeError) throw new Failure(error.message, NO_FILE)
     throw new Failure(`Couldn't access file.: ${errorText(error)}`, NO_FILE)
   }
   return text

@@ -2,7 +2,7 @@
 // and a new or changed credential file.
 
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import { errorText } from '../../engine/config/errors.js'
@@ -168,7 +168,7 @@ async function caOption(options: OptionValues): Promise<string | undefined> {
   if (caFile === undefined) return undefined
   try {
     // The file may also have a private key.
-    return parseCertificates(textFileText(await readFile(caFile))).join('')
+    return parseCertificates(textFileText(await readLimitedFile(caFile))).join('')
   } catch (error) {
     throw servicesFailure(`cannot use --ca-file ${caFile}: ${(error as Error).message}`)
   }

@@ -1,9 +1,10 @@
 // Adds servers to the credential files in the folder of `init`, because a client that starts knows no others. In: the
 // folder, and the new servers. Out: replaced files, and a line for the user about each.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
+import { readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import { parseIp } from '../../engine/config/ip.js'
 import { endpointText, parseEndpoint, type TcpEndpoint } from '../../library/access/options.js'
@@ -43,7 +44,7 @@ export function addServers(folder: string, servers: readonly TcpEndpoint[], term
 /** Returns the servers that were added, if any, or 'fixed' if the file's list must stay as it is. */
 function addToFile(path: string, servers: readonly TcpEndpoint[]): readonly string[] | 'fixed' | undefined {
   if (!statSync(path).isFile()) return undefined
-  const file: CredentialFile = JSON.parse(textFileText(readFileSync(path))) ?? {}
+  const file: CredentialFile = JSON.parse(textFileText(readLimitedFileSync(path))) ?? {}
   const listed = typeof file.servers === 'string' ? file.servers.split(',') : file.servers
   if (typeof file.token !== 'string' || !Array.isArray(listed)) return undefined
   const known = listed.map(text => parseEndpoint(`${text}`.trim().replace(/^tls:\/\//i, '')))

@@ -2,9 +2,10 @@
 // names of the servers. Out: files that only their owner can read. It is loaded on demand, with its ASN.1 library.
 
 import { randomBytes, X509Certificate } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
+import { readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import { parseIp } from '../../engine/config/ip.js'
 import { createCredential } from '../../library/access/credentials.js'
@@ -53,7 +54,7 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
     const until = dayOf(expiryOf(certificate))
     terminal.out(isRenewal ? copyAdvice(folder, [...servers.map(({ host }) => host), ...wildcards]) : summary(folder))
     terminal.out(`The certificate is valid until ${until} for ${certifiedHosts(certificate).join(', ')}.`)
-    if (expiryOf(certificate) >= expiryOf(textFileText(readFileSync(join(folder, 'ca.crt')))))
+    if (expiryOf(certificate) >= expiryOf(textFileText(readLimitedFileSync(join(folder, 'ca.crt')))))
       terminal.err(`${SERVICES_PROGRAM}: warning: the CA in ca.crt expires on ${until}. ${NEW_AUTHORITY} before then.`)
     if (!isRenewal && servers.length === 0)
       terminal.out('A wildcard names no server: add "servers" to both credential files, or set COROSYNC_SERVERS.')
@@ -150,7 +151,7 @@ export function createSecrets(
 
 /** Keeps the key, so that one file changes, in one step. */
 function renewCertificate(folder: string, servers: readonly TcpEndpoint[], wildcards: readonly string[]): string {
-  const read = (name: string): string => textFileText(readFileSync(join(folder, name)))
+  const read = (name: string): string => textFileText(readLimitedFileSync(join(folder, name)))
   const authority = { key: read('ca.key'), certificate: read('ca.crt') }
   const issuer = new X509Certificate(authority.certificate)
   if (!issuer.checkPrivateKey(parsePrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')

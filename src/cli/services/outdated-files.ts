@@ -2,9 +2,10 @@
 // server's connection. Out: notes, each with the command that updates the files. It changes no file, and never fails.
 
 import { X509Certificate } from 'node:crypto'
-import { readdir, readFile, stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { TLSSocket } from 'node:tls'
+import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { covers } from '../../library/access/advertised-address.js'
 import type { ListedNode } from '../../library/access/node-listing.js'
 import { endpointText, parseEndpoint, SECRET_FILES } from '../../library/access/options.js'
@@ -39,7 +40,7 @@ export async function certificateNotes(
 ): Promise<readonly string[]> {
   const folder = dirname(ownFile ?? '')
   const path = join(folder, 'node', SECRET_FILES.certFile)
-  const read = async (): Promise<X509Certificate> => new X509Certificate(await readFile(path))
+  const read = async (): Promise<X509Certificate> => new X509Certificate(await readLimitedFile(path))
   const local = ownFile === undefined ? undefined : await read().catch(() => undefined)
   const certificate = local ?? (socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined)
   if (certificate === undefined || covers(certificate, host)) return []

@@ -2,6 +2,7 @@
 // standalone node. In: --server, --credential-file and the environment. Out: options for the client.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { configurationModulePath } from '../../engine/config/default-files.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
 import { ArgumentError } from '../../library/core/validation/arguments.js'
@@ -82,7 +83,7 @@ function hostHasDaemon(): boolean {
     // Its state may be elsewhere.
     () => Boolean(process.env.COROSYNC_RUN_DIR || process.env.COROSYNC_MAIN_CONFIG_FILE),
     () => configurationModulePath(process.env) !== undefined,
-    () => /^\s*state_dir\s*:/m.test(readFileSync('/etc/corosync/corosync.conf', 'latin1')),
+    () => /^\s*state_dir\s*:/m.test(readLimitedFileSync('/etc/corosync/corosync.conf').toString('latin1')),
   ]
   return signs.some(isPresent => {
     try {

@@ -1,7 +1,7 @@
 // Reads and writes scenario files, for `--scenario` and `shrink --out`. This module only checks that a file is readable
 // JSON; sim/ validates the scenario.
 
-import { readFileSync } from 'node:fs'
+import { readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import { DataError } from '../../sim/plain-data.js'
 import type { Scenario } from '../../sim/scenario.js'
@@ -13,7 +13,7 @@ export class ScenarioFileError extends Error {}
 
 export function loadScenario(file: string): Scenario {
   try {
-    return readScenario(parseJson(textFileText(readFileSync(file))))
+    return readScenario(parseJson(textFileText(readLimitedFileSync(file))))
   } catch (error) {
     if (error instanceof DataError) throw new ScenarioFileError(`${file} is not a scenario: ${error.message}`)
     if (error instanceof SyntaxError) throw new ScenarioFileError(`${file} is not JSON: ${error.message}`)

@@ -1,8 +1,10 @@
 // What corosync-node.service gives its process, for a command that root runs beside it. In: the unit's files. Out:
 // environment variables.
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { FileTooLargeError } from '../../base/file-limit.js'
+import { readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { errorText } from '../../engine/config/errors.js'
 import { Failure } from '../tool.js'
 import { variableOf } from './environment.js'
@@ -20,7 +22,7 @@ const WORD = /(?:"(?:[^"\\]|\\.)*"|'[^']*'|\S)+/g
 /** The environment file wins over the drop-ins, and those over the unit. A missing file counts as empty. */
 export function unitVariables(root = '/'): Readonly<Record<string, string>> {
   const linesOf = (name: string): readonly string[] =>
-    unlessMissing(join(root, name), path => readFileSync(path, 'utf8').split('\n')).map(line => line.trim())
+    unlessMissing(join(root, name), path => readLimitedFileSync(path).toString().split('\n')).map(line => line.trim())
   const dropIns = unlessMissing(join(root, `${LOCAL_UNIT}.d`), path => readdirSync(path))
     .filter(name => name.endsWith('.conf'))
     .sort()
@@ -41,6 +43,7 @@ function unlessMissing(path: string, read: (path: string) => readonly string[]):
     return read(path)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
+    if (error instanceof FileTooLargeError) throw new Failure(error.message)
     throw new Failure(`cannot read ${path}: ${errorText(error)}. Run this as root, or pass --state-dir`)
   }
 }

@@ -2,6 +2,7 @@
 // separate file (spec: ais 9.2). In: the settings and file access. Out: the path of that file and its problems. Errors
 // in that file never prevent a node from joining the ring.
 
+import { FileTooLargeError } from '../../base/file-limit.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import { checkHost } from './amf/check-host.js'
 import type { AmfModel } from './amf/model.js'
@@ -36,8 +37,8 @@ export function amfFilePath({ read, environment }: Pick<LoadOptions, 'read' | 'e
   try {
     read(first)
     return first
-  } catch {
-    return last
+  } catch (error) {
+    return error instanceof FileTooLargeError ? first : last
   }
 }
 

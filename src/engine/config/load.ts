@@ -1,6 +1,7 @@
 // Loads a configuration: reads the files, validates logging, then validates everything else (spec: config 12.1). It
 // performs no I/O itself; the caller provides access to files, directories and the host.
 
+import { FileTooLargeError } from '../../base/file-limit.js'
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import type { RunAgent } from './amf/check-resource-agents.js'
@@ -18,6 +19,7 @@ import { unusedConfigurationWarnings } from './unused-files.js'
 import { stateDirectoryOf, validate } from './validate.js'
 import { generationOf } from './wire-choice.js'
 
+const READABLE_HELP = 'check that the file exists and is readable, or choose another one with -c'
 const MODULE_HELP =
   "the module in COROSYNC_DEFAULT_CONFIG_IFACE must have a default export that is the text of a corosync.conf, or a function that returns it; only root or the daemon's user may be able to write the module and the folders above it"
 
@@ -192,6 +194,7 @@ function readFiles(state: ReadState, options: LoadOptions, change: Change): void
       const message = isModule
         ? `Can't use the configuration module ${file}: ${(error as Error).message}`
         : `Can't read file ${file}: ${errorText(error)}`
+      const advice = error instanceof FileTooLargeError ? 'check that this is the right file' : READABLE_HELP
       return end([
         {
           stage: 'parser',
@@ -199,7 +202,7 @@ function readFiles(state: ReadState, options: LoadOptions, change: Change): void
           line: 0,
           column: 0,
           message,
-          help: isModule ? MODULE_HELP : 'check that the file exists and is readable, or choose another one with -c',
+          help: isModule ? MODULE_HELP : advice,
         },
       ])
     }

@@ -2,9 +2,9 @@
 // The files are polled and compared by content: change notifications miss swapped symbolic links and network mounts.
 
 import { constants, type X509Certificate } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { CsError } from '../../base/cs-errors.js'
+import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import type { ClusterContext } from '../core/context.js'
 import { ClusterError } from '../core/errors.js'
@@ -75,7 +75,7 @@ class FileSet<Value> {
     try {
       const texts: string[] = []
       // One at a time, so that a hung mount occupies one thread of the pool.
-      for (const path of this.#paths) texts.push(textFileText(await readFile(path)))
+      for (const path of this.#paths) texts.push(textFileText(await readLimitedFile(path)))
       if (texts.every((text, index) => text === this.#texts[index])) return false
       this.value = this.#parse(...texts)
       this.#texts = texts

@@ -2,8 +2,8 @@
 // key. The transports load that key at the start, and knet switches to it when a peer does (security-slots.ts). Nothing
 // about a rotation is stored: a restarted node learns from its peers' packets which key is in use.
 
-import { readFile } from 'node:fs/promises'
 import { CsError } from '../../base/cs-errors.js'
+import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { KEY_BYTES_MAX, KEY_BYTES_MIN, keyFileWarnings } from '../../engine/config/crypto.js'
 import type { Configuration } from '../../engine/config/types.js'
 import { HOST_FILES } from '../../runtime/executive/host.js'
@@ -43,7 +43,7 @@ export async function checkKeyFiles(
 }
 
 async function readKeyFile(path: string): Promise<Uint8Array> {
-  const key = await readFile(path)
+  const key = await readLimitedFile(path)
   if (key.length >= KEY_BYTES_MIN) return key.subarray(0, KEY_BYTES_MAX)
   throw new Error(`the key in ${path} must have at least ${KEY_BYTES_MIN} bytes, not ${key.length}`)
 }

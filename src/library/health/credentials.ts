@@ -2,10 +2,9 @@
 // files, a request. Out: TLS settings, and whether the request may be served. Messages never contain a secret.
 
 import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { readLimitedFile, readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { textFileText } from '../../base/wire/text-file.js'
 import type { StatusListen } from '../../engine/config/status.js'
 import { parseServerIdentity } from '../core/validation/pem.js'
@@ -28,7 +27,7 @@ export interface StatusCredentials {
 export async function loadStatusCredentials(listen: StatusListen): Promise<StatusCredentials> {
   const texts = new Map<string, string>()
   for (const path of [listen.tokenFile, ...Object.values(listen.tls ?? {})]) {
-    if (path !== undefined) texts.set(path, textFileText(await readFile(path)))
+    if (path !== undefined) texts.set(path, textFileText(await readLimitedFile(path)))
   }
   return parseCredentials(listen, path => texts.get(path)!)
 }
@@ -36,7 +35,7 @@ export async function loadStatusCredentials(listen: StatusListen): Promise<Statu
 /** For `corosync -t`: why the files are invalid. The configuration's own checks report unreadable ones. */
 export function whyCredentialsInvalid(listen: StatusListen): string | undefined {
   try {
-    parseCredentials(listen, path => textFileText(readFileSync(path)))
+    parseCredentials(listen, path => textFileText(readLimitedFileSync(path)))
     return undefined
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException

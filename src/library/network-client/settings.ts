@@ -1,9 +1,9 @@
 // The options of `connect`. In: options, the environment and a credential file. Out: checked settings, or a TypeError
 // that names the cause.
 
-import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
+import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { checkLabel, LABEL_LENGTH_MAX, SESSION_LEASE_MIN_MS } from '../coordination/common/session-protocol.js'
 import type { ClusterContext } from '../core/context.js'
 import {
@@ -146,7 +146,7 @@ function contactWith(options: CredentialFile, file: CredentialFile): ContactSett
 
 export async function readCredentialFile(path: string): Promise<CredentialFile> {
   try {
-    const file: CredentialFile = JSON.parse(decodeText(await readFile(path))) ?? {}
+    const file: CredentialFile = JSON.parse(decodeText(await readLimitedFile(path))) ?? {}
     checkToken('token', file.token)
     if (file.ca) checkCertificates('ca', file.ca)
     if (file.servers) checkServers('servers', file.servers)

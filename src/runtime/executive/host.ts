@@ -6,6 +6,7 @@ import { setMaxListeners } from 'node:events'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
+import { readLimitedFileSync } from '../../base/sys/limited-file.js'
 import { type HostInfo, type HostInterface, type LoadOptions, namesToResolve } from '../../engine/config/index.js'
 import { formatIp, isLinkLocal, parseIp } from '../../engine/config/ip.js'
 import { addressesInFile } from '../../engine/config/localnode.js'
@@ -99,7 +100,7 @@ export async function resolveNames(
 
 /** The file system functions used to load a configuration on this host. */
 export const HOST_FILES: Required<Pick<LoadOptions, 'read' | 'list' | 'modeOf'>> = {
-  read: file => readFileSync(file),
+  read: readLimitedFileSync,
   list: listFiles,
   // A configuration supplied through the API has no file.
   // Windows has access lists instead, and reports every file as readable by all.

@@ -1,6 +1,7 @@
 // Checks a model against the executables and agents installed on this host. In: the model, and access to the host.
 // Out: warnings about missing files, unsupported agents and wrong parameters.
 
+import { FileTooLargeError } from '../../../base/file-limit.js'
 import { checkAddressOnHost, type HostNetwork } from './check-addresses.js'
 import { checkResourceAgents, type HostWarning, type RunAgent } from './check-resource-agents.js'
 import { OCF_PARAMETER } from './component-types.js'
@@ -102,10 +103,11 @@ function checkFenceAgent({ name, fence }: AmfNode, read: ReadFile): readonly Hos
   ])
 }
 
+/** Undefined if the program cannot be read. One above the size limit is a binary, which has no text. */
 export function textOf(path: string, read: ReadFile): string | undefined {
   try {
     return new TextDecoder().decode(read(path))
-  } catch {
-    return undefined
+  } catch (error) {
+    return error instanceof FileTooLargeError ? '' : undefined
   }
 }

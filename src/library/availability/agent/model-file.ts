@@ -2,6 +2,7 @@
 // tells edits from stale copies (manager/model/model-copies.ts). In: the path. Out: a command whenever the content
 // changes.
 
+import { readLimitedFile } from '../../../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { readAmfModel } from '../../../engine/config/amf/read-model.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
@@ -24,8 +25,7 @@ export async function reportModelFile(
   let lastError = ''
   let digest = INVALID
   while (!service.replica.cluster.context.departure.isClosed) {
-    const text = await host.files.promises
-      .readFile(path)
+    const text = await readLimitedFile(path)
       .then(textFileText)
       .catch(({ code, message }: NodeJS.ErrnoException) => {
         if (code !== 'ENOENT' && message !== lastError) warn(`Cannot read ${path}: ${message}.`)

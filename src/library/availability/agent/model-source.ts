@@ -1,15 +1,16 @@
 // Loads a model from an object, the text of an amf.conf, or a file. Out: the model, or an error that lists all
 // problems.
 
-import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { CsError } from '../../../base/cs-errors.js'
+import { readLimitedFileSync } from '../../../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
 import { type AmfReading, readAmfModel } from '../../../engine/config/amf/read-model.js'
 import { ClusterError } from '../../core/errors.js'
+import { structureError } from '../../core/validation/values.js'
 import { describeModel, type ModelDescription } from '../manager/model/describe-model.js'
 import { describeServices, type ServicesDescription } from '../manager/model/describe-services.js'
 
@@ -25,7 +26,7 @@ export function loadAmfModel(source: ModelSource, warn: (line: string) => void =
 
 function read(source: ModelSource): { readonly reading: AmfReading; readonly place: string } {
   if (typeof source === 'object' && !(source instanceof URL)) {
-    const reading = source !== null && 'services' in source ? describeServices(source) : describeModel(source)
+    const reading = readDescription(source)
     const problems = 'model' in reading ? checkAmfModel(reading.model) : []
     return { reading: problems.length > 0 ? { problems } : reading, place: 'the model' }
   }
@@ -35,9 +36,17 @@ function read(source: ModelSource): { readonly reading: AmfReading; readonly pla
   return { reading: readAmfModel(withPlainBlanks(isText ? path : textOf(path))), place: isText ? 'the model' : path }
 }
 
+function readDescription(source: ModelDescription | ServicesDescription): AmfReading {
+  try {
+    return source !== null && 'services' in source ? describeServices(source) : describeModel(source)
+  } catch (error) {
+    throw structureError(error, 'the model') ?? error
+  }
+}
+
 function textOf(path: string): string {
   try {
-    return textFileText(readFileSync(path))
+    return textFileText(readLimitedFileSync(path))
   } catch (cause) {
     const { message } = cause as Error
     throw new ClusterError(CsError.INVALID_PARAM, `the model cannot be read: ${message}`, { cause })
