@@ -3,6 +3,7 @@
 #   make [BUILD=dir] [CC=]                        builds them in BUILD/lib
 #   make install [DESTDIR=] [PREFIX=] [LIBDIR=]   installs them, with headers, pkg-config files and manual pages
 #
+# RUN_PATH=yes or no decides whether the pkg-config files of the SA Forum libraries set a run path.
 # The targets sa and install-sa select the SA Forum libraries and EVS, which call the coordination server. The targets
 # ipc and install-ipc select the libraries on the daemon's stream socket.
 
@@ -60,8 +61,11 @@ soname = lib$1.so.$2
 file_name = lib$1.so.$2.0.0
 exports = echo '$1'
 link_flags = -shared -Wl,-z,nodelete,-soname,$1,--version-script,$2
-# The availability manager passes no LD_LIBRARY_PATH to its components.
-SA_RUN_PATH := $(if $(filter /lib% /usr/lib% /usr/local/lib%,$(LIBDIR)),,-Wl$(COMMA)-rpath$(COMMA)$${libdir})
+# Programs get a run path unless the dynamic linker searches LIBDIR, because the availability manager passes no
+# LD_LIBRARY_PATH to its components. A package may be for another system, which searches its standard folders.
+IS_PACKAGE = $(and $(DESTDIR),$(filter /lib /lib64 /usr/lib /usr/lib64 /usr/lib/$(TARGET),$(LIBDIR:%/=%)))
+RUN_PATH = $(if $(IS_PACKAGE),no,$(shell sh linker-searches.sh '$(LIBDIR)' && echo no || echo yes))
+SA_RUN_PATH = $(if $(filter no,$(RUN_PATH)),,-Wl$(COMMA)-rpath$(COMMA)$${libdir})
 STANDARD_RUN_PATH := -Wl,-z,origin,-rpath,'$$ORIGIN/..'
 endif
 LDLIBS += $(if $(findstring linux,$(TARGET)),-ldl)

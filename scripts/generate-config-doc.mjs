@@ -1,5 +1,6 @@
 // Writes docs/reference/configuration.md and man/corosync.conf.5 from the table of keys (src/engine/config/schema.ts),
-// which has to be compiled first. With --check it writes nothing and fails when a document is not what the table gives.
+// which has to be compiled first, and conf/corosync.conf.example from conf/corosync.conf. With --check it writes
+// nothing, and fails if one of them is out of date.
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,7 +9,12 @@ import { manual } from './config-manual.mjs'
 import { markdown } from './config-markdown.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
-const documents = { 'docs/reference/configuration.md': markdown(), 'man/corosync.conf.5': manual() }
+const documents = {
+  'docs/reference/configuration.md': markdown(),
+  'man/corosync.conf.5': manual(),
+  // The name in corosync's installation guide. npm would leave a symbolic link out of the archive.
+  'conf/corosync.conf.example': readFileSync(join(root, 'conf/corosync.conf'), 'utf8'),
+}
 
 for (const [name, text] of Object.entries(documents)) {
   const path = join(root, name)

@@ -90,7 +90,7 @@ stage_package() {
 stage_library_packages() {
   local root=$work/dev libdir=$1
   LDFLAGS="-s -Wl,-z,relro,-z,now,--hash-style=both ${LDFLAGS:-}" \
-    stage_libraries -j"$(nproc)" BUILD="$work/c" CC="$compiler" >&2
+    stage_libraries -j"$(nproc)" BUILD="$work/c" CC="$compiler" RUN_PATH=no >&2
   finish_tree
   mkdir -p "$work/libs$libdir/$name"
   mv "$root$libdir"/*.so.* "$work/libs$libdir/"

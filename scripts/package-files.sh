@@ -95,7 +95,7 @@ stage_system_files() {
 stage_documents() {
   local documents=$root$docdir
   mkdir -p "$documents/examples"
-  cp -r conf/corosync.conf.example.* examples/* "$documents/examples/"
+  cp -r conf/corosync.conf.example* examples/* "$documents/examples/"
   rm -rf "$documents/examples/languages/__pycache__"
   # Distributions forbid env as an interpreter.
   sed -i '1s|^#!/usr/bin/env bash$|#!/bin/bash|' "$documents"/examples/*/*.sh

@@ -32,7 +32,7 @@ fetch_dependencies() (
 )
 
 build() {
-  local state root cpu dependencies=. advice='the first build downloads packages with npm'
+  local state root cpu run_path=yes dependencies=. advice='the first build downloads packages with npm'
   state=$(state_of_sources)
   rm -rf build/staged build/root
   mkdir build/root
@@ -47,7 +47,9 @@ build() {
   stage_files "$dependencies"
   if [ -n "$CC" ]; then
     echo "$name: compiling the C libraries"
-    MAKEFLAGS='' stage_libraries BUILD=../build/c WARNINGS="$WARNINGS"
+    # A cross compiler's own folder is a standard one of the target.
+    if is_system_libdir || [ "$libdir" = "/usr/lib/$($CC -dumpmachine)" ]; then run_path=no; fi
+    MAKEFLAGS='' stage_libraries BUILD=../build/c WARNINGS="$WARNINGS" RUN_PATH=$run_path
     enable_coordination_server
   fi
   finish_tree
@@ -72,12 +74,14 @@ build_if_needed() {
 
 # The dynamic linker finds the libraries of its own directories through a cache.
 is_system_libdir() {
-  local directory
-  while read -r directory; do
-    [ ! "$directory" -ef "$libdir" ] || return 0
-  done < <(/sbin/ldconfig -NXv 2>/dev/null | sed -n 's|^\(/[^:]*\):.*|\1|p')
-  return 1
+  sh c/linker-searches.sh "$libdir"
 }
+
+# musl has no cache, and may have no ldconfig.
+update_linker_cache() (
+  PATH=$PATH:/sbin:/usr/sbin
+  ! command -v ldconfig >/dev/null || ldconfig
+)
 
 # A host that has had corosync keeps the configuration it has, even if that is none. So does one with Proxmox VE.
 is_new_host() {
@@ -102,14 +106,16 @@ install_files() {
   if ! is_system_libdir; then
     [ -z "$CC" ] || echo "$name: link C programs with the flags of PKG_CONFIG_PATH=$libdir/pkgconfig pkg-config"
   elif [ "$EUID" -eq 0 ]; then
-    /sbin/ldconfig
+    update_linker_cache
+  elif [ -n "$CC" ]; then
+    echo "$name: run ldconfig as root, so that programs find the libraries in $libdir"
   fi
   echo "$name: no service was started or restarted; see $docdir/how-to/install.md"
 }
 
 uninstall_files() {
   node scripts/package-install.mjs uninstall "$destdir" "$programdir"
-  if [ -z "$destdir" ] && [ "$EUID" -eq 0 ] && is_system_libdir; then /sbin/ldconfig; fi
+  if [ -z "$destdir" ] && [ "$EUID" -eq 0 ] && is_system_libdir; then update_linker_cache; fi
 }
 
 destdir=${DESTDIR:-}

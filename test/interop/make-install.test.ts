@@ -84,6 +84,30 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
     fails('make install prefix=/opt', /prefix cannot be set here/)
   })
 
+  /** A folder for PATH, with a script in place of a tool. */
+  function standIn(tool: string, script: string): string {
+    const tools = fs.mkdtempSync(join(folder, 'tools-'))
+    fs.writeFileSync(join(tools, tool), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+    return `PATH=${tools}:$PATH`
+  }
+
+  it('judges a tool by what it does, and not by its version', () => {
+    const uutils = standIn('cp', '[ "$1" != --version ] || exec echo "cp (uutils coreutils)"; exec /bin/cp "$@"')
+    succeeds(`${uutils} ./configure --disable-libraries`)
+    for (const tool of ['cp', 'make', 'grep', 'install'])
+      fails(`${standIn(tool, 'echo GNU')} ./configure`, new RegExp(`/${tool} does not support `))
+  })
+
+  it('sets a run path unless the dynamic linker searches the folder, or a package has a standard one', () => {
+    const searches = (directory: string) => standIn('ldconfig', `echo "${directory}: (from /etc/ld.so.conf:1)"`)
+    const hasRunPath = (path: string, settings: string) =>
+      succeeds(`${path} make --dry-run -C c install-sa ${settings}`).includes('@RUN_PATH@|-Wl,-rpath')
+    assert.equal(hasRunPath(searches('/usr/local/lib'), ''), false)
+    assert.equal(hasRunPath(searches('/usr/lib'), ''), true)
+    assert.equal(hasRunPath(searches('/usr/lib'), 'PREFIX=/usr LIBDIR=/usr/lib/private DESTDIR=/stage'), true)
+    assert.equal(hasRunPath(searches('/usr/lib'), 'PREFIX=/usr LIBDIR=/usr/lib64 DESTDIR=/stage'), false)
+  })
+
   it('checks the run-time dependencies of features, and accepts the options of packaging tools', () => {
     const output = succeeds('./configure --enable-nss --disable-snmp --enable-dbus --disable-silent-rules --infodir=/i')
     assert.match(output, /nss\.\.\. nothing is needed.*snmp\.\.\. nothing is needed.*dbus\.\.\. libdbus/s)

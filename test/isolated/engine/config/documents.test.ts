@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -27,6 +27,11 @@ function example(name: string): Configuration {
 }
 
 describe('the shipped conf/corosync.conf', () => {
+  it('is also there as corosync.conf.example', () => {
+    const [file, copy] = ['', '.example'].map(end => readFileSync(join(ROOT, `conf/corosync.conf${end}`), 'utf8'))
+    assert.equal(copy, file)
+  })
+
   it('starts on any host without an encryption key, and binds only to loopback', () => {
     const result = loadConfiguration(optionsFor(join(ROOT, 'conf/corosync.conf'), fakeHost({ hostname: 'other' })))
     assert.ok(result.ok)
