@@ -64,6 +64,11 @@ export class ClusterNode {
   #now = 0
   /** True if a new membership round must start once the current call returns. */
   #gatherWanted = false
+  /**
+   * True until a node with a config version has synchronised its first ring, which it forms alone. If a peer
+   * interrupted that, the votes queued for that ring would reach the peer before the versions are compared.
+   */
+  #ignoresPeers = false
   #lastBuf: Uint8Array = new Uint8Array(2)
   #lastOff = 0
 
@@ -135,7 +140,11 @@ export class ClusterNode {
       port,
       map,
       log,
-      shutdown: reason => output.shutdownRequested(reason),
+      shutdown: reason => {
+        // rule: refused-node-withdraws
+        layer.withdraw()
+        output.shutdownRequested(reason)
+      },
       addressesOf: options.addressesOf,
       hostReport: options.hostReport,
     })
@@ -144,6 +153,7 @@ export class ClusterNode {
       map,
       log,
       host: options.host,
+      withdraw: () => layer.withdraw(),
       accepted: read => this.confdb.setRepeatedItems(read.repeatedItems),
     })
     this.confdb = new ConfdbLibrary({ map, stats: this.cmap.stats, cfg: this.cfg, log })
@@ -160,13 +170,20 @@ export class ClusterNode {
     this.quorum = new QuorumService({ log, provider })
     const report = (view: QuorumView) => this.quorum.report(view)
     if (provider === 'votequorum' && port.wire.oldMessages) {
-      const killed = (reason: string) => options.host?.killed(reason)
+      const killed = (reason: string): void => {
+        if (options.host === undefined) return
+        layer.withdraw()
+        options.host.killed(reason)
+      }
       layer.register(new Votequorum7Service({ port, map, log, report, killed }))
     } else if (provider === 'votequorum') {
       this.votequorum = new VotequorumService({ port, map, log, now, report, tracking: options.expectedVotes })
       layer.register(this.votequorum)
     }
-    if (provider === 'ykd') layer.useYkd({ nodeId: config.nodeId, log: output.log, report })
+    if (provider === 'ykd') {
+      const mustWait = (): boolean => /* rule: ykd-awaits-version-check */ this.cmap.isVersionUnchecked
+      layer.useYkd({ nodeId: config.nodeId, log: output.log, report }, mustWait)
+    }
     layer.register(this.quorum)
     this.#quorumRules = quorumRulesOf(this.quorum, this.votequorum)
 
@@ -200,6 +217,8 @@ export class ClusterNode {
   /** Starts the node when its interface first comes up. `ringSequence` comes from the ring id file, or is 0. */
   start(now: number, ringSequence: number): void {
     this.#now = now
+    // rule: first-ring-alone
+    this.#ignoresPeers = this.cmap.hasVersion
     this.layer.table.start()
     this.ring.start(now, ringSequence)
   }
@@ -210,7 +229,7 @@ export class ClusterNode {
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     this.#now = now
     if (this.#output.isIsolated) this.#whileIsolated?.()
-    else this.#receive(buf, off, len, from)
+    else if (!this.#ignoresPeers) this.#receive(buf, off, len, from)
   }
 
   /** Ends the isolation of a node that has started with `whileIsolated`. */
@@ -331,6 +350,7 @@ export class ClusterNode {
 
   #announceMembership(): void {
     const { membership } = this
+    if (membership.synchronised) this.#ignoresPeers = false
     this.#servicesMajority.ringChanged(membership.members)
     for (const callback of this.#membershipCallbacks) callback(membership)
   }

@@ -39,7 +39,7 @@ export interface GroupReceiver {
 }
 
 export interface GroupReceivers {
-  readonly services: GroupReceiver
+  services: GroupReceiver
   readonly sync: GroupReceiver
   /** The receiver for the ykd group. If undefined, its messages are dropped. */
   ykd: GroupReceiver | undefined

@@ -44,6 +44,7 @@ export class ServiceOutbox implements RingPort, FastPathPort {
    * completes.
    */
   #open = false
+  #hasEnded = false
   /**
    * Messages held until synchronisation completes or the queue has room, oldest first. Their number is bounded by
    * CROWDED_MESSAGES and the number of local clients.
@@ -120,6 +121,8 @@ export class ServiceOutbox implements RingPort, FastPathPort {
   }
 
   sendInSync(buf: Uint8Array, off: number, len: number): boolean {
+    // rule: withdrawn-node-sends-nothing
+    if (this.#hasEnded) return true
     if (!this.#pack(buf, off, len, NOTHING, 0, 0)) return false
     this.#packed(readS32(buf, off, this.littleEndian))
     return true
@@ -151,6 +154,12 @@ export class ServiceOutbox implements RingPort, FastPathPort {
   /** Blocks ordinary messages at a configuration change. */
   close(): void {
     this.#open = false
+  }
+
+  /** Like `close`, but for good, and synchronisation messages are dropped too. */
+  end(): void {
+    this.close()
+    this.#hasEnded = true
   }
 
   /** Resumes ordinary messages once synchronisation is complete and the regular queue is active again. */

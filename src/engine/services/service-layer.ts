@@ -21,6 +21,7 @@ import type { RingPort, Service } from './types.js'
 import { Ykd, type YkdOptions } from './ykd/ykd.js'
 
 const NOTHING = new Uint8Array(0)
+const IGNORED: GroupReceiver = { receive() {} }
 /** The number of send queue slots that never count as free (spec: totem 6.5). */
 const QUEUE_SPARE = 2
 
@@ -62,6 +63,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
   readonly #receivers: GroupReceivers
   readonly #openais: OpenaisPeers | undefined
   #ykd: Ykd | undefined
+  #hasWithdrawn = false
   /** True once a member of the current ring is known to run openais 0.80. */
   hasWhitetankMember = false
 
@@ -145,12 +147,15 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     if (sync !== null) this.sync.register({ id: wire.numberOf(id), name, sync, listed: wire.synchronises(id) })
   }
 
-  /** Enables the ykd quorum provider, which uses its own group and does not take part in synchronisation. */
-  useYkd(options: Omit<YkdOptions, 'send' | 'requestToken' | 'littleEndian'>): void {
+  /**
+   * Enables the ykd quorum provider, which uses its own group and does not take part in synchronisation. It sends
+   * nothing while `mustWait` is true.
+   */
+  useYkd(options: Omit<YkdOptions, 'send' | 'requestToken' | 'littleEndian'>, mustWait?: () => boolean): void {
     this.#ykd = new Ykd({
       ...options,
       littleEndian: this.ring.littleEndian,
-      send: (buf, off, len) => this.packer.send(GroupBits.ykd, buf, off, len, NOTHING, 0, 0),
+      send: (buf, off, len) => !mustWait?.() && this.packer.send(GroupBits.ykd, buf, off, len, NOTHING, 0, 0),
       requestToken: () => this.ring.requestToken(),
     })
     this.#receivers.ykd = this.#ykd
@@ -161,9 +166,28 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     this.table.exit()
   }
 
+  /**
+   * Stops the services at once, because the node has been refused or killed. Until the driver stops it, the node
+   * synchronises, delivers and queues nothing. Otherwise node 2, on its way out, would still vote, which ends
+   * `wait_for_all` on node 1 and leaves that node quorate alone.
+   */
+  withdraw(): void {
+    this.#hasWithdrawn = true
+    this.sync.halt()
+    this.#outbox.end()
+    this.#ykd = undefined
+    this.#receivers.ykd = undefined
+    // rule: withdrawn-node-delivers-nothing
+    this.#receivers.services = IGNORED
+  }
+
+  get hasWithdrawn(): boolean {
+    return this.#hasWithdrawn
+  }
+
   /** Whether all queued messages have been sent, and the services' final messages have been delivered locally. */
   get drained(): boolean {
-    return this.sent && this.table.exited()
+    return this.#hasWithdrawn || (this.sent && this.table.exited())
   }
 
   /** Whether all queued messages have been sent. */
@@ -229,6 +253,8 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
   }
 
   configurationChanged(change: ConfigurationChange): void {
+    // rule: withdrawn-node-starts-no-sync
+    if (this.#hasWithdrawn) return
     this.reassembly.drop(change.left)
     // rule: no-sends-during-sync
     this.#outbox.close()

@@ -86,6 +86,7 @@ export class Synchronisation {
 
   #state: SyncState = 'idle'
   #running = true
+  #isHalted = false
   #ring: RingIdentity = { nodeId: 0, seq: 0 }
   /** The members that take part. After a fixed list, these are only the senders of a `determine` message. */
   #members: readonly number[] = []
@@ -143,6 +144,14 @@ export class Synchronisation {
   /** The ring that is being synchronised, or was synchronised last. */
   get ring(): RingIdentity {
     return this.#ring
+  }
+
+  /** Activates no further service, even if called from `activate`. No configuration change may be passed in later. */
+  halt(): void {
+    this.#isHalted = true
+    this.#running = true
+    this.#state = 'idle'
+    this.#unsent = 'nothing'
   }
 
   transitional(members: readonly number[]): void {
@@ -332,9 +341,12 @@ export class Synchronisation {
   #enterProcess(): void {
     // Services that only this node has are activated without a barrier.
     for (let step = this.#steps[this.#index]; step?.listed === false; step = this.#steps[++this.#index]) {
+      if (this.#isHalted) break
       step.service.sync.process(false)
       this.#activate(step.service)
     }
+    // rule: halted-node-ends-no-sync
+    if (this.#isHalted) return
     if (this.#index >= this.#steps.length) {
       if (this.#fixed) this.#enterBuild()
       else this.#complete()

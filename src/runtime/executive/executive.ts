@@ -447,6 +447,8 @@ export class Executive {
     this.#members.worked()
     const { stopWish, killedReason } = this.#main
     if (stopWish === StopWish.AT_ONCE || (killedReason ?? this.#idTakenBy) !== undefined) return true
+    // The other members wait for this node in their synchronisation, so it cannot wait for its programs to stop.
+    if (this.#node.layer.hasWithdrawn) return true
     if (stopWish === StopWish.NONE) return false
     const now = this.#loop.clock()
     if (this.#drainUntil === undefined) {

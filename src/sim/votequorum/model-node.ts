@@ -86,6 +86,7 @@ export class ModelNode {
   #members: readonly number[] = []
   #before: readonly number[] = []
   #leaving = false
+  #isExiting = false
   #windowAt = Number.POSITIVE_INFINITY
   #pollBy = Number.POSITIVE_INFINITY
   #awaited = false
@@ -156,9 +157,9 @@ export class ModelNode {
   }
 
   stop(): void {
-    if (!this.#start.allowDownscale) return
-    this.#leaving = true
-    this.#tellAboutMe()
+    this.#leaving = this.#start.allowDownscale === true
+    if (this.#leaving) this.#tellAboutMe()
+    this.#isExiting = true
   }
 
   reload(config: ClusterConfig): void {
@@ -175,8 +176,8 @@ export class ModelNode {
     this.#barrier = settings.expected
     this.#tellAboutMe()
     this.#tellAboutDevice()
-    if (settings.votes !== votes) this.#output.send({ kind: 'votes', of: this.id, votes: settings.votes })
-    if (settings.expected !== expected) this.#output.send({ kind: 'expected', of: this.id, votes: settings.expected })
+    if (settings.votes !== votes) this.#send({ kind: 'votes', of: this.id, votes: settings.votes })
+    if (settings.expected !== expected) this.#send({ kind: 'expected', of: this.id, votes: settings.expected })
   }
 
   // Starts synchronisation on a new ring with the given members.
@@ -208,16 +209,16 @@ export class ModelNode {
   share(): void {
     this.#tellAboutMe()
     this.#tellAboutDevice()
-    if (this.#nameKnown) this.#output.send({ kind: 'register' })
+    if (this.#nameKnown) this.#send({ kind: 'register' })
   }
 
   get awaited(): boolean {
-    return this.#awaited
+    return this.#awaited && !this.#isExiting
   }
 
   finish(): void {
     this.#count(false, false)
-    this.#reported = this.#quorate
+    this.#report()
     this.#synchronising = false
   }
 
@@ -305,12 +306,20 @@ export class ModelNode {
     if (this.#settings.waitForAll && about.quorate && !about.waiting) own.waiting = false
   }
 
+  #send(message: Message): void {
+    if (!this.#isExiting) this.#output.send(message)
+  }
+
+  #report(): void {
+    if (!this.#isExiting || !this.#quorate) this.#reported = this.#quorate
+  }
+
   #tellAboutMe(): void {
-    this.#output.send({ kind: 'node', of: this.id, about: { ...this.#own, leaving: this.#leaving } })
+    this.#send({ kind: 'node', of: this.id, about: { ...this.#own, leaving: this.#leaving } })
   }
 
   #tellAboutDevice(): void {
-    this.#output.send({ kind: 'device', votes: this.#deviceVotes })
+    this.#send({ kind: 'device', votes: this.#deviceVotes })
   }
 
   // Whether expected votes are tracked, as with `expected_votes_tracking` or `allow_downscale`.
@@ -383,7 +392,7 @@ export class ModelNode {
     this.#quorate = quorate
     own.quorate = quorate
     if (waitForAll) own.waiting = !quorate
-    if (changed && !this.#synchronising) this.#reported = quorate
+    if (changed && !this.#synchronising) this.#report()
   }
 
   #breaksTie(): boolean {
@@ -408,7 +417,7 @@ export class ModelNode {
         const [quorum, total] = this.#wanted(true, request.votes, false)
         if (request.votes < total || (this.#quorate && quorum > total)) return INVALID_PARAM
         for (const seen of this.#present()) seen.expected = request.votes
-        this.#output.send({ kind: 'expected', of: this.id, votes: request.votes })
+        this.#send({ kind: 'expected', of: this.id, votes: request.votes })
         return OK
       }
       case 'votes': {
@@ -425,18 +434,18 @@ export class ModelNode {
           set(before)
           return INVALID_PARAM
         }
-        this.#output.send({ kind: 'votes', of: request.of, votes: request.votes })
+        this.#send({ kind: 'votes', of: request.of, votes: request.votes })
         return OK
       }
       case 'cancel':
-        this.#output.send({ kind: 'cancel', of: this.id })
+        this.#send({ kind: 'cancel', of: this.id })
         return OK
       case 'register':
         if (!this.#settings.canOperate) return ACCESS
         if (own.registered) return OK
         if (this.#pending) return TRY_AGAIN
         this.#pending = true
-        this.#output.send({ kind: 'register' })
+        this.#send({ kind: 'register' })
         return OK
       case 'unregister':
         if (!own.registered) return NOT_EXIST
@@ -444,7 +453,7 @@ export class ModelNode {
         this.#awaited = false
         Object.assign(own, { registered: false, alive: false, castVote: false, master: false })
         this.#tellAboutMe()
-        this.#output.send({ kind: 'unregister' })
+        this.#send({ kind: 'unregister' })
         return OK
       case 'poll': {
         if (!this.#settings.canOperate) return ACCESS

@@ -27,6 +27,8 @@ export interface CfgServiceOptions extends Pick<ReloadOptions, 'accepted'> {
   readonly log: LogSink
   /** The node's environment. If absent, the node cannot be shut down and has no files. */
   readonly host?: CfgEnvironment | undefined
+  /** Stops the node's services, before `host` is told that the node was killed. */
+  readonly withdraw?: (() => void) | undefined
 }
 
 /** A broadcast command that has not been delivered back yet: the waiting client, and the callback to respond with. */
@@ -54,6 +56,7 @@ export class CfgService implements Service {
   readonly #accepted: ReloadOptions['accepted']
   readonly #log: LogSink
   readonly #host: CfgEnvironment | undefined
+  readonly #withdraw: CfgServiceOptions['withdraw']
   readonly #bytes = new Uint8Array(wire.CFG_KILL_LENGTH)
   /** This node's own undelivered messages, tracked so that a forged message cannot pass as a local command. */
   #shutdownsSent = 0
@@ -73,6 +76,7 @@ export class CfgService implements Service {
     this.#map = options.map
     this.#log = options.log
     this.#host = options.host
+    this.#withdraw = options.withdraw
     this.#accepted = options.accepted
     this.shutdown = new ShutdownNegotiation({
       timeoutMs: () => this.#map.getNumber('cfg.shutdown_timeout', 'u32') ?? SHUTDOWN_TIMEOUT_MS,
@@ -230,7 +234,9 @@ export class CfgService implements Service {
     }
     const reason = `Killed by node ${origin} : ${printable(message.reason)}`
     this.#log('notice', 'CFG', reason)
-    this.#host?.killed(reason)
+    if (this.#host === undefined) return
+    this.#withdraw?.()
+    this.#host.killed(reason)
   }
 
   #shutDown(origin: number): void {

@@ -96,6 +96,16 @@ export class CmapService implements Service {
     })
   }
 
+  /** True while this node has a config version that may yet turn out to be older than that of the members. */
+  get isVersionUnchecked(): boolean {
+    return this.#mine !== 0n && !this.#alone && !this.#metOthers
+  }
+
+  /** Whether this node has a config version, and so could be refused. */
+  get hasVersion(): boolean {
+    return (this.#version() ?? 0n) !== 0n
+  }
+
   configurationChanged(change: ConfigurationChange): void {
     this.#members.configurationChanged(change)
     for (const nodeId of change.left) this.#hostReports.delete(nodeId)

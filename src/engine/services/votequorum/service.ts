@@ -97,7 +97,8 @@ export class VotequorumService implements Service {
   #readingMap = false
   /** True if a member that is no longer in the nodelist has left the ring. */
   #unlistedLeft = false
-  #leaving = false
+  /** True once the node has begun to shut down. */
+  #isExiting = false
   readonly #info: NodeInfo = createNodeInfo()
   readonly #bytes = new Uint8Array(VOTEQUORUM_MESSAGE_MAX)
 
@@ -184,15 +185,21 @@ export class VotequorumService implements Service {
     if (now >= this.device.deadline) this.device.pollOverdue()
   }
 
+  /**
+   * The node stays on the ring until its last messages are delivered, and a peer may join meanwhile. That peer must not
+   * count its vote, so from now on it sends none, and reports no new quorum.
+   */
   exit(): void {
-    if (!this.features.allowDownscale) return
-    this.#leaving = true
-    this.state.setFlag(NodeFlag.LEAVING, true)
-    this.sendNodeInfo()
+    if (this.features.allowDownscale) {
+      this.state.setFlag(NodeFlag.LEAVING, true)
+      this.sendNodeInfo()
+    }
+    // rule: exiting-node-has-no-vote
+    this.#isExiting = true
   }
 
   exited(): boolean {
-    return !this.#leaving || this.state.us.state === NodeState.LEAVING
+    return !this.state.has(NodeFlag.LEAVING) || this.state.us.state === NodeState.LEAVING
   }
 
   // ---- client requests that change state (library.ts) ---------------------------------------------------------------
@@ -281,6 +288,7 @@ export class VotequorumService implements Service {
    * synchronisation completes.
    */
   #send(length: number): void {
+    if (this.#isExiting) return
     const { port } = this.#options
     if (this.state.synchronising && !this.#shareComplete && port.sendInSync(this.#bytes, 0, length)) return
     port.sendSurely(this.#bytes, 0, length)
@@ -320,7 +328,7 @@ export class VotequorumService implements Service {
 
   /** Sends this node's votes. Returns false while the queue is full or the quorum device has not voted yet. */
   #share(): boolean {
-    if (this.#shareComplete) return true
+    if (this.#shareComplete || this.#isExiting) return true
     const { port } = this.#options
     const { name } = this.device
     while (this.#sharesSent < (name === undefined ? 2 : 3)) {
@@ -352,6 +360,7 @@ export class VotequorumService implements Service {
 
   #report(): void {
     const { state } = this
+    if (this.#isExiting && state.quorate) return
     this.#options.report({ quorate: state.quorate, ring: this.#ring, members: state.members })
     this.library.quorumChanged()
   }
