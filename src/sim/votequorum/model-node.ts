@@ -100,7 +100,7 @@ export class ModelNode {
 
   /** `tracked` is the expected votes persisted by an earlier incarnation. Throws ModelRefusal. */
   constructor(id: number, config: ClusterConfig, tracked: number, output: ModelOutput) {
-    const settings = read(id, config, config, tracked, 'start', false)
+    const settings = read(id, config, config, tracked, 'start', false, 0)
     this.id = id
     this.#output = output
     this.#start = config
@@ -166,7 +166,7 @@ export class ModelNode {
     const own = this.#own
     const [votes, expected] = [own.votes, own.expected]
     const tracked = this.#tracking ? this.#tracked : 0
-    const settings = read(this.id, this.#start, config, tracked, 'run', own.registered)
+    const settings = read(this.id, this.#start, config, tracked, 'run', own.registered, this.#deviceVotes)
     if (this.#settings.waitForAll && !settings.waitForAll) own.waiting = false
     this.#config = config
     this.#settings = settings
@@ -301,7 +301,8 @@ export class ModelNode {
     }
     const changed = (Object.keys(seen) as (keyof Seen)[]).some(key => seen[key] !== old[key])
     if (known === undefined || of === this.id || about.first || changed) {
-      this.#count(about.leaving || joinsQuorate, about.leaving)
+      const isDecided = this.#count(about.leaving || joinsQuorate, about.leaving)
+      if (of === this.id && isDecided) return
     }
     if (this.#settings.waitForAll && about.quorate && !about.waiting) own.waiting = false
   }
@@ -351,7 +352,8 @@ export class ModelNode {
     return [quorum, total]
   }
 
-  #count(decrease: boolean, byNodes: boolean): void {
+  /** Returns false if the node keeps waiting for all nodes. */
+  #count(decrease: boolean, byNodes: boolean): boolean {
     const own = this.#own
     const all = sum(this.#present()) + this.#deviceVotes
     if (all > own.expected) {
@@ -366,16 +368,17 @@ export class ModelNode {
     const [quorum, total] = this.#wanted(decrease, heads, this.#start.allowDownscale === true)
     this.#quorum = quorum
     if (byNodes) for (const seen of this.#present()) seen.expected = heads
+    if (this.#settings.waitForAll && own.waiting) {
+      if (total !== own.expected) return false
+      own.waiting = false
+    }
     this.#decide(total)
+    return true
   }
 
   #decide(total: number): void {
     const own = this.#own
     const { waitForAll, tieBreaker } = this.#settings
-    if (waitForAll && own.waiting) {
-      if (total !== own.expected) return
-      own.waiting = false
-    }
     let quorate = total >= this.#quorum
     if (quorate) {
       const ids = [...this.#seen].filter(([, seen]) => seen.state === 'member').map(([id]) => id)
@@ -438,6 +441,7 @@ export class ModelNode {
         return OK
       }
       case 'cancel':
+        this.reload(this.#config)
         this.#send({ kind: 'cancel', of: this.id })
         return OK
       case 'register':
@@ -532,6 +536,7 @@ function read(
   tracked: number,
   when: 'start' | 'run',
   registered: boolean,
+  deviceVotesBefore: number,
 ): Settings {
   const refuse = (why: string) => {
     if (when === 'start') throw new ModelRefusal(why)
@@ -554,7 +559,7 @@ function read(
     tieBreaker = undefined
   }
   let expected = config.expectedVotes ?? listVotes
-  let deviceVotes = device?.votes ?? 0
+  let deviceVotes = device === undefined ? 0 : (device.votes ?? deviceVotesBefore)
   if (device !== undefined) {
     const unequal = nodeVotes.some(votes => votes !== 1)
     const wrong =

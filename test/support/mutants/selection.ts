@@ -7,12 +7,12 @@ import type { BrokenRule } from './broken-rules.js'
 import { CLIENT_MUTATIONS } from './client-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
-import { EXIT_MUTATIONS } from './exit-rules.js'
 import { FAST_PATH_MUTATIONS } from './fast-path-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
 import { JOB_MUTATIONS } from './job-rules.js'
 import { LINK_MUTATIONS } from './link-rules.js'
 import { PRIMARY_MUTATIONS } from './primary-rules.js'
+import { QUORUM_MUTATIONS } from './quorum-rules.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
 import { REPEAT_MUTATIONS } from './repeat-rules.js'
 import { RESTART_MUTATIONS } from './restart-rules.js'
@@ -40,7 +40,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...RESTART_MUTATIONS,
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,
-  ...EXIT_MUTATIONS,
+  ...QUORUM_MUTATIONS,
 ]
 
 /**

@@ -91,9 +91,7 @@ export const MUTANTS: Readonly<Record<string, ServiceFactory>> = {
   'the window of last_man_standing never ends': broken(service => {
     replace(service, 'expire', old => now => {
       const recalculate = service.state.recalculate.bind(service.state)
-      service.state.recalculate = (decrease, byNodes) => {
-        if (!byNodes) recalculate(decrease, byNodes)
-      }
+      service.state.recalculate = (decrease, byNodes) => byNodes || recalculate(decrease, byNodes)
       old(now)
       service.state.recalculate = recalculate
     })

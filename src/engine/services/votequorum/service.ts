@@ -426,7 +426,10 @@ export class VotequorumService implements Service {
       node.flags !== before.flags ||
       node.state !== before.state
     if (isNew || node === us || (info.flags & NodeFlag.FIRST) !== 0 || changed) {
-      state.recalculate(allowDecrease, leaving)
+      const isDecided = state.recalculate(allowDecrease, leaving)
+      // This node's own message says that it was quorate. If it has just lost quorum, it must now wait for all nodes.
+      // rule: own-votes-end-no-wait
+      if (node === us && isDecided) return
     }
     if (state.waitForAll && memberQuorate && (info.flags & NodeFlag.WFA_STATUS) === 0) state.setWaiting(false)
   }
@@ -498,12 +501,15 @@ export class VotequorumService implements Service {
     // Ignore this service's own writes to `quorum.` keys, and changes made during a reload.
     if (this.#readingMap || map.getNumber(RELOAD_KEY, 'u8') === 1) return
     if (key === RELOAD_KEY && map.get(RELOAD_STATUS_KEY)?.value !== CsError.OK) return
-    if ((map.getNumber(CANCEL_KEY, 'u8') ?? 0) >= 1) {
+    const cancelsWait = (map.getNumber(CANCEL_KEY, 'u8') ?? 0) >= 1
+    if (cancelsWait) {
       this.#readingMap = true
       map.set(CANCEL_KEY, { type: 'u8', value: 0 })
       this.#readingMap = false
-      this.#sendReconfigure(this.state.us.nodeId, 0, ReconfigureParam.CANCEL_WAIT_FOR_ALL)
-    } else this.#readAgain()
+    }
+    // As in the C daemon, a cancellation restores the configured votes too.
+    this.#readAgain()
+    if (cancelsWait) this.#sendReconfigure(this.state.us.nodeId, 0, ReconfigureParam.CANCEL_WAIT_FOR_ALL)
   }
 
   #readAgain(onlyFewerExpected = false): void {
@@ -521,6 +527,7 @@ export class VotequorumService implements Service {
       running: true,
       trackingBarrier: state.trackingBarrier,
       deviceRegistered: device.registered,
+      deviceVotes: state.deviceVotes,
       log: this.#log,
     })
     if (!result.ok) {

@@ -76,6 +76,8 @@ export interface SettingsContext {
   readonly trackingBarrier: number
   /** True if a client has registered a quorum device. */
   readonly deviceRegistered: boolean
+  /** The device's present votes. It keeps them if new settings leave them open, so that the quorum does not drop. */
+  readonly deviceVotes?: number
   readonly log: (level: LogLevel, message: string) => void
 }
 
@@ -185,7 +187,7 @@ export function readSettings(map: LiveMap, context: SettingsContext): SettingsRe
   }
 
   let expected = expectedGiven > 0 ? expectedGiven : (nodes?.sum ?? 0)
-  let deviceVotes = deviceConfigured ? (deviceVotesGiven ?? 0) : 0
+  let deviceVotes = deviceConfigured ? (deviceVotesGiven ?? context.deviceVotes ?? 0) : 0
   if (deviceConfigured && deviceVotesGiven === undefined && expectedGiven === 0 && nodes !== undefined && equalVotes) {
     deviceVotes = nodes.count - 1
     expected = nodes.count + deviceVotes

@@ -191,8 +191,11 @@ export class VoteState {
     return kind === 'none' ? undefined : (kind === 'lowest' ? this.#lowest : this.#highest) || undefined
   }
 
-  /** Recalculates quorum after any change. With `byNodes`, the expected votes become the current member count. */
-  recalculate(allowDecrease: boolean, byNodes: boolean): void {
+  /**
+   * Recalculates quorum after any change. With `byNodes`, the expected votes become the current member count. Returns
+   * false if wait_for_all has prevented a decision.
+   */
+  recalculate(allowDecrease: boolean, byNodes: boolean): boolean {
     const total = this.totalVotes(true)
     const { us } = this
     this.#output.log('debug', `total_votes=${total}, expected_votes=${us.expected}`)
@@ -208,21 +211,21 @@ export class VoteState {
     const calculated = this.calculate(allowDecrease, count)
     this.quorum = calculated.quorum
     if (byNodes) this.setExpectedOfMembers(count)
-    this.#decide(calculated.total)
-  }
-
-  #decide(total: number): void {
-    const { us } = this
     if (this.waitForAll && this.#waiting) {
-      if (total !== us.expected) {
+      if (calculated.total !== us.expected) {
         this.#output.log(
           'notice',
-          `Waiting for all cluster members. Current votes: ${total} expected_votes: ${us.expected}`,
+          `Waiting for all cluster members. Current votes: ${calculated.total} expected_votes: ${us.expected}`,
         )
-        return
+        return false
       }
       this.setWaiting(false)
     }
+    this.#decide(calculated.total)
+    return true
+  }
+
+  #decide(total: number): void {
     let quorate = total >= this.quorum
     if (quorate) this.#noteExtremes()
     else quorate = this.#tieBroken(total) || this.#masterWins()

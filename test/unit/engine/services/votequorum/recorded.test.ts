@@ -325,3 +325,37 @@ describe('clients that track quorum and votequorum', () => {
     assert.deepEqual(heard, ['quorum 6', 'votequorum 3'])
   })
 })
+
+describe('wait_for_all beside other changes', () => {
+  it('starts again on a node that loses its quorate peer and meets a waiting one in the same ring change', () => {
+    const cluster = new VoteCluster({ nodes: [1, 2, 3], quorum: { wait_for_all: 1 } })
+    cluster.startAll()
+    cluster.rings([2, 3], [1])
+    // Node 3 sends its votes first.
+    cluster.rings([1, 3], [2])
+    assert.equal(cluster.status(3), '3/2/2')
+  })
+
+  it('restores the configured expected votes when it is cancelled', () => {
+    const cluster = new VoteCluster({ nodes: [1, 2, 3, 4, 5], quorum: { wait_for_all: 1 } })
+    cluster.start(1, 2)
+    cluster.rings([1, 2])
+    cluster.service(1).setExpected(3, 0)
+    cluster.rest()
+    cluster.node(1).map.set('quorum.cancel_wait_for_all', { type: 'u8', value: 1 })
+    cluster.rest()
+    assert.equal(cluster.statusOf(1, 2), '5/2/3')
+  })
+})
+
+describe('a quorum device without configured votes', () => {
+  it('keeps its votes in the quorum when new expected votes disable it', () => {
+    const cluster = new VoteCluster({ nodes: [1, 2, 3, 4], quorum: { 'device.model': 'net' } })
+    cluster.start(1, 2, 3)
+    cluster.rings([1, 2, 3])
+    assert.equal(cluster.status(1), '7/3/4')
+    for (const id of [1, 2, 3]) cluster.node(id).map.set('quorum.expected_votes', { type: 'u32', value: 4 })
+    cluster.rest()
+    assert.equal(cluster.statusOf(1, 2, 3), '6/3/4')
+  })
+})
