@@ -48,6 +48,12 @@ await runNamed(
       args: ['votequorum', '--resume'],
     },
     {
+      name: 'quorum',
+      what: 'the same random script on a ring of C daemons and on one of ours, under each votequorum option; needs root',
+      file: 'dist/test/support/quorum-scripts/campaign.js',
+      usage: '[SCRIPTS [FIRST_SEED]]',
+    },
+    {
       name: 'replicas',
       what: 'committed commands on an idealised ring; resumable',
       file: SIMULATOR,
