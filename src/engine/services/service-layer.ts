@@ -168,7 +168,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
 
   /**
    * Stops the services at once, because the node has been refused or killed. Until the driver stops it, the node
-   * synchronises, delivers and queues nothing. Otherwise node 2, on its way out, would still vote, which ends
+   * synchronises, delivers and queues nothing. Otherwise a refused node 2 would still vote, which ends
    * `wait_for_all` on node 1 and leaves that node quorate alone.
    */
   withdraw(): void {
