@@ -192,6 +192,9 @@ describe('the Debian package', { skip: interopSkip() }, () => {
       `mkdir /stand-in; echo 'exec /etc/init.d/$2 $3' | install /dev/stdin /stand-in/invoke-rc.d`,
     )
     await succeeds('env', `PATH=/stand-in:${process.env.PATH}`, ...DPKG, '--install', '/libs.deb', '/dev.deb')
+    const provided = await succeeds('dpkg-query', '--control-show', 'corosync-ts-libs', 'shlibs')
+    assert.match(provided, /^libcorosync-ts-cpg 1 /m)
+    assert.doesNotMatch(provided, /^lib(cpg|quorum|votequorum|confdb|sam|cfg|corosync_common) /m)
     assert.equal(await succeeds(await copy.buildSaClient()), '1')
     assert.match(await copy.runCpgClient('ours'), /^1\s.*\/corosync-ts\/libcorosync-ts-cpg\.so\.1/s)
     assert.match(await copy.runCpgClient('stock'), /^1\s.*-gnu\/libcpg\.so\.4/s)
