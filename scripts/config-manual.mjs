@@ -111,6 +111,7 @@ also prints the effective value of every key.
 After a change on all nodes,
 .Ql corosync-cfgtool -R
 on one of them reloads it on all nodes.
+With the protocol of 1.4, run that command on every node.
 .Sh KEYS
 Keys are written with their section names as a prefix, as in the output of
 .Xr corosync-cmapctl 8 :
