@@ -43,7 +43,7 @@ const SIGNAL_LINE = 'Node was shut down by a signal'
 /** The parts that depend on the node's address and id. */
 export interface NodeParts {
   /** Reloads the configuration file and changes the log settings at run time. */
-  readonly live: Pick<LiveConfiguration, 'read' | 'changeLogging' | 'reopenLogFiles'>
+  readonly live: Pick<LiveConfiguration, 'read' | 'inspectHost' | 'changeLogging' | 'reopenLogFiles'>
   readonly tokenTimeoutMs: number
   /** Programs that start and stop with the node. */
   readonly programs: DaemonPrograms
@@ -113,6 +113,7 @@ export class Daemon {
       tasks: {
         leaveWanted: () => this.#leave(),
         readConfiguration: () => live.read(),
+        inspectHost: () => live.inspectHost(),
         reopenLogFiles: () => live.reopenLogFiles(),
         loggingChanged: entries => {
           const filter = live.changeLogging(entries)

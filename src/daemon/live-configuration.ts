@@ -4,6 +4,7 @@
 
 import { closeSync, openSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { loadConfiguration } from '../engine/config/load.js'
 import { rereadConfiguration } from '../engine/config/reload.js'
 import { tuneLogging } from '../engine/config/tuning.js'
 import type { Configuration, LoggingConfiguration, SubsystemLogging } from '../engine/config/types.js'
@@ -12,11 +13,13 @@ import { LiveMap } from '../engine/services/cmap/live-map.js'
 import { readFeatures, readSettings } from '../engine/services/votequorum/settings.js'
 import { resolveHost } from '../runtime/executive/host.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
+import type { HostInspection } from '../runtime/executive/node-reporter.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { LogFileError } from '../runtime/log/targets.js'
 import { configurationSource } from './configuration-source.js'
 import { engineRefusals, withEngineLimits } from './engine-limits.js'
+import { HostInspector } from './host-inspection.js'
 import type { RingAddresses } from './ring-addresses.js'
 
 export interface LiveConfigurationOptions {
@@ -33,10 +36,12 @@ export interface LiveConfigurationOptions {
 
 export class LiveConfiguration {
   readonly #options: LiveConfigurationOptions
+  readonly #inspector: HostInspector
   #warned: readonly string[]
 
   constructor(options: LiveConfigurationOptions) {
     this.#options = options
+    this.#inspector = new HostInspector(() => this.#readAsAtStart(), options.start.ipcPrefix)
     this.#warned = options.start.warnings.map(({ message }) => message)
   }
 
@@ -77,6 +82,23 @@ export class LiveConfiguration {
       nodes: reread.configuration.members.map(({ nodeId, addresses }) => ({ nodeId, addresses })),
       ...(reread.configuration.crypto === undefined ? {} : { crypto: reread.configuration.crypto }),
     }
+  }
+
+  inspectHost(): Promise<HostInspection> {
+    return this.#inspector.inspect()
+  }
+
+  /** Unlike a reload, it logs nothing, creates no log file, and accepts changes that need a restart. */
+  async #readAsAtStart(): Promise<HostInspection['file']> {
+    const { path, environment, addresses } = this.#options
+    const source = await configurationSource(path, environment)
+    const host = await resolveHost(source.path, () => {}, source.read)
+    const loaded = loadConfiguration({ ...source, host: addresses?.forReload(host) ?? host, withoutWireAdvice: true })
+    if (!loaded.ok) return 'invalid'
+    const { configuration } = loaded
+    const refusals = [...configuration.refusals, ...engineRefusals(configuration, environment)]
+    if (refusals.length > 0 || votesProblem(configuration) !== undefined) return 'invalid'
+    return { given: configuration.given, key: configuration.crypto?.key ?? configuration.legacyWire?.security?.key }
   }
 
   /** Logs only warnings that are new since the last load. */

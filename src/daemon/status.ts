@@ -6,6 +6,7 @@ import type { HealthSource } from '../library/health/api.js'
 import { Health } from '../library/health/api.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
 import { absentServerReadings, serverReadings, serverRestartProblems, serverUsage } from '../library/health/replicas.js'
+import { serverChecks } from '../library/health/server-checks.js'
 import { reasonLines, standingOf } from '../library/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
 import type { AvailabilityReading } from '../runtime/observe/availability-reading.js'
@@ -58,6 +59,7 @@ export function daemonHealth(
     replicas: () => replicas.get(),
     restartProblems: async mayWrite =>
       (await serverRestartProblems(socket, mayWrite)) ?? reasonLines(await replicas.get()),
+    stopVerdicts: serverChecks(ipcPrefix).stopVerdicts,
     usage: () => usage.get(),
     showsNames,
     availability: async () => reading?.get(),

@@ -1,7 +1,9 @@
 // corosync-qdevice with corosync-qnetd on our daemons: two nodes and an arbiter, whose vote keeps half of the nodes in
 // service, is lost and comes back.
 
+import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { healthReaches, toolOn } from '../support/testbed/health.js'
 import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
@@ -32,6 +34,8 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
   describe(`a quorum device on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let arbiter: HostProcess
+    const devices = new Map<number, HostProcess>()
+    const startDevice = (node: number) => devices.set(node, cluster.host(node).spawn('corosync-qdevice', ['-f']))
     const startArbiter = () => {
       arbiter = cluster.host(ARBITER).spawn('corosync-qnetd', ['-f', '-s', 'off'])
     }
@@ -60,12 +64,29 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
       for (const node of cluster.nodes) cluster.start(node)
       await cluster.settled([1, 2])
       startArbiter()
-      for (const node of [1, 2]) cluster.host(node).spawn('corosync-qdevice', ['-f'])
+      for (const node of [1, 2]) startDevice(node)
     })
     after(() => cluster?.down())
 
     it('adds its vote on both nodes', async () => {
       for (const node of [1, 2]) await settled(node, { quorate: true, total: 3, nodes: 2 })
+    })
+
+    it('that one node has lost is named by the other, which may then not stop', async () => {
+      const [one, two] = [cluster.host(1), cluster.host(2)]
+      await healthReaches(one, /^0 OK: .* would keep quorum with the vote of the quorum device/, '--without', '1')
+      if (!kinds.includes('c')) await healthReaches(one, /^0 OK: 2 nodes, 3 of 3 votes/)
+      await devices.get(2)!.stop('SIGTERM')
+      await healthReaches(
+        one,
+        /^1 WARNING: node 2 \(n2\) lacks the vote of the quorum device: .* Start corosync-qdevice/,
+      )
+      const { stdout } = await toolOn(one, 'corosync-explain', 'quorum')
+      assert.match(stdout, /losing one more ends quorum on node 2\n.*node 2 \(n2\) lacks the vote of the quorum device/)
+      await healthReaches(one, /^2 CRITICAL: .* node 2 \(n2\) would lose quorum, with 1 of the 2/, '--without', 'n1')
+      await healthReaches(two, /^0 OK/, '--without', 'n2')
+      startDevice(2)
+      await settled(2, { quorate: true, total: 3, nodes: 2 })
     })
 
     it('decides which half of a partition keeps quorum', async () => {

@@ -45,8 +45,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/coordination':   `engine/config engine/services runtime/observe library/codecs library/core
                              library/replication library/call-protocol`,
   'library/network-client': 'library/core library/call-protocol library/coordination',
-  'library/health':         `engine/config runtime/observe runtime/executive library/core library/daemon-ipc
-                             library/replication library/coordination`,
+  'library/health':         `engine/config engine/services runtime/observe runtime/executive library/core
+                             library/daemon-ipc library/replication library/coordination`,
   'library/membership':     `engine/config runtime/executive library/codecs library/core library/embedded
                              library/replication library/coordination`,
   'library/evs':            'engine/services library/codecs library/core',
@@ -93,7 +93,7 @@ const PARTS: Readonly<Record<string, string>> = {
   'library/replication':    'consensus primary machine storage majority optimistic upgrade .',
   'library/coordination':   `state common replica server-connection compat lifecycle maps queues locks channels
                              handlers server`,
-  'library/health':         'explain .',
+  'library/health':         'explain check .',
   'library/availability':   'manager agent .',
   'library/saforum':        'common fencing amf ckpt clm evs evt lck msg sam tmr server-functions forwarding',
 }

@@ -18,6 +18,7 @@ import {
   type OrfToken,
   PROCESSOR_COUNT_MAX,
   type Processor,
+  QUERY_MARK,
   RETRANSMIT_ENTRIES_MAX,
   type RingId,
   type TokenHoldCancel,
@@ -120,6 +121,7 @@ class LegacyGeneration implements WireGeneration {
   readonly behaviour: GenerationBehaviour
   readonly littleEndian: boolean
   readonly mcastHeaderLength: number
+  readonly mergeDetectLength: number
   readonly maxTokenLength = TOKEN_RTR_LIST + RETRANSMIT_ENTRIES_MAX * RTR_LENGTH
   readonly header: MessageHeader = {
     type: MessageType.orfToken,
@@ -146,6 +148,7 @@ class LegacyGeneration implements WireGeneration {
     this.#nameLength = this.#countLength + PROCESSOR_BLOCKS_LENGTH
     this.#rest = SYSTEM_FROM + this.#nameLength
     this.mcastHeaderLength = this.#rest + MCAST_REST
+    this.mergeDetectLength = this.#rest + RING_LENGTH
   }
 
   compare(a: Processor, b: Processor): number {
@@ -378,7 +381,7 @@ class LegacyGeneration implements WireGeneration {
   }
 
   writeMergeDetect(message: MergeDetect, buf: Uint8Array, off: number): number {
-    this.#writeHeader(buf, off, MessageType.mergeDetect, 0, message.nodeId)
+    this.#writeHeader(buf, off, MessageType.mergeDetect, message.isQuery ? QUERY_MARK : 0, message.nodeId)
     this.#writeName(buf, off + SYSTEM_FROM, message.systemFrom)
     this.#writeRing(buf, off + this.#rest, message.ring)
     if (message.targetNodeId === 0) return this.#rest + RING_LENGTH
@@ -393,7 +396,8 @@ class LegacyGeneration implements WireGeneration {
   writeJoin(join: Join, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
     const rest = off + this.#rest
-    this.#writeHeader(buf, off, MessageType.join, 0, join.leave ? 0 : join.nodeId)
+    const mark = join.answersQueries ? QUERY_MARK : 0
+    this.#writeHeader(buf, off, MessageType.join, mark, join.leave ? 0 : join.nodeId)
     this.#writeName(buf, off + SYSTEM_FROM, join.systemFrom, join.leave)
     writeU32(buf, rest, join.procList.length, little)
     writeU32(buf, rest + JOIN_FAILED_ENTRIES, join.failedList.length, little)

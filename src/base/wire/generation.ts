@@ -140,6 +140,12 @@ export const Probe = {
 } as const
 export type ProbeKind = (typeof Probe)[keyof typeof Probe]
 
+/**
+ * In the header's field `encapsulated`, which the C engine reads in neither message. In a join: the sender answers
+ * queries. In a merge detect: this is a query or its answer. Released 1.4 filters drop packets with a higher value.
+ */
+export const QUERY_MARK = 2
+
 /** In the `guarantee` of a multicast, which the C engine does not read: the sender asks for acknowledgements. */
 export const ACK_WANTED = 0x80
 
@@ -152,6 +158,8 @@ export interface MergeDetect {
   probe?: ProbeKind | undefined
   /** The u32 values that some kinds of probes append. */
   values?: readonly number[] | undefined
+  /** Sets QUERY_MARK. A reader finds it in the header. */
+  isQuery?: boolean
 }
 
 /**
@@ -213,6 +221,8 @@ export interface Join {
   failedList: Processor[]
   ringSeq: number
   notes?: JoinNotes | undefined
+  /** Sets QUERY_MARK. A reader finds it in the header. */
+  answersQueries?: boolean
 }
 
 export interface CommitEntry {
@@ -271,6 +281,8 @@ export interface WireGeneration {
   readonly littleEndian: boolean
   /** Length of the multicast header in bytes: 45 in 3.x. */
   readonly mcastHeaderLength: number
+  /** The length of a merge detect without anything appended. */
+  readonly mergeDetectLength: number
   /** The length of the longest token. Hold cancels and the fixed parts of other messages are no longer. */
   readonly maxTokenLength: number
   /** Header of the datagram last opened; overwritten by every `open`. */

@@ -19,6 +19,7 @@ import {
   PROCESSOR_COUNT_MAX,
   Probe,
   type Processor,
+  QUERY_MARK,
   RETRANSMIT_ENTRIES_MAX,
   type RingId,
   type TokenHoldCancel,
@@ -172,6 +173,7 @@ class Generation3 implements WireGeneration {
   readonly behaviour = BEHAVIOUR
   readonly littleEndian: boolean
   readonly mcastHeaderLength = MCAST_LENGTH
+  readonly mergeDetectLength = MERGE_LENGTH
   readonly maxTokenLength = TOKEN_RTR_LIST + RETRANSMIT_ENTRIES_MAX * RTR_LENGTH
   readonly header: MessageHeader = {
     type: MessageType.orfToken,
@@ -401,7 +403,8 @@ class Generation3 implements WireGeneration {
 
   writeMergeDetect(message: MergeDetect, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
-    writeHeader(buf, off, MessageType.mergeDetect, message.probe ?? 0, message.nodeId, message.targetNodeId, little)
+    const mark = message.isQuery ? QUERY_MARK : (message.probe ?? 0)
+    writeHeader(buf, off, MessageType.mergeDetect, mark, message.nodeId, message.targetNodeId, little)
     writeU32(buf, off + MERGE_SYSTEM_FROM, message.systemFrom, little)
     writeRing(buf, off + MERGE_RING, message.ring, little)
     if (message.values === undefined) return MERGE_LENGTH
@@ -414,7 +417,8 @@ class Generation3 implements WireGeneration {
    */
   writeJoin(join: Join, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
-    writeHeader(buf, off, MessageType.join, 0, join.leave ? NOBODY : join.nodeId, join.targetNodeId, little)
+    const mark = join.answersQueries ? QUERY_MARK : 0
+    writeHeader(buf, off, MessageType.join, mark, join.leave ? NOBODY : join.nodeId, join.targetNodeId, little)
     writeU32(buf, off + JOIN_SYSTEM_FROM, join.systemFrom, little)
     writeU32(buf, off + JOIN_PROC_ENTRIES, join.procList.length, little)
     writeU32(buf, off + JOIN_FAILED_ENTRIES, join.failedList.length, little)

@@ -3,7 +3,6 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
 import type { ServedHistory } from '../../library/call-protocol/served-history.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
@@ -14,8 +13,7 @@ import { serverUsage } from '../../library/health/replicas.js'
 import type { ServerAddress } from '../../library/network-client/addresses.js'
 import { joinServerReasons } from '../../library/network-client/server-reasons.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
-import { statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
-import { SERVICE_NAMES } from '../../library/operations/services.js'
+import { isHeldByOthers, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
 import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
@@ -81,6 +79,11 @@ async function waitForDaemon(waitMs: number, grants: GrantPause): Promise<void> 
     return missing
   }
   await untilReady(check, { waitMs }).finally(() => cluster?.close())
+}
+
+/** One round of `--ready`. Undefined if all servers are ready. */
+export function whyServersAreUnready(settings: ClientSettings): Promise<string | undefined> {
+  return findMissingOnServers(settings, { endsAt: 0 })
 }
 
 /** Every server must be ready. One that cannot be reached may be restarting. */
@@ -149,14 +152,4 @@ async function findMissing(cluster: Cluster): Promise<string | undefined> {
     if (!(await isHeldByOthers(cluster))) return 'no coordination server (corosync-services serve) runs on this node'
   }
   return reasonOf(await cluster.health.checkRestart())
-}
-
-/** True if other processes on this node, such as the availability agent, hold a replica of every running service. */
-async function isHeldByOthers(cluster: Cluster): Promise<boolean> {
-  const groups = SERVICE_NAMES.map(name => `${SHARED_GROUP_PREFIX}${name}`)
-  const others = (await cluster.cpg.processes()).filter(
-    ({ group, nodeId, pid }) => groups.includes(group) && !(nodeId === cluster.nodeId && pid === process.pid),
-  )
-  const held = others.filter(({ nodeId }) => nodeId === cluster.nodeId).map(({ group }) => group)
-  return held.length > 0 && others.every(({ group }) => held.includes(group))
 }

@@ -119,9 +119,10 @@ function loadText(options: LoadOptions, change: Change, state: ReadState = creat
     state.warnings.push(...unusedConfigurationWarnings(options))
     readFiles(state, options, change)
     options.afterReading?.(state.map)
+    const given = state.map.keys().map(key => [key, state.map.get(key)!] as const)
     const settings = new Settings(state, options.path, generationOf(state))
     logging = readLogging(settings, options.openLogFile)
-    return { ok: true, configuration: validate(settings, state, options, logging) }
+    return { ok: true, configuration: { ...validate(settings, state, options, logging), given } }
   } catch (error) {
     if (!(error instanceof InvalidConfiguration)) throw error
     return {

@@ -3,7 +3,7 @@
 
 import type { LogLevel, TraceTag } from '../../base/log-types.js'
 import type { TotemParameters } from '../totem/parameters.js'
-import type { ConfigMap } from './map.js'
+import type { ConfigMap, MapValue } from './map.js'
 import type { RepeatedItem } from './repeated-sections.js'
 import type { StatusListen } from './status.js'
 
@@ -296,6 +296,8 @@ export interface Configuration {
   readonly refusals: readonly StartRefusal[]
   readonly effective: readonly EffectiveValue[]
   readonly map: ConfigMap
+  /** @internal The values that were read, before any other was derived from them. */
+  readonly given: readonly (readonly [string, MapValue])[]
   /** Where each key of the map was written, for those that come from a file. */
   readonly origins: ReadonlyMap<string, Place>
 }

@@ -51,7 +51,7 @@ export function validate(
   state: ReadState,
   options: LoadOptions,
   logging: LoggingConfiguration,
-): Configuration {
+): Omit<Configuration, 'given'> {
   const { environment, host } = options
   const written = settings.written()
   const stateDir = enterStateDirectory(settings, options)

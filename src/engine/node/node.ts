@@ -34,6 +34,7 @@ import { Loopback } from './loopback.js'
 import { quorumRulesOf } from './quorum-rules.js'
 import { RingOutput } from './ring-output.js'
 import { ServicesMajority } from './services-majority.js'
+import { Survey } from './survey.js'
 import { TotemLog } from './totem-log.js'
 import type { NodeMembership, NodeOptions } from './types.js'
 
@@ -61,6 +62,7 @@ export class ClusterNode {
   readonly #scheduleMisses: ScheduleMisses | undefined
   readonly #quorumRules: QuorumRules | undefined
   readonly #servicesMajority: ServicesMajority
+  readonly #survey: Survey | undefined
   #now = 0
   /** True if a new membership round must start once the current call returns. */
   #gatherWanted = false
@@ -109,6 +111,7 @@ export class ClusterNode {
             options.totemEvent?.(this.#now, event)
           },
           observer: options.observer,
+          queryReceived: options.reporter && ((nodeId, bytes) => this.#survey?.receive(nodeId, bytes)),
           ...(options.firstSeq === undefined ? {} : { firstSeq: options.firstSeq }),
           strict: options.strict,
         }),
@@ -203,6 +206,8 @@ export class ClusterNode {
     stats.defineUnlisted(CPG_SAFETY_KEY, () => ({ type: 'u8', value: 1 }))
     stats.defineUnlisted('stats.srp.forwarded_bytes', () => ({ type: 'u64', value: BigInt(this.ring.forwardedBytes) }))
     stats.defineUnlisted(EXITED_NODES_KEY, () => ({ type: 'str', value: exited.nodeIds.join(' ') }))
+    const { reporter, random } = options
+    this.#survey = reporter && new Survey({ nodeId: config.nodeId, ring: this.ring, stats, reporter, now, random })
     if (readings !== undefined) {
       this.#scheduleMisses = new ScheduleMisses({
         map: stats,
@@ -268,12 +273,14 @@ export class ClusterNode {
     }
     this.ring.expire(now)
     this.layer.table.expire(now)
+    this.#survey?.expire(now)
   }
 
   /** Returns when `expire` is next due, in ms: a past time if work is pending, or Infinity if no timer is set. */
   nextDeadline(): number {
     if (this.#loopback.pending || this.#gatherWanted) return Number.NEGATIVE_INFINITY
-    const deadline = earlier(this.ring.nextDeadline(), this.layer.table.nextDeadline())
+    let deadline = earlier(this.ring.nextDeadline(), this.layer.table.nextDeadline())
+    if (this.#survey !== undefined) deadline = earlier(deadline, this.#survey.nextDeadline())
     return this.#scheduleMisses === undefined ? deadline : earlier(deadline, this.#scheduleMisses.nextDeadline())
   }
 

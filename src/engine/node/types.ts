@@ -13,6 +13,7 @@ import type { TrackingStore } from '../services/votequorum/service.js'
 import type { TotemEvent } from '../totem/events.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import type { LifeSigns, OwnDeathNotice, RingIdentity, TotemObserver } from '../totem/types.js'
+import type { Reporter } from './survey.js'
 
 export interface NodeConfig {
   readonly nodeId: number
@@ -75,6 +76,8 @@ export interface NodeOptions {
   readonly whileIsolated?: (() => void) | undefined
   /** This node's host report (base/wire/host-report.ts). If omitted, it reports nothing. */
   readonly hostReport?: string | undefined
+  /** Writes this node's report. If omitted, the node takes no part in surveys. */
+  readonly reporter?: Reporter | undefined
   /** Executes administrative commands. If omitted, they are only logged. */
   readonly host?: CfgEnvironment | undefined
   /** The host's clock and resource readings. If omitted, resources and scheduling delays are not monitored. */

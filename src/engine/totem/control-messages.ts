@@ -1,5 +1,5 @@
-// Builds and sends the control messages other than tokens: join, leave, merge detect, token hold cancel, and probes.
-// In: their contents. Out: datagrams. single-ring.ts decides when they are sent.
+// Builds and sends the control messages other than tokens: join, leave, merge detect, token hold cancel, probes and
+// queries. In: their contents. Out: datagrams. single-ring.ts decides when they are sent.
 
 import {
   copyRingId,
@@ -36,8 +36,10 @@ export class ControlMessages {
   readonly #mergeDetect = createMergeDetect()
   readonly #holdCancel = createTokenHoldCancel()
   readonly #bytes: Uint8Array
+  readonly #answersQueries: boolean
 
-  constructor({ wire, lower, stats, nodeId, self }: RingEnvironment) {
+  constructor({ wire, lower, stats, nodeId, self, answersQueries = false }: RingEnvironment) {
+    this.#answersQueries = answersQueries
     this.#wire = wire
     this.#lower = lower
     this.#stats = stats
@@ -73,6 +75,7 @@ export class ControlMessages {
     join.procList = procList
     join.failedList = failedList
     join.notes = notes
+    join.answersQueries = this.#answersQueries && !leave
     const length = this.#wire.writeJoin(join, this.#bytes, 0)
     this.#lower.multicast(this.#bytes, 0, length, !leave)
     this.#stats.memb_join_tx++
@@ -108,6 +111,14 @@ export class ControlMessages {
     const length = this.#writeMergeDetect(ring, 0, Probe.directMessage)
     this.#bytes.set(buf.subarray(off, off + len), length)
     this.#lower.multicast(this.#bytes, 0, length + len, false)
+  }
+
+  /** Sends a merge detect for the current ring with these bytes appended. */
+  sendQuery(ring: RingId, nodeId: number, bytes: Uint8Array): void {
+    const message = { nodeId: this.#nodeId, targetNodeId: 0, systemFrom: this.#self, ring, isQuery: true }
+    const length = this.#wire.writeMergeDetect(message, this.#bytes, 0)
+    this.#bytes.set(bytes, length)
+    this.#lower.unicast(nodeId, this.#bytes, 0, length + bytes.length)
   }
 
   #writeMergeDetect(

@@ -26,6 +26,8 @@ export interface RingEnvironment {
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
   readonly observer: TotemObserver | undefined
+  /** True if this node announces in its joins that it answers queries. */
+  readonly answersQueries?: boolean
   readonly invariant: Invariant
   /** The sequence number before the first message of every ring: 0, except in tests. */
   readonly firstSeq: number

@@ -16,6 +16,7 @@ import {
   type MergeDetect,
   MessageType,
   type OrfToken,
+  QUERY_MARK,
   sameRingId,
   type WireGeneration,
 } from '../../base/wire/generation.js'
@@ -27,6 +28,7 @@ import { RollCall } from './failure-detection/roll-call.js'
 import { type Frame, FramePool } from './frame.js'
 import { type Invariant, reportWhenBroken, throwWhenBroken } from './invariant.js'
 import { Membership } from './membership/membership.js'
+import { QUERIES } from './membership/peer-features.js'
 import type { FastPathCounts } from './ordering/fast-path/counts.js'
 import { FastPath } from './ordering/fast-path/fast-path.js'
 import { Ordering } from './ordering/ordering.js'
@@ -78,6 +80,8 @@ export interface SingleRingOptions {
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
   readonly observer?: TotemObserver | undefined
+  /** Takes a member's query or answer; the bytes are valid during the call. If omitted, this node is not asked. */
+  readonly queryReceived?: ((nodeId: number, bytes: Uint8Array) => void) | undefined
   /**
    * For tests only: the first sequence number of a new ring, which lets tests reach the wraparound quickly (spec: totem
    * 5).
@@ -103,6 +107,7 @@ export class SingleRing {
   readonly #upper: TotemUpper
   readonly #event: (event: TotemEvent) => void
   readonly #observer: TotemObserver | undefined
+  readonly #queryReceived: SingleRingOptions['queryReceived']
   readonly #invariant: Invariant
   readonly #timers: RingTimers
   readonly #ordering: Ordering
@@ -140,6 +145,7 @@ export class SingleRing {
     this.#upper = upper
     this.#event = withObserver(options.event, observer)
     this.#observer = observer
+    this.#queryReceived = options.queryReceived
     this.#invariant = options.strict
       ? throwWhenBroken
       : reportWhenBroken(text => this.#event({ kind: 'invariantBroken', text }))
@@ -157,6 +163,7 @@ export class SingleRing {
       random,
       event: this.#event,
       observer,
+      answersQueries: options.queryReceived !== undefined,
       invariant: this.#invariant,
       firstSeq,
       stats: this.stats,
@@ -393,7 +400,11 @@ export class SingleRing {
         break
       case MessageType.mergeDetect:
         if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
-        else if (!this.#fastPath.probeCame(this.#mergeDetect, buf, off + MERGE_LENGTH, off + len)) {
+        else if (wire.header.encapsulated === QUERY_MARK) {
+          const { nodeId } = this.#mergeDetect
+          if (this.answersQueries(nodeId))
+            this.#queryReceived?.(nodeId, buf.subarray(off + wire.mergeDetectLength, off + len))
+        } else if (!this.#fastPath.probeCame(this.#mergeDetect, buf, off + MERGE_LENGTH, off + len)) {
           this.#receiveMergeDetect(this.#mergeDetect, from)
         }
         break
@@ -495,6 +506,18 @@ export class SingleRing {
   /** Sends up to DIRECT_BYTES_MAX bytes to the other members. They may be lost, duplicated or reordered. */
   sendDirect(buf: Uint8Array, off: number, len: number): void {
     this.#fastPath.sendDirect(buf, off, len)
+  }
+
+  /** True for another member that has announced that it answers queries. */
+  answersQueries(nodeId: number): boolean {
+    if (nodeId === this.#nodeId || !this.members.includes(nodeId)) return false
+    return this.#membership.features.has(this.#wire.processorOfNode(nodeId), QUERIES) === true
+  }
+
+  /** Sends a short query or answer, unless the node does not answer queries. It needs no token, and may be lost. */
+  sendQuery(nodeId: number, bytes: Uint8Array): void {
+    if (this.#running && this.answersQueries(nodeId))
+      this.#membership.messages.sendQuery(this.#membership.ring, nodeId, bytes)
   }
 
   /** Resumes sending ordinary messages after the services have synchronised (spec: totem 10.4). */

@@ -91,7 +91,7 @@ export const ADMIN_CALLS: CallTable = {
   }),
   ...defineCall('node.checkRestart', { run: (_, { session }) => (session.cluster as Cluster).health.checkRestart() }),
   ...adminCall<ExplainOptions & { readonly topic?: ExplainTopic }>('node.explain', {
-    optional: { topic: unchecked, count: unchecked, nodeId: unchecked, watchdogSeconds: unchecked },
+    optional: { topic: unchecked, count: unchecked, nodeId: unchecked, watchdogSeconds: unchecked, without: unchecked },
     run: (cluster, { topic, ...options }) => cluster.health.explain(topic, options),
   }),
   ...adminCall('node.list', { run: nodeListing }),

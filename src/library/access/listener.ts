@@ -185,6 +185,7 @@ export class ClientListener {
       usage: async () => usageOf(cluster),
       restart: async () => (await cluster.health.checkRestart()).reasons,
       restartPreview: async () => (await cluster.health.restartFindings(false)).reasons,
+      stop: nodeId => cluster.health.stopVerdicts(nodeId),
       finalize: () => cluster.finalizeUpgrade(),
     })
   }

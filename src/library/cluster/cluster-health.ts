@@ -11,7 +11,7 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import type { StatusOptions } from '../health/status-options.js'
 import { servicesLoaded } from '../operations/services.js'
 import { usageOf } from '../operations/usage/reading.js'
-import { findRestartProblems } from './restart-check.js'
+import { findRestartProblems, findStopVerdicts } from './restart-check.js'
 
 const HEALTH = new FeatureKey<Health>()
 
@@ -21,6 +21,7 @@ export function healthOf(cluster: ClusterHandle): Health {
     source.servicesLoaded = () => servicesLoaded(cluster)
     source.usage = async () => usageOf(cluster)
     source.restartProblems = mayWrite => findRestartProblems(cluster, mayWrite)
+    source.stopVerdicts = nodeId => findStopVerdicts(cluster, nodeId)
     return new Health(source)
   })
 }

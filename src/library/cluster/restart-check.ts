@@ -4,14 +4,37 @@
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
+import type { StopVerdict } from '../health/check/service-findings.js'
 import { serverRestartProblems } from '../health/replicas.js'
+import { serverStopVerdicts } from '../health/server-checks.js'
 import { reasonLines } from '../health/standing.js'
 import { findStartProblems } from '../health/start-checks.js'
-import { type ListedVoters, probeVoters } from '../health/voter-probe.js'
+import { type ListedVoters, probeStop, probeVoters } from '../health/voter-probe.js'
 import { completeStatus, whatIsMissing } from '../operations/readiness.js'
 
 export async function findRestartProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
   return (await Promise.all([findStartProblems(cluster), findServiceProblems(cluster, mayWrite)])).flat()
+}
+
+/** Judges the stop of one node, for the services of this host's coordination server or else of this process. */
+export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): Promise<readonly StopVerdict[]> {
+  const served = await serverStopVerdicts(cluster.context.serverSocket, nodeId)
+  if (served !== undefined) return served
+  const listed = await listedVoters(cluster)
+  const verdicts = Array.from(loadedReplicas(cluster), async ([service, { driver, status }]): Promise<StopVerdict> => {
+    if (driver !== undefined) return { service, ...(await probeStop(driver, listed, nodeId)) }
+    return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
+  })
+  return Promise.all(verdicts)
+}
+
+async function listedVoters(cluster: ClusterHandle): Promise<() => ListedVoters> {
+  const configured = await ConfiguredNodes.of(cluster)
+  return () => ({
+    lists: configured.lists,
+    leaving: configured.changing?.leavingVoters() ?? [],
+    isFromFile: configured.changing === undefined,
+  })
 }
 
 async function findServiceProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
@@ -19,12 +42,7 @@ async function findServiceProblems(cluster: ClusterHandle, mayWrite: boolean): P
   if (served !== undefined) return served
   const missing = whatIsMissing(await completeStatus(cluster))
   if (missing !== undefined) return [missing]
-  const configured = await ConfiguredNodes.of(cluster)
-  const listed = (): ListedVoters => ({
-    lists: configured.lists,
-    leaving: configured.changing?.leavingVoters() ?? [],
-    isFromFile: configured.changing === undefined,
-  })
+  const listed = await listedVoters(cluster)
   const probes = Array.from(loadedReplicas(cluster), async ([name, { driver }]) => ({
     name,
     notReadyReason: driver && (await probeVoters(driver, listed, mayWrite)),

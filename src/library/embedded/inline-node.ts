@@ -6,6 +6,7 @@ import { ClusterNode } from '../../engine/node/node.js'
 import type { DrivenNode, NodeOptions } from '../../engine/node/types.js'
 import type { LinkStatusSource } from '../../engine/services/cfg/types.js'
 import { LocalPrograms } from '../../runtime/executive/local-programs.js'
+import { NodeReporter } from '../../runtime/executive/node-reporter.js'
 import type { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
 import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
@@ -83,6 +84,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     output: driver.output,
     random: Math.random,
     hostReport: setup.hostReport,
+    reporter: new NodeReporter({ setup, map, members: () => node.ring.members }),
     whileIsolated: peers.whileIsolated,
     observer: driver.observer,
     totemEvent: driver.totemEvent,

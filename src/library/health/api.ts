@@ -18,13 +18,17 @@ import { ClusterError } from '../core/errors.js'
 import { checkWord } from '../core/validation/arguments.js'
 import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions } from '../core/validation/options.js'
+import { explainedHealth } from './check/findings.js'
+import type { ServiceChecks, StopVerdict } from './check/service-findings.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
 import { type Explained, explainSession, joinParts, type NodeClients } from './explain/session.js'
 import { nodeReply } from './request-limits.js'
 import { createHealthHandler } from './routes.js'
+import { serviceProblems } from './server-checks.js'
 import { explainMajority, hasMajority, whyUnready } from './standing.js'
 
 const loadTopics = lazyModule(() => import('./explain/topics.js'))
+const loadCheck = lazyModule(() => import('./check/check.js'))
 
 /** A node is no longer live when its ring thread has been stalled for this long. A shorter stall is often just load. */
 export const DEAD_STALL_MS = 10_000
@@ -61,6 +65,8 @@ export interface HealthSource {
   replicas(): Promise<readonly ReplicaReading[]>
   /** The reasons against a restart, from the files of this node and the voters of its services. */
   restartProblems?(mayWrite: boolean): Promise<readonly string[]>
+  /** Whether each service of this node would keep its majority if that node stopped. */
+  stopVerdicts?(nodeId: number): Promise<readonly StopVerdict[]>
   /** Undefined if this node manages no services. Never rejects. */
   availability?(): Promise<AvailabilityReading | undefined>
   /** With names. Undefined if this node runs no coordination services. */
@@ -151,7 +157,10 @@ export class Health {
     return usage === undefined || this.showsNames ? usage : withoutNames(usage)
   }
 
-  /** The output of `corosync-explain` for this topic. Without a topic: the last membership change, and quorum. */
+  /**
+   * The output of `corosync-explain` for this topic. Without a topic: the last membership change, and quorum. The topic
+   * `health` checks the whole cluster; `json.health.status` is then `ok`, `warning`, `critical` or `unknown`.
+   */
   async explain(topic?: ExplainTopic, options: ExplainOptions = {}): Promise<Explained> {
     checkExplain(topic, options, this.#source.strictness)
     this.#checkRunning()
@@ -160,6 +169,7 @@ export class Health {
     }
     this.#explanations++
     try {
+      if (topic === 'health') return await this.#explainHealth(options.without ?? undefined)
       const { explainTopic } = await loadTopics()
       const { isEmbedded = false } = this.#source
       const explained = await this.#source.withClients(clients =>
@@ -172,6 +182,27 @@ export class Health {
     } finally {
       this.#explanations--
     }
+  }
+
+  /** @internal */
+  async stopVerdicts(nodeId: number): Promise<readonly StopVerdict[]> {
+    return nodeReply(this.#source.stopVerdicts?.(nodeId) ?? Promise.resolve([])).catch(() => [])
+  }
+
+  async #explainHealth(without: number | string | undefined): Promise<Explained> {
+    const { checkHealth } = await loadCheck()
+    const services: ServiceChecks = {
+      state: async () => {
+        const readings = nodeReply(this.#source.replicas()).catch(() => [])
+        const { reasons } = await this.checkRestart()
+        return serviceProblems(await readings, reasons)
+      },
+      stopVerdicts: nodeId => this.stopVerdicts(nodeId),
+    }
+    const { text, json } = await this.#source.withClients(async clients =>
+      explainedHealth(await checkHealth(explainSession(clients), services, without)),
+    )
+    return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
   }
 
   #checkRunning(): void {

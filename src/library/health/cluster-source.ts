@@ -15,6 +15,7 @@ import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import type { Strictness } from '../core/validation/ignored-input.js'
 import { settledWithin } from '../core/validation/wait-options.js'
 import type { HealthSource } from './api.js'
+import type { StopVerdict } from './check/service-findings.js'
 import { readStallMs } from './explain/read-stall.js'
 import type { Explained, NodeClients } from './explain/session.js'
 import { applicationReadings, serverReadings, serviceReadings } from './replicas.js'
@@ -39,6 +40,7 @@ export class ClusterHealthSource implements HealthSource {
   servicesLoaded: () => Promise<void> = async () => {}
   usage: () => Promise<Usage | undefined> = async () => undefined
   restartProblems?: (mayWrite: boolean) => Promise<readonly string[]>
+  stopVerdicts?: (nodeId: number) => Promise<readonly StopVerdict[]>
   showsNames = false
   readonly #cluster: ClusterHandle
 

@@ -27,7 +27,7 @@ import { VOTER_PROBE_MS } from './voter-probe.js'
 
 /** How long the coordination server may take to report its status. */
 const REPLY_MS = 2000
-const RESTART_REPLY_MS = VOTER_PROBE_MS + 1000
+export const RESTART_REPLY_MS = VOTER_PROBE_MS + 1000
 
 /** The replicas of the built-in services that this process runs. */
 export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
@@ -144,6 +144,7 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Repli
     notReadyReason: whyNotReady(driver, expected),
     isDurable: driver.status.isDurable,
     diskError,
+    ...(driver.algorithm.state !== 'active' && { isBlocked: true }),
     ...(driver.algorithm.blockingReason?.kind === 'diverged' && { hasDiverged: true }),
     syncLatency: durationsOf(driver.syncLatency),
     commitLatency: durationsOf(driver.commitLatency),

@@ -12,7 +12,7 @@ import { admitRequest, singleFlight } from './request-limits.js'
 export const HEALTH_PATHS: readonly string[] = ['/livez', '/readyz', '/metrics', '/explain']
 
 const TOPIC_PATHS = new Map(EXPLAIN_TOPICS.map(topic => [`/explain/${topic}`, topic]))
-const EXPLAIN_PARAMETERS = ['count', 'nodeId', 'watchdogSeconds']
+const EXPLAIN_PARAMETERS = ['count', 'nodeId', 'watchdogSeconds', 'without']
 const TEXT = 'text/plain; charset=utf-8'
 
 export interface HttpReply {

@@ -7,6 +7,7 @@ import { syncReplica } from '../replication/commands.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../replication/driver.js'
 import type { MajorityControl } from '../replication/machine/types.js'
+import type { StopVerdict } from './check/service-findings.js'
 
 /** How long the voters may take. A replica without a disk reports only once a second. */
 export const VOTER_PROBE_MS = 3000
@@ -26,13 +27,54 @@ export async function probeVoters(
   listed: () => ListedVoters,
   mayWrite: boolean,
 ): Promise<string | undefined> {
-  const { timers, algorithm } = driver
+  const { algorithm } = driver
   const { control } = algorithm
   // The algorithm of older releases has no voters.
   if (control === undefined) return undefined
   const change = pendingChange(control, listed())
   if (change !== undefined || !mayWrite) return change
+  return probe(driver, control, confirmed => {
+    const silent = neededVoters(algorithm.voters ?? [], confirmed)
+    if (silent.length === 0) return pendingChange(control, listed())
+    const cause = 'a process is frozen, or a disk hangs'
+    return `${nodesInWords(silent)} did not confirm a write within ${VOTER_PROBE_MS} ms: ${cause}`
+  })
+}
 
+/** Whether the voters that confirm a new entry could go on without this node. Never rejects. */
+export async function probeStop(
+  driver: ReplicaDriver<unknown>,
+  listed: () => ListedVoters,
+  nodeId: number,
+): Promise<Omit<StopVerdict, 'service'>> {
+  const { algorithm } = driver
+  const { control } = algorithm
+  if (control === undefined) return { majority: 'unknown', reason: 'a replica runs an older release' }
+  let lack: string | undefined
+  const reason = await probe(driver, control, confirmed => {
+    const voters = algorithm.voters ?? []
+    const others = new Set(confirmed.filter(other => /* rule: stop-discounts-node */ other !== nodeId))
+    const [count, needed] = [countVoters(voters, others), majorityOf(voters)]
+    // Under the cluster's quorum, the voters that remain in the ring take over, however few they are.
+    const remaining = control.quorateRing?.nodes.filter(other => other !== nodeId && voters.includes(other)) ?? []
+    const canTakeOver = remaining.length > 0 && remaining.every(other => others.has(other))
+    const unconfirmed = [...new Set(voters)].filter(voter => voter !== nodeId && !others.has(voter))
+    const cause = unconfirmed.length === 0 ? '' : `, because ${nodesInWords(unconfirmed)} did not confirm a write`
+    lack = count >= needed || canTakeOver ? undefined : `${count} of the ${needed} voters needed would remain${cause}`
+    // A node without a replica takes nothing away, whatever the voters become.
+    return lack ?? (control.holderNodes.includes(nodeId) ? pendingChange(control, listed()) : undefined)
+  })
+  if (reason === undefined) return { majority: 'kept' }
+  return { majority: lack !== undefined || control.isPartitioned ? 'lost' : 'unknown', reason }
+}
+
+/** Commits an entry, and waits until `whyTooFew` accepts the nodes that have confirmed it. */
+async function probe(
+  driver: ReplicaDriver<unknown>,
+  control: MajorityControl,
+  whyTooFew: (confirmed: readonly number[]) => string | undefined,
+): Promise<string | undefined> {
+  const { timers } = driver
   let entry: { readonly length: number } | Error | undefined
   syncReplica(driver).then(
     () => {
@@ -45,11 +87,7 @@ export async function probeVoters(
   const whyUnconfirmed = (): string | undefined => {
     if (entry === undefined) return `a majority has not confirmed a write within ${VOTER_PROBE_MS} ms`
     if (entry instanceof Error) return entry.message
-    const confirmed = control.nodesReaching(/* rule: probe-needs-new-entry */ entry.length)
-    const silent = neededVoters(algorithm.voters ?? [], confirmed)
-    if (silent.length === 0) return pendingChange(control, listed())
-    const cause = 'a process is frozen, or a disk hangs'
-    return `${nodesInWords(silent)} did not confirm a write within ${VOTER_PROBE_MS} ms: ${cause}`
+    return whyTooFew(control.nodesReaching(/* rule: probe-needs-new-entry */ entry.length))
   }
   const until = timers.now() + VOTER_PROBE_MS
   while (whyUnconfirmed() !== undefined && !(entry instanceof Error) && timers.now() < until)

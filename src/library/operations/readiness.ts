@@ -1,6 +1,7 @@
 // The status of all coordination services of this node, and waiting until they are ready. In: a cluster handle. Out:
 // the status of each service, from the coordination server of this host or from the replicas of this process.
 
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { SERVER_IS_DOWN } from '../coordination/lifecycle/server-choice.js'
 import { runningStatus } from '../coordination/lifecycle/service-replica.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
@@ -79,4 +80,14 @@ export async function untilReady(
     if (timers.now() >= until) throw new WaitTimeoutError(`not ready after ${waitMs} ms: ${missing}`)
     await new Promise<void>(resolve => timers.after(POLL_MS, resolve))
   }
+}
+
+/** True if other processes on this node, such as the availability agent, hold a replica of every running service. */
+export async function isHeldByOthers(cluster: ClusterHandle): Promise<boolean> {
+  const groups = SERVICE_NAMES.map(name => `${SHARED_GROUP_PREFIX}${name}`)
+  const others = (await cluster.cpg.processes()).filter(
+    ({ group, nodeId, pid }) => groups.includes(group) && !(nodeId === cluster.nodeId && pid === process.pid),
+  )
+  const held = others.filter(({ nodeId }) => nodeId === cluster.nodeId).map(({ group }) => group)
+  return held.length > 0 && others.every(({ group }) => held.includes(group))
 }

@@ -33,6 +33,7 @@ import { mailboxBells } from './mailbox-bell.js'
 import type { MainThreadPort } from './main-thread-port.js'
 import { MtuEcho } from './mtu-echo.js'
 import { MtuWatch } from './mtu-watch.js'
+import { NodeReporter } from './node-reporter.js'
 import { takeSnapshot } from './node-snapshot.js'
 import { openaisNodesFile } from './openais-nodes-file.js'
 import { PauseRecord } from './pause-record.js'
@@ -68,6 +69,7 @@ export class Executive {
   readonly #mtu: MtuWatch
   readonly #peers: Peers
   readonly #reconfiguration: Reconfiguration
+  readonly #reporter: NodeReporter
   readonly #node: ClusterNode
   /** Histograms of the time between tokens, and of how late timers fired. */
   readonly #intervals = new IntervalHistogram()
@@ -98,6 +100,13 @@ export class Executive {
     this.#expectedVotes = setup.stateDir === undefined ? undefined : new ExpectedVotesFile(setup.stateDir, log.log)
     const map = liveMap(setup.map)
     this.#peers = this.#createPeers(setup, map)
+    this.#reporter = new NodeReporter({
+      setup,
+      map,
+      members: () => this.#node.ring.members,
+      transport: this.#loop.transport,
+      inspectionWanted: setup.ipc && (() => main.tell({ type: 'inspectHost' })),
+    })
     this.#reconfiguration = this.#createReconfiguration(setup, map)
     this.#explanations = this.#createExplanations(setup.nodeId)
     this.#mtu = new MtuWatch({
@@ -263,6 +272,7 @@ export class Executive {
       liveNames: setup.hasLiveNames ? this.#peers : undefined,
       main: this.#main,
       ordered: order => this.#explanations.ordered(order),
+      reloaded: configuration => this.#reporter.reloaded(configuration),
     })
   }
 
@@ -295,6 +305,7 @@ export class Executive {
       output: { ...this.#loop.output, deathNotice },
       random: Math.random,
       hostReport,
+      reporter: this.#reporter,
       whileIsolated: this.#peers.whileIsolated,
       observer: this.#tracer.observer,
       totemEvent: (now, event) => {
@@ -392,6 +403,9 @@ export class Executive {
         break
       case 'configuration':
         this.#configurationRead(message.read)
+        break
+      case 'inspection':
+        this.#reporter.inspected(message.inspection)
         break
       case 'logFilesReopened':
         this.#node.cfg.logFilesReopened(message.worked)

@@ -238,6 +238,9 @@ export class ExecutiveThread implements ExecutiveHandle {
       case 'readConfiguration':
         this.#readConfiguration()
         break
+      case 'inspectHost':
+        this.#inspectHost()
+        break
       case 'reopenLogFiles':
         this.#post({ type: 'logFilesReopened', worked: this.#listener.tasks?.reopenLogFiles() ?? false })
         break
@@ -265,6 +268,12 @@ export class ExecutiveThread implements ExecutiveHandle {
 
   async #askHosts(record: number, hosts: readonly LostHost[]): Promise<void> {
     this.#post({ type: 'hostsAnswered', record, nodeIds: await answeringNodes(hosts) })
+  }
+
+  async #inspectHost(): Promise<void> {
+    const found = await this.#listener.tasks?.inspectHost?.().catch(() => undefined)
+    const problems = found?.problems?.concat(this.ringId?.problem ?? [])
+    this.#post({ type: 'inspection', inspection: { file: found?.file, problems } })
   }
 
   #readConfiguration(): void {

@@ -11,6 +11,7 @@ import type { PreparedNotice } from './death-notice.js'
 import type { LostHost } from './explanations.js'
 import type { FromService, ToService } from './local-programs.js'
 import type { SharedMemory } from './mailbox.js'
+import type { HostInspection } from './node-reporter.js'
 import type { FromPeers, ToPeers } from './peers.js'
 import type { ExecutiveSetup } from './setup.js'
 
@@ -73,6 +74,7 @@ export type ToExecutive =
   | { readonly type: 'peers'; readonly message: ToPeers }
   /** Replies to the executive's requests. */
   | { readonly type: 'configuration'; readonly read: ConfigurationRead }
+  | { readonly type: 'inspection'; readonly inspection: HostInspection }
   | { readonly type: 'logFilesReopened'; readonly worked: boolean }
   | { readonly type: 'logFilter'; readonly filter: LogFilterState }
   /** The nodes whose hosts responded to the probe for this membership record. */
@@ -107,6 +109,7 @@ export type FromExecutive =
   | { readonly type: 'addressTaken'; readonly by: string }
   /** Requests for the main thread; see MainThreadTasks. */
   | { readonly type: 'readConfiguration' }
+  | { readonly type: 'inspectHost' }
   | { readonly type: 'reopenLogFiles' }
   | { readonly type: 'loggingChanged'; readonly entries: readonly MapEntry[] }
   | { readonly type: 'leaveWanted'; readonly reason: string }

@@ -86,6 +86,8 @@ export interface ReconfigurationOptions {
   readonly main: MainThread
   /** Records an administrative command that removes a node, for the membership explanation. */
   readonly ordered: (order: Order) => void
+  /** Called when the map has the values of an accepted reload. */
+  readonly reloaded?: (configuration: ValidConfiguration) => void
 }
 
 interface Parting {
@@ -210,6 +212,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
   apply(configuration: ValidConfiguration): void {
     const { transport, clock, map, facts, ordered } = this.#options
     this.#fileNumbers = this.#totemNumbers()
+    this.#options.reloaded?.(configuration)
     const members = configuration.nodes
     // Without a nodelist, any node may join, and the transport learns its address at that point.
     if (members.length === 0) return

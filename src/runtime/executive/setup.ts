@@ -27,6 +27,8 @@ export interface ExecutiveSetup {
   readonly memberNodeIds: readonly number[]
   /** The configuration map at start. */
   readonly map: readonly (readonly [string, MapValue])[]
+  /** The values of the file or description, without derived ones. */
+  readonly given?: Configuration['given']
   readonly repeatedItems?: readonly RepeatedItem[]
   readonly totem: TotemParameters
   /** The inputs for computing timers, in addition to the map. */
@@ -73,6 +75,7 @@ export function executiveSetup(
     nodeId,
     memberNodeIds: members.map(member => member.nodeId),
     map: [...mapEntries(configuration.map), ...memberListEntries(configuration)],
+    given: configuration.given,
     repeatedItems: configuration.repeatedItems,
     totem: configuration.totem,
     tuning: {

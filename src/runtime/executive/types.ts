@@ -9,6 +9,7 @@ import type { LogRecord } from '../log/record.js'
 import type { MembershipRecord } from '../observe/membership-record.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { NoticeRoute } from './death-notice.js'
+import type { HostInspection } from './node-reporter.js'
 
 /** How the executive exited. Reported once, as the last message. */
 export type ExecutiveEnd =
@@ -31,6 +32,8 @@ export interface MainThreadTasks {
    */
   leaveWanted(reason: string): void
   readConfiguration(): Promise<ConfigurationRead>
+  /** Gathers the host's facts for this node's report. */
+  inspectHost?(): Promise<HostInspection>
   /** Reopens the log files. Returns whether that succeeded. */
   reopenLogFiles(): boolean
   /** Called with all keys below `logging.` after a change. Returns the new log filter; undefined if it is unchanged. */

@@ -2,7 +2,7 @@
 // the nodelist. Out: a sentence, then lines of detail. Does not know where the numbers come from.
 
 import { escapeControls } from '../../base/printable.js'
-import { named } from './words.js'
+import { named, nodes } from './words.js'
 
 export interface QuorumFacts {
   /** The name of the quorum provider; '' if there is none. */
@@ -49,7 +49,20 @@ export interface VoteFacts {
     readonly castsVote: boolean
     readonly votes: number
   }
+  /** The members for which a configured quorum device casts no vote. Each node counts that vote for itself. */
+  readonly withoutDevice?: readonly NodeWithoutDevice[]
 }
+
+export interface NodeWithoutDevice {
+  readonly nodeId: number
+  readonly fault: keyof typeof DEVICE_FAULTS
+}
+
+export const DEVICE_FAULTS = {
+  unregistered: 'corosync-qdevice is not connected to the daemon',
+  silent: 'corosync-qdevice has stopped polling',
+  not_voting: 'corosync-qdevice runs, but casts no vote',
+} as const
 
 export interface Explanation {
   readonly summary: string
@@ -99,7 +112,8 @@ function standing(facts: QuorumFacts): string {
 
 function whatWouldEndIt(facts: QuorumFacts): string[] {
   const { total, needed, expected, features } = facts.votes!
-  const spare = total - needed
+  const lacking = othersWithoutDevice(facts)
+  const spare = total - needed - (lacking.length > 0 ? facts.votes!.device!.votes : 0)
   const half = Math.floor(expected / 2)
   const tieBreaker = features.autoTieBreaker && half > 0
   const decider = tieBreaker && total > half ? decidingNode(facts) : undefined
@@ -109,6 +123,11 @@ function whatWouldEndIt(facts: QuorumFacts): string[] {
   else if (spare > 0) {
     const until = decider === undefined ? 'without losing quorum' : 'in any case'
     lines.push(`${spare} more ${spare === 1 ? 'vote' : 'votes'} may be lost ${until}`)
+  } else if (lacking.length > 0) {
+    const where = nodes(lacking.map(({ nodeId }) => nodeId))
+    lines.push(
+      spare < 0 ? `there is no quorum on ${where}` : `no vote may be lost: losing one more ends quorum on ${where}`,
+    )
   } else if (decider === undefined) lines.push('no vote may be lost: losing one more ends quorum')
   else lines.push('no vote may be lost, unless this partition keeps the tie-breaker')
   const heavy = facts.nodes.filter(node => {
@@ -191,9 +210,14 @@ function areOf(count: number): string {
 }
 
 /** Reports a quorum device that does not vote for this partition, even if its votes are not needed now. */
-function deviceLines({ votes }: QuorumFacts): string[] {
-  const device = votes?.device
-  if (device === undefined || device.castsVote) return []
+function deviceLines(facts: QuorumFacts): string[] {
+  const device = facts.votes?.device
+  if (device === undefined) return []
+  if (device.castsVote) {
+    return othersWithoutDevice(facts).map(
+      ({ nodeId, fault }) => `${anyOf([nodeId], facts)} lacks the vote of the quorum device: ${DEVICE_FAULTS[fault]}`,
+    )
+  }
   if (!device.usable) return ['the quorum device is disabled, because other settings contradict it: see the log']
   if (!device.registered) {
     const one = device.votes === 1
@@ -203,6 +227,11 @@ function deviceLines({ votes }: QuorumFacts): string[] {
   }
   const why = device.alive ? 'does not vote for this partition' : 'does not answer'
   return [`the quorum device ${escapeControls(device.name)} (${device.votes} votes) ${why}`]
+}
+
+/** The members that count fewer votes than this node does. */
+function othersWithoutDevice({ votes }: QuorumFacts): readonly NodeWithoutDevice[] {
+  return votes?.device?.castsVote ? (votes.withoutDevice ?? []) : []
 }
 
 function present({ nodes }: QuorumFacts): string[] {

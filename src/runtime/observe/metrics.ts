@@ -26,6 +26,8 @@ export interface ReplicaReading {
   readonly notReadyReason?: string | undefined
   readonly isDurable: boolean
   readonly diskError?: string | undefined
+  /** True if no command is committed through this replica. */
+  readonly isBlocked?: boolean | undefined
   /** True if the replica has stopped or waits, because its committed history differs from that of another. */
   readonly hasDiverged?: boolean | undefined
   /** Set for a coordination service whose state this node has. */

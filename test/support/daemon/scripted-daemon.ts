@@ -19,6 +19,7 @@ async function main(script: Script, stateDirectory: string, pidPath: string | un
     live: {
       read: () => Promise.reject(new Error('there is no file')),
       changeLogging: () => undefined,
+      inspectHost: async () => ({ file: undefined, problems: [] }),
       reopenLogFiles: () => false,
     },
     stateDirectory,

@@ -75,6 +75,7 @@ class DummyGeneration implements WireGeneration {
   readonly behaviour = createGeneration3().behaviour
   readonly littleEndian: boolean
   readonly mcastHeaderLength = MCAST_LENGTH
+  readonly mergeDetectLength = 0
   readonly maxTokenLength = TOKEN_LIST + RETRANSMIT_ENTRIES_MAX * REQUEST_LENGTH
   readonly header: MessageHeader = {
     type: MessageType.orfToken,

@@ -9,6 +9,7 @@ export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integratio
     ['an old report counts', set('probe-needs-new-entry', '0')],
     ['a bare majority is enough', set('probe-needs-spare-voter', 'true')],
   ],
+  'discounts the stopping node': [['the stopping node counts', set('stop-discounts-node', 'true')]],
   'names a frozen voter when the state': [['a silent holder counts', set('probe-needs-checksum', 'true')]],
   'during a change of the voters': [
     ['an addition is ignored', skip('restart-waits-for-added-voter')],

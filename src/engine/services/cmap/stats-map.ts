@@ -19,6 +19,7 @@ interface StatsKey {
   readonly read: () => MapValue
   /** If true, prefix trackers are notified when this key is added or deleted. */
   readonly announced: boolean
+  readonly isListed: boolean
 }
 
 interface ExactTracker extends MapTracker {
@@ -30,6 +31,7 @@ export class StatsMap implements ProgramMap {
   readonly #keys = new Map<string, StatsKey>()
   readonly #sorted = new SortedKeys()
   readonly #clear = new Map<StatsPart, () => void>()
+  readonly #commands = new Map<string, () => void>()
   /** The trackers of single keys, in notification order: newest first. */
   #exact: readonly ExactTracker[] = []
   /** Trackers of prefixes, longest first, then oldest first. */
@@ -41,13 +43,13 @@ export class StatsMap implements ProgramMap {
   /** Defines a key. If `announced` is true, prefix trackers are notified when it is added and removed. */
   define(key: string, read: () => MapValue, announced = false): void {
     if (!this.#keys.has(key)) this.#sorted.add(key)
-    this.#keys.set(key, { read, announced })
+    this.#keys.set(key, { read, announced, isListed: true })
     if (announced) this.#announce(key, MapEvent.ADD, read)
   }
 
   /** Defines a key that can be read by name but is hidden from iteration, so that listings match the C engine's. */
   defineUnlisted(key: string, read: () => MapValue): void {
-    this.#keys.set(key, { read, announced: false })
+    this.#keys.set(key, { read, announced: false, isListed: false })
   }
 
   /** Removes a key, if it exists. */
@@ -55,13 +57,18 @@ export class StatsMap implements ProgramMap {
     const known = this.#keys.get(key)
     if (known === undefined) return
     this.#keys.delete(key)
-    this.#sorted.remove(key)
+    if (known.isListed) this.#sorted.remove(key)
     if (known.announced) this.#announce(key, MapEvent.DELETE, known.read)
   }
 
   /** Registers the function that is called when a client resets this group of statistics. */
   onClear(part: StatsPart, clear: () => void): void {
     this.#clear.set(part, clear)
+  }
+
+  /** Registers the function that is called when a client writes any value to this key. */
+  onWrite(key: string, command: () => void): void {
+    this.#commands.set(key, command)
   }
 
   get(key: string): MapValue | undefined {
@@ -73,6 +80,9 @@ export class StatsMap implements ProgramMap {
   }
 
   set(key: string): CsErrorCode {
+    const command = this.#commands.get(key)
+    command?.()
+    if (command !== undefined) return CsError.OK
     if (!key.startsWith(CLEAR_PREFIX)) return CsError.ACCESS
     const what = key.slice(CLEAR_PREFIX.length)
     const part = CLEARABLE.find(name => what.startsWith(name))

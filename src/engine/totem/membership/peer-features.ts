@@ -7,11 +7,15 @@ import {
   type JoinNotes,
   PROCESSOR_COUNT_MAX,
   type Processor,
+  QUERY_MARK,
 } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 
 /** The joins of at most this many nodes are remembered between two rings: the members, and as many others. */
 export const SENDERS_MAX = 2 * PROCESSOR_COUNT_MAX
+
+/** Stands for QUERY_MARK among the announced features. It is no bit of the notes, which only 3.x has. */
+export const QUERIES = 0x100
 
 export class PeerFeatures {
   readonly #environment: RingEnvironment
@@ -26,9 +30,11 @@ export class PeerFeatures {
     return features === 0 ? notes : { ...notes, features }
   }
 
+  /** Call it while the join is the datagram that was opened last. */
   joinCame({ systemFrom, notes }: Join): void {
     if (this.#announced.size >= SENDERS_MAX && !this.#announced.has(systemFrom)) return
-    this.#announced.set(systemFrom, notes?.features ?? 0)
+    const queries = this.#environment.wire.header.encapsulated === QUERY_MARK ? QUERIES : 0
+    this.#announced.set(systemFrom, (notes?.features ?? 0) | queries)
   }
 
   ringInstalled(members: readonly Processor[]): void {

@@ -40,6 +40,8 @@ export const USAGE_QUERY = '?usage'
 export const RESTART_QUERY = '?restart'
 /** The same, without the part of the check that writes to the logs. */
 export const RESTART_PREVIEW_QUERY = '?restart-preview'
+/** The same, with a node id appended, to ask whether the services would keep their majority without that node. */
+export const STOP_QUERY = '?stop '
 /** Opened in the same way to finalize an upgrade. The reply is `finalized` or `failed`. */
 export const FINALIZE_QUERY = '?finalize'
 /**

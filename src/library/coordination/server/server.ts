@@ -33,6 +33,7 @@ import {
   SERVER_VERSION,
   type ServerFrame,
   STATUS_QUERY,
+  STOP_QUERY,
   USAGE_QUERY,
 } from '../common/server-frames.js'
 import { ClientFeed } from '../compat/client-feed.js'
@@ -94,6 +95,8 @@ export interface CoordinationServerOptions extends SocketPermissions {
   /** The reasons against a restart of a node. */
   readonly restart?: () => Promise<readonly string[]>
   readonly restartPreview?: () => Promise<readonly string[]>
+  /** Each service's verdict on the stop of this node. */
+  readonly stop?: (nodeId: number) => Promise<readonly object[]>
   /** Finalizes an upgrade, and resolves with the services that have switched. */
   readonly finalize?: () => Promise<readonly string[]>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
@@ -391,6 +394,8 @@ class ServedClient {
     else if (frame?.kind === 'open' && frame.service === USAGE_QUERY) this.#report('usage')
     else if (frame?.kind === 'open' && frame.service === RESTART_QUERY) this.#report('restart')
     else if (frame?.kind === 'open' && frame.service === RESTART_PREVIEW_QUERY) this.#report('restartPreview')
+    else if (frame?.kind === 'open' && frame.service.startsWith(STOP_QUERY))
+      this.#report('stop', Number(frame.service.slice(STOP_QUERY.length)))
     else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#forceRecovery(frame)
@@ -408,11 +413,11 @@ class ServedClient {
     }
   }
 
-  async #report(what: 'status' | 'usage' | 'restart' | 'restartPreview'): Promise<void> {
+  async #report(what: 'status' | 'usage' | 'restart' | 'restartPreview' | 'stop', nodeId = 0): Promise<void> {
     if (this.#isOpening) return this.drop('it sent a second request on one connection')
     this.#isOpening = true
     try {
-      const status = await this.#options[what]?.()
+      const status = await this.#options[what]?.(nodeId)
       if (status === undefined) throw new Error(`this server reports no ${what}`)
       this.#send({ kind: 'status', json: JSON.stringify(status) })
     } catch (error) {

@@ -2,6 +2,7 @@
 
 import { ClusterConfiguration } from '../../core/cfg.js'
 import { ConfigurationMap } from '../../core/cmap.js'
+import { GroupDirectory } from '../../core/group-directory.js'
 import { Quorum } from '../../core/quorum.js'
 import { VoteQuorum } from '../../core/votequorum.js'
 import { type DaemonAddress, daemonAccess, daemonOptions } from '../../daemon-ipc/daemon-access.js'
@@ -13,11 +14,14 @@ export async function withDaemonClients<Result>(
   address: DaemonAddress,
   use: (clients: NodeClients) => Promise<Result>,
 ): Promise<Result> {
-  const access = daemonAccess(daemonOptions(address))
-  const clients: NodeClients = {
+  // A frozen daemon still accepts connections.
+  const handshake = address.timeoutMs === undefined ? {} : { handshakeTimeoutMs: address.timeoutMs }
+  const access = daemonAccess({ ...daemonOptions(address), ...handshake })
+  const clients = {
     cmap: new ConfigurationMap('default', access),
     stats: new ConfigurationMap('stats', access),
     cfg: new ClusterConfiguration(access),
+    cpg: new GroupDirectory(access),
     quorum: new Quorum(daemonAccess(daemonOptions({ ...address, timeoutMs: QUORUM_REPLY_MS }))),
     votequorum: new VoteQuorum(access),
   }

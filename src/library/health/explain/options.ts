@@ -4,7 +4,7 @@ import { checkWhole, checkWord, U32_MAX } from '../../core/validation/arguments.
 import type { Strictness } from '../../core/validation/ignored-input.js'
 import { checkOptions } from '../../core/validation/options.js'
 
-export const EXPLAIN_TOPICS = ['membership', 'quorum', 'timers', 'why-not-joining'] as const
+export const EXPLAIN_TOPICS = ['membership', 'quorum', 'timers', 'why-not-joining', 'health'] as const
 export const EXPLAIN_SCHEMA = 'corosync-explain/1'
 /** The default number of membership changes to explain. */
 export const EXPLAINED_CHANGES = 3
@@ -20,6 +20,8 @@ export interface ExplainOptions {
   readonly nodeId?: number | undefined
   /** For `timers`: the time after which a watchdog reboots a host without quorum. */
   readonly watchdogSeconds?: number | undefined
+  /** For `health`: a node's id, name or address. The check then judges only whether that node may stop now. */
+  readonly without?: number | string | undefined
 }
 
 /** Throws a TypeError for an unknown topic, an invalid value, or an option of another topic. */
@@ -35,6 +37,8 @@ export function checkExplain(topic: unknown, options: ExplainOptions, strictness
     count: optionOf('membership', U32_MAX),
     nodeId: optionOf('why-not-joining', U32_MAX),
     watchdogSeconds: optionOf('timers', WATCHDOG_MAX_S),
+    without: (name: string, value: unknown): void =>
+      optionOf('health', U32_MAX)(name, typeof value === 'string' && value !== '' ? 1 : value),
   }
   checkOptions(options, checks, 'health.explain', strictness)
 }

@@ -6,6 +6,7 @@ import { explainQuorum, type QuorumFacts, quorumData } from '../../../runtime/ob
 import { refusalsOf } from '../../../runtime/observe/refused-packets.js'
 import { keptOutAdvice } from '../../../runtime/observe/sickness.js'
 import { ClusterError } from '../../core/errors.js'
+import type { VoteInfo } from '../../core/votequorum.js'
 import { currentMembership } from './current-membership.js'
 import type { NodelistEntry } from './listed-nodes.js'
 import { ExplainError, type Explained, type ExplainSession, explainedPart, linksTo, recentRefusals } from './session.js'
@@ -48,17 +49,36 @@ export async function lastMembers({ records, cmap }: ExplainSession): Promise<re
   return own?.type === 'u32' ? [own.value] : []
 }
 
-export async function explainVotes(session: ExplainSession): Promise<Explained> {
+export interface PartitionFacts extends Pick<QuorumFacts, 'provider' | 'quorate' | 'votes'> {
+  readonly members: readonly number[]
+  /** Empty unless votes are counted. */
+  readonly memberVotes: ReadonlyMap<number, VoteInfo>
+}
+
+/** Rejects with an ExplainError of TRY_AGAIN while no ring forms. */
+export async function readPartition(session: ExplainSession): Promise<PartitionFacts> {
   const { cmap, quorum, votequorum } = session
   // Read this first: only if the map responds does a silent quorum service mean that a ring is forming.
   const given = await cmap.get('quorum.provider')
-  const [present, listed, quorate] = await Promise.all([
-    presentNodes(session),
-    session.nodes(),
-    promptly(quorum.isQuorate()),
-  ])
+  const [members, quorate] = await Promise.all([presentNodes(session), promptly(quorum.isQuorate())])
   const provider = given?.type === 'str' ? given.value : ''
-  const info = provider === 'corosync_votequorum' ? await votequorum.info() : undefined
+  if (provider !== 'corosync_votequorum') return { provider, quorate, members, memberVotes: new Map() }
+  // The service does not know a member that runs without it.
+  const ofMember = (nodeId: number): Promise<VoteInfo | never[]> =>
+    votequorum.info(nodeId).catch(error => {
+      if (error instanceof ClusterError && error.number === CsError.NOT_EXIST) return []
+      throw error
+    })
+  const [info, all] = await promptly(Promise.all([votequorum.info(), Promise.all(members.map(ofMember))]))
+  const memberVotes = new Map(all.flat().map(member => [member.nodeId, member]))
+  return { provider, quorate, members, memberVotes, votes: await voteFacts(info, cmap, all.flat()) }
+}
+
+export async function explainVotes(session: ExplainSession): Promise<Explained> {
+  const [{ provider, quorate, votes, members: present }, listed] = await Promise.all([
+    readPartition(session),
+    session.nodes(),
+  ])
   // Check which absent nodes are alive, because an administrator may consider lowering the expected votes.
   const absent = quorate ? [] : listed.filter(({ nodeId }) => !present.includes(nodeId))
   const alive = await aliveOf(session, absent)
@@ -67,7 +87,7 @@ export async function explainVotes(session: ExplainSession): Promise<Explained> 
     provider,
     quorate,
     keptOutAdvice: sickness && keptOutAdvice(sickness),
-    ...(info === undefined ? {} : { votes: await voteFacts(info, cmap) }),
+    ...(votes && { votes }),
     nodes: listed.map(({ nodeId, name = '', votes }) => ({
       nodeId,
       name,

@@ -11,7 +11,9 @@ import { ClusterError, keepErrorNames } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { listedNodes, type NodelistEntry } from './listed-nodes.js'
 
-export type NodeClients = Pick<ClusterHandle, 'cmap' | 'stats' | 'cfg' | 'quorum' | 'votequorum'>
+export interface NodeClients extends Pick<ClusterHandle, 'cmap' | 'stats' | 'cfg' | 'quorum' | 'votequorum'> {
+  readonly cpg: Pick<ClusterHandle['cpg'], 'processes'>
+}
 
 export interface ExplainSession extends NodeClients {
   /** Precedes error messages, such as the name of a program. */
@@ -23,6 +25,8 @@ export interface ExplainSession extends NodeClients {
   readonly records: () => Promise<readonly MembershipRecord[]>
   /** Undefined if the daemon does not report sick nodes. */
   readonly sickness: () => Promise<SickReport | undefined>
+  /** A session with the same node, which reads everything again. */
+  readonly renewed: () => ExplainSession
 }
 
 export interface Explained {
@@ -36,10 +40,13 @@ export interface Explained {
 export class ExplainError extends ClusterError {}
 keepErrorNames({ ExplainError })
 
-export function explainSession({ cmap, stats, cfg, quorum, votequorum }: NodeClients, prefix = ''): ExplainSession {
+export function explainSession(clients: NodeClients, prefix = ''): ExplainSession {
+  const { cmap, stats, cfg, cpg, quorum, votequorum } = clients
   const nodes = once(() => listedNodes(cmap))
   const sickness = once(() => readJsonStat<SickReport>(stats, EXPLAIN_SICK))
-  return { cmap, stats, cfg, quorum, votequorum, prefix, nodes, sickness, records: once(() => recordsOf(stats)) }
+  const records = once(() => recordsOf(stats))
+  const renewed = (): ExplainSession => explainSession(clients, prefix)
+  return { cmap, stats, cfg, cpg, quorum, votequorum, prefix, nodes, sickness, records, renewed }
 }
 
 /** Caches a read, so that data which several topics need is fetched once, on first use. */

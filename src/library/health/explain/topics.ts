@@ -11,7 +11,7 @@ import { explainTimersInForce } from './timers.js'
 /** Without a topic: the last membership change, quorum, and whether encryption is off by mistake. */
 export async function explainTopic(
   session: ExplainSession,
-  topic: ExplainTopic | undefined,
+  topic: Exclude<ExplainTopic, 'health'> | undefined,
   options: ExplainOptions,
 ): Promise<Explained> {
   switch (topic) {
@@ -49,8 +49,12 @@ async function orWhyNot(answer: Promise<Explained>): Promise<Explained> {
 
 /** Warns if traffic is unencrypted although the configuration appears to request encryption. */
 async function explainClearText({ cmap }: ExplainSession): Promise<Explained[]> {
+  const summary = await readClearText(cmap)
+  return summary === undefined ? [] : [explainedPart('security', { summary, details: [] })]
+}
+
+export async function readClearText(cmap: ExplainSession['cmap']): Promise<string | undefined> {
   const texts = new Map<string, string>()
   for await (const [key, value] of cmap.entries('totem.')) if (value.type === 'str') texts.set(key, value.value)
-  const summary = whyClearText(name => texts.get(`totem.${name}`))
-  return summary === undefined ? [] : [explainedPart('security', { summary, details: [] })]
+  return whyClearText(name => texts.get(`totem.${name}`))
 }

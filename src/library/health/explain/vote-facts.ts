@@ -1,7 +1,7 @@
 // Collects the facts that explain this partition's votes. In: the votequorum service's response, plus the configuration
 // map for the tie-breaker nodes, the wait_for_all status, and a quorum device that is configured but not running.
 
-import type { VoteFacts } from '../../../runtime/observe/explain-quorum.js'
+import type { NodeWithoutDevice, VoteFacts } from '../../../runtime/observe/explain-quorum.js'
 import type { ConfigurationMap } from '../../core/cmap.js'
 import type { VoteInfo } from '../../core/votequorum.js'
 
@@ -11,10 +11,16 @@ const RUNTIME = 'runtime.votequorum.'
 /** Values of atb_type. */
 const TieBreaker = { LOWEST: 1, HIGHEST: 2, LIST: 3 } as const
 
-export async function voteFacts(info: VoteInfo, map: ReadableMap): Promise<VoteFacts> {
+/** `members`: the votequorum service's response for each member. */
+export async function voteFacts(
+  info: VoteInfo,
+  map: ReadableMap,
+  members: readonly VoteInfo[] = [],
+): Promise<VoteFacts> {
   const { twoNode, waitForAll, lastManStanding, autoTieBreaker, allowDownscale } = info
   const { name, registered, alive, castsVote, votes } = info.device
-  const configured = registered || (await text(map, 'quorum.device.model')) !== ''
+  const configured =
+    registered || members.some(({ device }) => device.registered) || (await text(map, 'quorum.device.model')) !== ''
   const usable = (await number(map, `${RUNTIME}qdevice_can_operate`)) !== 0
   return {
     expected: info.expectedVotes,
@@ -24,7 +30,13 @@ export async function voteFacts(info: VoteInfo, map: ReadableMap): Promise<VoteF
     waiting: waitForAll && (await number(map, `${RUNTIME}wait_for_all_status`)) === 1,
     deciding: autoTieBreaker ? await decidingNodes(map) : [],
     ...(configured ? { device: { name, usable, registered, alive, castsVote, votes } } : {}),
+    ...(configured && usable && members.length > 0 ? { withoutDevice: members.flatMap(deviceFault) } : {}),
   }
+}
+
+function deviceFault({ nodeId, device: { registered, alive, castsVote } }: VoteInfo): NodeWithoutDevice[] {
+  if (castsVote) return []
+  return [{ nodeId, fault: !registered ? 'unregistered' : alive ? 'not_voting' : 'silent' }]
 }
 
 async function decidingNodes(map: ReadableMap): Promise<number[]> {

@@ -80,6 +80,21 @@ describe('the safe-to-restart check in an idle cluster', () => {
   })
 })
 
+describe("the coordination services' verdict on the stop of one node", () => {
+  it('discounts the stopping node, and any voter that does not confirm a write', async t => {
+    const cluster = await createTestCluster({ nodes: 3 })
+    t.after(() => cluster.close())
+    const verdicts = async (nodeId: number) => {
+      const all = await cluster.advanceUntil(cluster.node(1).health.stopVerdicts(nodeId))
+      return [...new Set(all.map(({ majority, reason = '' }) => `${majority} ${reason}`.trim()))]
+    }
+    for (const nodeId of [1, 2, 3]) assert.deepEqual(await verdicts(nodeId), ['kept'])
+    freeze(t, cluster.node(3))
+    const lost = ['lost 1 of the 2 voters needed would remain, because node 3 did not confirm a write']
+    assert.deepEqual([await verdicts(1), await verdicts(2), await verdicts(3)], [lost, lost, ['kept']])
+  })
+})
+
 describe('the safe-to-restart check of one coordination service', () => {
   it('fails during a change of the voters', async () => {
     const reason = (settledVoters: number[] | undefined, voters: number[], leaving: number[] = []) => {

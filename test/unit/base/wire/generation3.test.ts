@@ -8,6 +8,7 @@ import {
   createMergeDetect,
   createOrfToken,
   createTokenHoldCancel,
+  type Join,
   MessageType,
   PROCESSOR_COUNT_MAX,
   Probe,
@@ -487,7 +488,7 @@ describe('the corosync 3.x codec', () => {
       fc.property(join, off, wire, (j, at, w) => {
         const length = w.joinLength(j.procList.length, j.failedList.length)
         const write = (buf: Uint8Array, o: number) => w.writeJoin(j, buf, o)
-        check(3, j, at, length, write, createJoin, (r, b, o, l, into) => r.readJoin(b, o, l, into), w)
+        check<Join>(3, j, at, length, write, createJoin, (r, b, o, l, into) => r.readJoin(b, o, l, into), w)
       }),
     )
   })

@@ -1,0 +1,97 @@
+// `corosync-explain health` as a monitoring plugin. In: a target, and perhaps a node that is to stop. Out: the result.
+// A failure of the check itself is a finding too, because monitoring systems read only standard output.
+
+import { ClusterError, ConnectionLostError } from '../library/core/errors.js'
+import { daemonOptions } from '../library/daemon-ipc/daemon-access.js'
+import { checkHealth } from '../library/health/check/check.js'
+import { type Finding, type HealthResult, healthResult } from '../library/health/check/findings.js'
+import { SEE_SERVICES } from '../library/health/check/service-findings.js'
+import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
+import { ExplainError, type Explained, explainSession } from '../library/health/explain/session.js'
+import { serverChecks } from '../library/health/server-checks.js'
+import type { ClientSettings } from '../library/network-client/settings.js'
+import { targetSettings, withServer } from './services/admin-connection.js'
+import { chooseTarget, type Target } from './services/target.js'
+import { whyDaemonIsSilent } from './silent-daemon.js'
+import { resultUnlessLate } from './time-limit.js'
+
+type StoppingNode = number | string | undefined
+
+/** How long the daemon may take for one request, and a server to accept a connection. */
+const REPLY_MS = 4000
+/** Every part of the check has a shorter limit of its own. */
+const CHECK_MS = 15_000
+
+/** Never rejects. */
+export async function healthOfTarget(given: Target | undefined, without: StoppingNode): Promise<HealthResult> {
+  const check = async (): Promise<HealthResult> => {
+    const target = chooseTarget(given)
+    return target === undefined ? askDaemon(without) : askServers(await targetSettings(target), without)
+  }
+  const result = await resultUnlessLate(CHECK_MS, check()).catch(({ message }: Error) =>
+    failedCheck(message, 'see corosync-explain --help'),
+  )
+  return result ?? failedCheck(`there was no answer within ${CHECK_MS} ms`, 'run it on another node')
+}
+
+function failedCheck(problem: string, remedy: string): HealthResult {
+  const summary = `the check failed: ${problem}`
+  return healthResult([{ status: 'unknown', kind: 'node_unchecked', nodeIds: [], summary, remedy }])
+}
+
+async function askDaemon(without: StoppingNode): Promise<HealthResult> {
+  try {
+    const services = serverChecks(daemonOptions().prefix ?? '')
+    const stopVerdicts: typeof services.stopVerdicts = async nodeId => {
+      const served = await services.stopVerdicts(nodeId)
+      return served.length > 0 ? served : (await import('./explain-stop.js')).stopVerdictsWithoutServer(nodeId)
+    }
+    return await withDaemonClients({ timeoutMs: REPLY_MS }, clients =>
+      checkHealth(explainSession(clients), { ...services, stopVerdicts }, without),
+    )
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error instanceof ExplainError) throw error
+    const { state, summary, details } = await whyDaemonIsSilent(error)
+    const isUnknown = state === 'access_denied' || without !== undefined
+    const remedy =
+      state === 'access_denied' ? details.join('; ') : 'run corosync-explain, and this check on another node'
+    const text = summary.charAt(0).toLowerCase() + summary.slice(1).replace(/\.$/, '')
+    return healthResult([
+      { status: isUnknown ? 'unknown' : 'critical', kind: 'daemon', nodeIds: [], summary: text, remedy },
+    ])
+  }
+}
+
+/** One server checks the ring. Each listed server must also pass the check of `--ready`. */
+async function askServers(settings: ClientSettings, without: StoppingNode): Promise<HealthResult> {
+  if (without !== undefined) return askOneServer(settings, without)
+  const { whyServersAreUnready } = await import('./services/ready.js')
+  const [health, unready] = await Promise.all([askOneServer(settings, undefined), whyServersAreUnready(settings)])
+  const isUnreachable = health.findings.some(({ kind }) => kind === 'daemon')
+  if (unready === undefined || isUnreachable) return health
+  const isRepeated = ({ kind, status }: Finding): boolean => kind === 'services' && status === 'warning'
+  const summary = `corosync-services --ready fails: ${unready}`
+  const finding: Finding = { status: 'warning', kind: 'services', nodeIds: [], summary, remedy: SEE_SERVICES }
+  return healthResult([...health.findings.filter(one => !isRepeated(one)), finding])
+}
+
+async function askOneServer(settings: ClientSettings, without: StoppingNode): Promise<HealthResult> {
+  try {
+    const { json } = await withServer(
+      settings,
+      server => server.call<Explained>('node.explain', { topic: 'health', without }),
+      { connectMs: REPLY_MS },
+    )
+    return (json as { readonly health: HealthResult }).health
+  } catch (error) {
+    if (error instanceof ConnectionLostError) {
+      const isRefused = /ACCES|CERT|UNABLE_TO_VERIFY/.test(
+        (error.cause as NodeJS.ErrnoException | undefined)?.code ?? '',
+      )
+      if (isRefused || without !== undefined) throw error
+      const remedy = 'start corosync-node, or check the addresses and the network'
+      return healthResult([{ status: 'critical', kind: 'daemon', nodeIds: [], summary: error.message, remedy }])
+    }
+    throw error
+  }
+}

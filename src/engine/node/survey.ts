@@ -1,0 +1,180 @@
+// Collects the report of every member on request, for `corosync-explain health`, and serves this node's report. In: a
+// client's request, packets of members, the time. Out: packets, and keys of the statistics map. It does not interpret
+// reports. The packets bypass the token, so a frozen member delays only its own report. An idle survey has no timer.
+
+import {
+  REPORT_PART_MAX,
+  readSurveyPacket,
+  reportKey,
+  SURVEY_KEY,
+  type SurveyPacket,
+  type SurveyStatus,
+  writeSurveyPacket,
+} from '../../base/wire/survey.js'
+import type { StatsMap } from '../services/cmap/stats-map.js'
+import type { SingleRing } from '../totem/single-ring.js'
+
+/** A member that has not sent its whole report after this time counts as silent. */
+export const SURVEY_MS = 4000
+/** How long a report waits for the facts of its host. It leaves time for a few repeats within SURVEY_MS. */
+export const INSPECTION_MS = 2500
+const REPEAT_MS = 200
+const NEVER = Number.POSITIVE_INFINITY
+
+export interface Reporter {
+  /** Starts to gather the facts that need the host. `done` may be called at once, later or never. */
+  inspect(done: () => void): void
+  /** The report, with the facts that have arrived. It must meet the limits of REPORT_LENGTH_MAX. */
+  report(): string
+}
+
+export interface SurveyOptions {
+  readonly nodeId: number
+  readonly ring: Pick<SingleRing, 'members' | 'answersQueries' | 'sendQuery'>
+  readonly stats: StatsMap
+  readonly reporter: Reporter
+  readonly now: () => number
+  readonly random: () => number
+}
+
+interface Running {
+  readonly id: number
+  readonly until: number
+  repeatAt: number
+  /** The beginning of each incomplete report. */
+  readonly pending: Map<number, string>
+  readonly reports: Map<number, string>
+  readonly unsupported: readonly number[]
+}
+
+/** This node's report for one survey of a member; `text` is undefined during the inspection. */
+interface Served {
+  readonly id: number
+  text: string | undefined
+}
+
+export class Survey {
+  readonly #options: SurveyOptions
+  readonly #served = new Map<number, Served>()
+  #status: Omit<SurveyStatus, 'localNodeId'> = { started: 0, completed: 0, answered: [], silent: [], unsupported: [] }
+  #running: Running | undefined
+  #inspectedBy = NEVER
+
+  constructor(options: SurveyOptions) {
+    this.#options = options
+    const status = (): SurveyStatus => ({ localNodeId: options.nodeId, ...this.#status })
+    options.stats.defineUnlisted(SURVEY_KEY, () => ({ type: 'str', value: JSON.stringify(status()) }))
+    options.stats.onWrite(SURVEY_KEY, () => this.#start())
+  }
+
+  /** Takes a packet from a member. */
+  receive(nodeId: number, bytes: Uint8Array): void {
+    const packet = readSurveyPacket(bytes)
+    if (packet !== undefined) this.#take(nodeId, packet)
+  }
+
+  nextDeadline(): number {
+    const running = this.#running
+    return running === undefined ? this.#inspectedBy : Math.min(this.#inspectedBy, running.repeatAt)
+  }
+
+  expire(now: number): void {
+    if (now >= this.#inspectedBy) this.#inspected()
+    const running = this.#running
+    if (running === undefined || now < running.repeatAt) return
+    if (now >= running.until) this.#complete(running)
+    else this.#askAll(running)
+  }
+
+  #start(): void {
+    if (this.#running !== undefined) return
+    const { nodeId, ring, now, random } = this.#options
+    const asked = new Set([nodeId, ...ring.members.filter(member => ring.answersQueries(member))])
+    this.#status = { ...this.#status, started: this.#status.started + 1 }
+    this.#running = {
+      id: Math.floor(random() * 2 ** 32),
+      until: now() + SURVEY_MS,
+      repeatAt: NEVER,
+      pending: new Map([...asked].map(member => [member, ''])),
+      reports: new Map(),
+      unsupported: ring.members.filter(member => !asked.has(member)),
+    }
+    this.#askAll(this.#running)
+  }
+
+  #askAll(running: Running): void {
+    running.repeatAt = this.#options.now() + REPEAT_MS
+    for (const [nodeId, text] of [...running.pending]) {
+      this.#send(nodeId, { kind: 'request', id: running.id, position: text.length })
+    }
+  }
+
+  #send(nodeId: number, packet: SurveyPacket): void {
+    if (nodeId === this.#options.nodeId) this.#take(nodeId, packet)
+    else this.#options.ring.sendQuery(nodeId, writeSurveyPacket(packet))
+  }
+
+  #take(nodeId: number, packet: SurveyPacket): void {
+    if (packet.kind === 'request') {
+      if (this.#served.get(nodeId)?.id === packet.id) this.#sendPart(nodeId, packet.position)
+      else this.#inspectFor(nodeId, packet.id)
+      return
+    }
+    const running = this.#running
+    const before = running?.pending.get(nodeId)
+    if (running?.id !== packet.id || before?.length !== packet.position) return
+    const text = before + packet.text
+    if (text.length < packet.total) {
+      running.pending.set(nodeId, text)
+      this.#send(nodeId, { kind: 'request', id: running.id, position: text.length })
+      return
+    }
+    running.pending.delete(nodeId)
+    running.reports.set(nodeId, text)
+    if (running.pending.size === 0) this.#complete(running)
+  }
+
+  #complete({ pending, reports, unsupported }: Running): void {
+    const { stats } = this.#options
+    for (const nodeId of this.#status.answered) stats.remove(reportKey(nodeId))
+    for (const [nodeId, value] of reports) stats.defineUnlisted(reportKey(nodeId), () => ({ type: 'str', value }))
+    const { started } = this.#status
+    this.#status = {
+      started,
+      completed: started,
+      answered: [...reports.keys()],
+      silent: [...pending.keys()],
+      unsupported,
+    }
+    this.#running = undefined
+  }
+
+  /** One inspection serves all members that ask while it runs. */
+  #inspectFor(nodeId: number, id: number): void {
+    const { ring, reporter, now } = this.#options
+    for (const asker of this.#served.keys()) {
+      if (asker !== this.#options.nodeId && !ring.members.includes(asker)) this.#served.delete(asker)
+    }
+    this.#served.set(nodeId, { id, text: undefined })
+    if (this.#inspectedBy !== NEVER) return
+    this.#inspectedBy = now() + INSPECTION_MS
+    reporter.inspect(() => this.#inspected())
+  }
+
+  #inspected(): void {
+    if (this.#inspectedBy === NEVER) return
+    this.#inspectedBy = NEVER
+    const text = this.#options.reporter.report()
+    for (const [nodeId, served] of [...this.#served]) {
+      if (served.text !== undefined) continue
+      served.text = text
+      this.#sendPart(nodeId, 0)
+    }
+  }
+
+  #sendPart(nodeId: number, position: number): void {
+    const { id, text = '' } = this.#served.get(nodeId)!
+    const part = text.slice(position, position + REPORT_PART_MAX)
+    if (part !== '') this.#send(nodeId, { kind: 'part', id, position, total: text.length, text: part })
+  }
+}

@@ -1,0 +1,73 @@
+// `corosync-explain health`: one check of the whole cluster. In: a session with any one node, and the checks of its
+// services. Out: findings, each with its remedy. It changes nothing, except that each service commits an empty entry.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { TroubledLink } from '../../../runtime/observe/member-report.js'
+import { type ExplainSession, linksTo } from '../explain/session.js'
+import { type ClusterView, readClusterView, wordFor } from './cluster-view.js'
+import { type Finding, type FindingKind, type HealthResult, healthResult } from './findings.js'
+import { reportFindings } from './report-findings.js'
+import { ringFindings } from './ring-findings.js'
+import { replicaNodes, type ServiceChecks, serviceFindings } from './service-findings.js'
+import { checkStop } from './stop.js'
+
+/**
+ * A healthy cluster shows these for a moment: a spare link comes up a ping after the first, a reload reaches the nodes
+ * one by one, and a node may join between two queries. So they count only if a second look confirms them.
+ */
+const TRANSIENT: readonly FindingKind[] = ['link', 'settings', 'file', 'ring', 'quorum_device']
+const SECOND_LOOK_MS = 1500
+
+/** With `without`, a node's id, name or address, it judges only the stop of that node. */
+export async function checkHealth(
+  session: ExplainSession,
+  services: ServiceChecks,
+  without?: number | string,
+): Promise<HealthResult> {
+  if (without !== undefined) return checkStop(session, services, without)
+  const [{ view, findings, replicas }, state] = await Promise.all([confirmedLook(session), services.state()])
+  const { listed, members, quorum } = view
+  const checked = [
+    `${members.length} ${wordFor(members, 'node', 'nodes')}${listed.length === 0 ? ' (there is no nodelist)' : ''}`,
+    ...(quorum?.votes ? [`${quorum.votes.total} of ${quorum.votes.expected} votes`] : []),
+    'no link is down',
+    'the configurations agree',
+    ...(replicas.size > 0 ? ['the coordination services are ready'] : []),
+  ]
+  return healthResult([...findings, ...serviceFindings(view, state, replicas)], checked.join(', '))
+}
+
+interface Look {
+  readonly view: ClusterView
+  readonly findings: readonly Finding[]
+  readonly replicas: ReadonlyMap<string, readonly number[]>
+}
+
+async function confirmedLook(session: ExplainSession): Promise<Look> {
+  const first = await look(session)
+  const { view, findings } = first
+  // The first look has already waited for a silent node, or for a ring.
+  if (view.silent.length > 0 || view.quorum === undefined) return first
+  if (!findings.some(({ kind }) => TRANSIENT.includes(kind)) && !view.hasChanged) return first
+  await pause(SECOND_LOOK_MS)
+  return look(session.renewed())
+}
+
+async function look(session: ExplainSession): Promise<Look> {
+  const view = await readClusterView(session)
+  const findings = [...(await ringFindings(session, view)), ...reportFindings(view, await ownLinks(session, view))]
+  // The group service does not answer while a ring forms.
+  const isWorking = view.quorum !== undefined && view.forming === undefined && view.silent.length === 0
+  return { view, findings, replicas: isWorking ? await replicaNodes(session) : new Map() }
+}
+
+/** A daemon without surveys still shows which of its own links are down. */
+async function ownLinks(session: ExplainSession, view: ClusterView): Promise<Map<number, readonly TroubledLink[]>> {
+  if (view.localNodeId !== undefined || view.quorum === undefined) return new Map()
+  const own = await session.cfg.localNodeId()
+  const down: TroubledLink[] = []
+  for (const nodeId of view.members.filter(member => member !== own)) {
+    for (const { link, connected } of await linksTo(session, nodeId)) if (!connected) down.push({ nodeId, link })
+  }
+  return new Map([[own, down]])
+}

@@ -1,0 +1,91 @@
+// The findings about the coordination services. In: the checks of the queried node, the process groups, and the
+// members' reports. Out: findings. It starts no service, and opens no replica.
+
+import { REPLICATED_SERVICES } from '../../../base/service-traits.js'
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import type { ExplainSession } from '../explain/session.js'
+import { type ClusterView, nodesByText, nodesOf, wordFor } from './cluster-view.js'
+import type { Finding } from './findings.js'
+
+/** Whether one service would keep its majority if a node stopped. */
+export interface StopVerdict {
+  readonly service: string
+  readonly majority: 'kept' | 'lost' | 'unknown'
+  /** Set unless the majority is kept. */
+  readonly reason?: string | undefined
+}
+
+export interface ServiceProblems {
+  /** Why `corosync-services --ready` would fail on this node, or why a replica is not ready. */
+  readonly problems: readonly string[]
+  /** True if a service of this node commits nothing. */
+  readonly isBlocked: boolean
+}
+
+/** What the queried node can find out about its replicas. Neither method rejects. */
+export interface ServiceChecks {
+  state(): Promise<ServiceProblems>
+  /** Omits the services that it cannot judge. */
+  stopVerdicts(nodeId: number): Promise<readonly StopVerdict[]>
+}
+
+export const SEE_SERVICES = 'run corosync-services, which shows each service'
+
+/** The nodes with a replica, for each service that has one. Call it only while a ring works. */
+export async function replicaNodes({ cpg }: ExplainSession): Promise<ReadonlyMap<string, readonly number[]>> {
+  const processes = await cpg.processes()
+  const nodesOfService = (name: string): readonly number[] => [
+    ...new Set(processes.filter(({ group }) => group === `${SHARED_GROUP_PREFIX}${name}`).map(({ nodeId }) => nodeId)),
+  ]
+  return new Map(
+    REPLICATED_SERVICES.map(name => [name, nodesOfService(name)] as const).filter(([, ids]) => ids.length > 0),
+  )
+}
+
+export function serviceFindings(
+  view: ClusterView,
+  { problems, isBlocked }: ServiceProblems,
+  replicas: ReadonlyMap<string, readonly number[]>,
+): Finding[] {
+  const kind = 'services'
+  const state = isBlocked ? 'are unavailable on this node' : 'are not ready'
+  const own = problems.map(
+    (problem): Finding => ({
+      status: isBlocked ? 'critical' : 'warning',
+      kind,
+      nodeIds: [],
+      summary: `the coordination services ${state}: ${problem}`,
+      remedy: SEE_SERVICES,
+    }),
+  )
+  // The report of the queried node would repeat its problems.
+  const reported = [...view.reports]
+    .filter(([nodeId]) => nodeId !== view.localNodeId || own.length === 0)
+    .flatMap(([nodeId, report]) => (report.problems ?? []).map(text => [nodeId, text] as const))
+  const others = [...nodesByText(reported)].map(
+    ([text, nodeIds]): Finding => ({
+      status: 'warning',
+      kind,
+      nodeIds,
+      summary: `on ${nodesOf(view, nodeIds)}: ${text}`,
+      remedy: 'run corosync-services there, and read the log',
+    }),
+  )
+  const late = [...view.reports].filter(([, report]) => report.problems === undefined).map(([nodeId]) => nodeId)
+  const summary = `the daemon of ${nodesOf(view, late)} did not inspect its host in time; its main thread may be busy`
+  const unknown: Finding[] =
+    late.length === 0 ? [] : [{ status: 'unknown', kind, nodeIds: late, summary, remedy: 'read the log there' }]
+  const named = others.flatMap(({ nodeIds }) => nodeIds)
+  return [...own, ...others, ...withoutReplica(view, [...replicas.values()].flat(), named), ...unknown]
+}
+
+/** A server that was stopped cleanly leaves no trace on its host, except that its replicas are missing. */
+function withoutReplica(view: ClusterView, holders: readonly number[], named: readonly number[]): Finding[] {
+  const nodeIds = view.listed
+    .filter(({ nodeId, isVoter }) => isVoter && view.members.includes(nodeId))
+    .map(({ nodeId }) => nodeId)
+    .filter(nodeId => !holders.includes(nodeId) && !named.includes(nodeId))
+  if (holders.length === 0 || nodeIds.length === 0) return []
+  const summary = `${nodesOf(view, nodeIds)} ${wordFor(nodeIds, 'has', 'have')} no replica of the coordination services`
+  return [{ status: 'warning', kind: 'services', nodeIds, summary, remedy: 'start the coordination server there' }]
+}

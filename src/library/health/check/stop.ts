@@ -1,0 +1,144 @@
+// `corosync-explain health --without NODE`: whether the other nodes would keep quorum, and the coordination services
+// their majority, if one node stopped now. In: a session and a node. Out: findings about that stop, and no others.
+
+import { CsError } from '../../../base/cs-errors.js'
+import type { MemberReport } from '../../../runtime/observe/member-report.js'
+import { ringStallText } from '../../../runtime/observe/ring-stall.js'
+import { linesByText } from '../../coordination/replica/service-status.js'
+import type { NodelistEntry } from '../explain/listed-nodes.js'
+import type { PartitionFacts } from '../explain/quorum.js'
+import { ExplainError, type ExplainSession } from '../explain/session.js'
+import { type ClusterView, knownNodes, nodesOf, readClusterView, wordFor } from './cluster-view.js'
+import { type Finding, type HealthResult, healthResult } from './findings.js'
+import { SEE_MEMBERSHIP } from './ring-findings.js'
+import { replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
+
+const VOTE_SETTINGS = /^quorum\.(provider|two_node|auto_tie_breaker|auto_tie_breaker_node|device\.votes)$/
+const KEEP_RUNNING = 'keep it running, and repair what corosync-explain health reports'
+
+export async function checkStop(
+  session: ExplainSession,
+  services: ServiceChecks,
+  node: number | string,
+): Promise<HealthResult> {
+  const nodeId = findNode(await knownNodes(session), node, session.prefix)
+  const [view, verdicts] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
+  const { quorum, members, silent, stallMs } = view
+  const without = `without ${nodesOf(view, [nodeId])}`
+  const finding = (status: Finding['status'], kind: Finding['kind'], text: string, remedy: string): Finding => ({
+    status,
+    kind,
+    nodeIds: [nodeId],
+    summary: `${without}, ${text}`,
+    remedy,
+  })
+  if (quorum === undefined || view.forming !== undefined) {
+    return healthResult([
+      finding('unknown', 'ring', 'quorum is unknown, because a new ring is forming', SEE_MEMBERSHIP),
+    ])
+  }
+  const others = members.filter(member => member !== nodeId && !silent.includes(member))
+  const findings: Finding[] = []
+  const lack = whyNoQuorum(view, quorum, others)
+  const frozen = silent.filter(member => member !== nodeId)
+  if (lack !== undefined) {
+    const ignored = frozen.length === 0 ? '' : `; ${nodesOf(view, frozen)} did not answer`
+    findings.push(finding('critical', 'quorum', lack + ignored, KEEP_RUNNING))
+  } else if (stallMs !== undefined && others.some(member => !view.reports.has(member))) {
+    findings.push(finding('unknown', 'ring', `quorum is unknown, because ${ringStallText(stallMs)}`, SEE_MEMBERSHIP))
+  } else if (members.includes(nodeId) && haveOtherQuorumSettings(view)) {
+    findings.push(
+      finding('unknown', 'settings', 'quorum is unknown, because the nodes differ in its settings', KEEP_RUNNING),
+    )
+  }
+  const replicas = await replicaNodes(session)
+  const lines = (majority: StopVerdict['majority']): string =>
+    linesByText(verdicts.filter(one => one.majority === majority).map(one => [one.service, one.reason ?? ''])).join(
+      '; ',
+    )
+  const [lost, undecided] = [lines('lost'), lines('unknown')]
+  if (lost !== '') {
+    findings.push(
+      finding('critical', 'services', `the coordination services would lack a majority: ${lost}`, KEEP_RUNNING),
+    )
+  }
+  const isUnknown = 'the majority of the coordination services is unknown'
+  if (undecided !== '') findings.push(finding('unknown', 'services', `${isUnknown}: ${undecided}`, KEEP_RUNNING))
+  const unjudged = [...replicas].find(([name]) => !verdicts.some(({ service }) => service === name))
+  if (unjudged !== undefined) {
+    const [name, nodeIds] = unjudged
+    const remedy = `run this check beside a coordination server of 0.5.0 or later; replicas are on ${nodesOf(view, nodeIds)}`
+    findings.push(finding('unknown', 'services', `${isUnknown}, because this node cannot probe ${name}`, remedy))
+  }
+  const reliesOnDevice =
+    quorum.votes !== undefined && votesOf(quorum, others) < quorum.votes.needed && hasDevice(quorum, others)
+  const kept = [
+    `${nodesOf(view, others)} would ${quorum.provider === '' ? 'continue' : 'keep quorum'}`,
+    reliesOnDevice ? ' with the vote of the quorum device' : '',
+    verdicts.length > 0 ? ', and the coordination services would keep their majority' : '',
+  ]
+  return healthResult(findings, `${without}, ${kept.join('')}`)
+}
+
+/** The prediction uses the settings of the queried node, but each of the others decides by its own. */
+function haveOtherQuorumSettings({ reports }: ClusterView): boolean {
+  const textOf = ({ settings = {} }: MemberReport): string =>
+    `${Object.entries(settings)
+      .filter(([name]) => VOTE_SETTINGS.test(name))
+      .sort()}`
+  return new Set([...reports.values()].map(textOf)).size > 1
+}
+
+/** A number is an id; other text is a name or an address. */
+function findNode(known: readonly NodelistEntry[], node: number | string, prefix: string): number {
+  const matches = ({ nodeId, name, addresses }: NodelistEntry): boolean =>
+    typeof node === 'number'
+      ? nodeId === node
+      : [name, ...addresses].some(one => one?.toLowerCase() === node.toLowerCase())
+  const [found, second] = known.filter(matches)
+  if (found !== undefined && second === undefined) return found.nodeId
+  const all = nodesOf(
+    { known },
+    known.map(({ nodeId }) => nodeId),
+  )
+  throw new ExplainError(CsError.INVALID_PARAM, `${prefix}'${node}' names ${found ? 'several' : 'none'} of ${all}`)
+}
+
+/** Undefined if each of these nodes would be quorate in a ring of exactly them. */
+export function whyNoQuorum(
+  view: Pick<ClusterView, 'known'>,
+  quorum: PartitionFacts,
+  others: readonly number[],
+): string | undefined {
+  const { provider, quorate, votes, members } = quorum
+  if (others.length === 0) return 'no node would be left'
+  if (provider === '') return undefined
+  const who = nodesOf(view, others)
+  if (!quorate) return `${who} would have no quorum, as now`
+  if (others.length === members.length) return undefined
+  // Dynamic voting: a majority of the last primary component stays primary.
+  if (votes === undefined) return 2 * others.length > members.length ? undefined : `${who} would lose quorum`
+  const { features, expected, deciding, device } = votes
+  // A node counts the device's votes only if they are cast for that node itself.
+  const isCast = hasDevice(quorum, others)
+  const total = votesOf(quorum, others) + (isCast ? (device?.votes ?? 0) : 0)
+  const needed = features.twoNode && others.length + (isCast ? 1 : 0) <= 2 ? 1 : votes.needed
+  if (total >= needed) return undefined
+  const isTie = total === Math.floor(expected / 2) && members.length - others.length < needed
+  const decider = deciding.find(nodeId => members.includes(nodeId))
+  if (isTie && decider !== undefined && others.includes(decider)) return undefined
+  const lacking = (votes.withoutDevice ?? []).map(({ nodeId }) => nodeId).filter(nodeId => others.includes(nodeId))
+  const cause =
+    lacking.length === 0
+      ? ''
+      : `, because ${nodesOf(view, lacking)} ${wordFor(lacking, 'lacks', 'lack')} the vote of the quorum device`
+  return `${who} would lose quorum, with ${total} of the ${needed} votes needed${cause}`
+}
+
+function votesOf({ memberVotes }: PartitionFacts, nodeIds: readonly number[]): number {
+  return nodeIds.reduce((sum, nodeId) => sum + (memberVotes.get(nodeId)?.votes ?? 0), 0)
+}
+
+function hasDevice({ memberVotes }: PartitionFacts, nodeIds: readonly number[]): boolean {
+  return nodeIds.every(nodeId => memberVotes.get(nodeId)?.device.castsVote === true)
+}

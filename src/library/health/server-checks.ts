@@ -1,0 +1,59 @@
+// The checks of the coordination services for `corosync-explain health` beside a daemon. In: the socket of this host's
+// coordination server, which need not exist. Out: its problems, and its verdicts on the stop of a node.
+
+import type { ReplicaReading } from '../../runtime/observe/metrics.js'
+import { SERVER_VERSION, STOP_QUERY } from '../coordination/common/server-frames.js'
+import { askServer } from '../coordination/server-connection/server-requests.js'
+import { serverSocket } from '../daemon-ipc/connect.js'
+import type { ServiceChecks, ServiceProblems, StopVerdict } from './check/service-findings.js'
+import { absentServerReadings, RESTART_REPLY_MS, serverReadings, serverRestartProblems } from './replicas.js'
+import { reasonLines } from './standing.js'
+
+export function serverChecks(ipcPrefix: string): ServiceChecks {
+  const socket = serverSocket(ipcPrefix)
+  return {
+    async state() {
+      const [readings, problems] = await Promise.all([
+        readingsOf(socket),
+        serverRestartProblems(socket, true).catch(({ message }: Error) => [message]),
+      ])
+      return serviceProblems(readings, problems ?? [])
+    },
+    stopVerdicts: async nodeId => (await serverStopVerdicts(socket, nodeId)) ?? [],
+  }
+}
+
+/** Why this host's replicas are not ready. Unlike the check before a restart, it writes nothing. */
+export async function serverProblems(ipcPrefix: string): Promise<readonly string[]> {
+  return reasonLines(await readingsOf(serverSocket(ipcPrefix)))
+}
+
+/** The reasons against a restart include those of the built-in replicas. */
+export function serviceProblems(
+  readings: readonly ReplicaReading[],
+  restartProblems: readonly string[],
+): ServiceProblems {
+  return {
+    problems: restartProblems.length > 0 ? restartProblems : reasonLines(readings),
+    isBlocked: readings.some(({ isBlocked }) => isBlocked),
+  }
+}
+
+/** Undefined if no server listens at this socket. Empty if it does not reply, or its release has no such check. */
+export async function serverStopVerdicts(
+  socket: string | undefined,
+  nodeId: number,
+): Promise<readonly StopVerdict[] | undefined> {
+  if (socket === undefined) return undefined
+  const request = { kind: 'open', version: SERVER_VERSION, service: `${STOP_QUERY}${nodeId}` } as const
+  try {
+    const reply = await askServer(socket, request, AbortSignal.timeout(RESTART_REPLY_MS))
+    return reply && (reply.kind === 'status' ? (JSON.parse(reply.json) as StopVerdict[]) : [])
+  } catch {
+    return []
+  }
+}
+
+async function readingsOf(socket: string | undefined): Promise<readonly ReplicaReading[]> {
+  return (await serverReadings(socket)) ?? absentServerReadings(socket)
+}

@@ -1,0 +1,66 @@
+// What a node tells the others about itself for `corosync-explain health`. It travels as JSON between releases, so
+// fields may be added, but never change their meaning. It contains no key, no digest of one, and no text of a file
+// that the parser has refused.
+
+export interface MemberReport {
+  /**
+   * The settings that should be equal on all nodes. Each entry of the nodelist is one setting, with a digest as its
+   * value, or with ANY_VALUE. Absent if they do not fit into a report.
+   */
+  readonly settings?: Readonly<Record<string, string>> | undefined
+  readonly file: FileState
+  /** The knet links to members that are down or lose packets. */
+  readonly links: readonly TroubledLink[]
+  /** The numbers of the redundant rings that are FAULTY. */
+  readonly faultyRings: readonly number[]
+  /** Why the coordination server or the state directory is unwell. Absent if the daemon could not tell in time. */
+  readonly problems?: readonly string[] | undefined
+}
+
+/** An embedded node lists a node, but may know it under another address than its peers do. */
+export const ANY_VALUE = '*'
+/** The first character of a value that is only a digest. */
+export const DIGEST_MARK = '#'
+
+/** `none` is for an embedded node, which never reloads. */
+export type FileState =
+  | { readonly state: 'same' | 'none' | 'unknown' | 'invalid' }
+  | {
+      readonly state: 'differs'
+      /** The first few differences, of `count`. */
+      readonly changes: readonly FileChange[]
+      readonly count: number
+      readonly needsRestart: boolean
+    }
+
+export interface FileChange {
+  readonly name: string
+  /** Each is absent if the setting is not set there. */
+  readonly inUse?: string | undefined
+  readonly inFile?: string | undefined
+}
+
+export interface TroubledLink {
+  readonly nodeId: number
+  readonly link: number
+  /** The share of lost pings in thousandths; absent if the link is down. */
+  readonly loss?: number | undefined
+}
+
+/** Returns undefined unless the text is a report. */
+export function parseMemberReport(text: string): MemberReport | undefined {
+  try {
+    const report = JSON.parse(text) as MemberReport
+    const { settings = {}, file, links, faultyRings, problems = [] } = report
+    const texts = [...Object.values(settings), ...problems, file.state]
+    if (file.state === 'differs')
+      texts.push(...file.changes.flatMap(one => [one.name, one.inUse ?? '', one.inFile ?? '']))
+    const numbers = [...faultyRings, ...links.flatMap(({ nodeId, link, loss = 0 }) => [nodeId, link, loss])]
+    const areLists = Array.isArray(problems) && Array.isArray(faultyRings)
+    return areLists && texts.every(one => typeof one === 'string') && numbers.every(Number.isFinite)
+      ? report
+      : undefined
+  } catch {
+    return undefined
+  }
+}

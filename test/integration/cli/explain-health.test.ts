@@ -1,0 +1,80 @@
+// `corosync-explain health` through the listeners of embedded nodes, as on hosts with corosync-node.
+
+import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { explain } from '../../../src/cli/explain.js'
+import { type Cluster, startNode } from '../../../src/index.js'
+import { makeSecrets } from '../../support/access/secrets.js'
+import { newStateFolder, STEADY_RING } from '../../support/library/loopback.js'
+import { eventually } from '../../support/processes/eventually.js'
+import { freePort } from '../../support/processes/free-port.js'
+import { unless } from '../../support/requirements.js'
+import { runTool } from '../../support/tools/run-tool.js'
+
+async function health(...args: string[]): Promise<string> {
+  const { exit, stdout, stderr } = await runTool(explain, ['health', ...args])
+  return `${exit} ${stdout}${stderr}`.trimEnd()
+}
+
+describe('corosync-explain health', () => {
+  it('exits with 3 for invalid arguments, because 1 is a warning about the cluster', async () => {
+    const invalid = [['--unknown'], ['3'], ['--without'], ['--without='], ['--without=1', '--without=2'], ['--server=']]
+    for (const args of invalid) assert.match(await health(...args), /^3 /, `${args}`)
+  })
+
+  it('follows standalone nodes, and never passes while --ready fails', {
+    skip: unless('loopback network'),
+  }, async t => {
+    const stateDir = newStateFolder('corosync-health-')
+    const secrets = makeSecrets(join(stateDir, 'secrets'))
+    const port = await freePort()
+    const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
+    const open: Cluster[] = []
+    t.after(async () => {
+      await Promise.all(open.map(node => node.close()))
+      rmSync(stateDir, { recursive: true, force: true })
+    })
+    const start = async (nodeId: number) => {
+      const config = { nodeId, nodes, port, clusterName: 'shop', ...STEADY_RING }
+      const node = await startNode({
+        config,
+        engine: 'dgram',
+        stateDir,
+        handOverMs: 0,
+        listen: secrets.listen,
+        log() {},
+      })
+      open.push(node)
+      return node
+    }
+    const [one, two, three] = await Promise.all([start(1), start(2), start(3)])
+    const through = (...servers: string[]) => ['--credential-file', secrets.admin.file, '--server', servers.join(',')]
+    const reaches = async (wanted: RegExp, ...args: string[]) => {
+      let last = ''
+      const matches = async () => {
+        last = await health(...args)
+        return wanted.test(last)
+      }
+      await eventually(`${wanted}`, matches).catch(() => assert.match(last, wanted))
+    }
+    const first = through(one.listenAddress!)
+    await reaches(/^0 OK: 3 nodes, .*the coordination services are ready\.$/, ...first)
+    await reaches(/^0 OK: without node 2 .* would keep their majority/, ...first, '--without', '127.0.0.2')
+    assert.match(await health(...first, '--without', '9'), /^3 UNKNOWN: .*'9' names none of nodes 1 /)
+    const withDeadServer = through(one.listenAddress!, `127.0.0.1:${await freePort()}`)
+    await reaches(/^1 WARNING: corosync-services --ready fails: [^\n]*$/, ...withDeadServer)
+
+    await three.close()
+    await reaches(/^1 WARNING: node 3 \(127\.0\.0\.3\) is missing/, ...first)
+    await reaches(/^0 OK/, ...first, '--without', '3')
+    await two.close()
+    await eventually('the loss of the majority', async () => !(await one.health.readiness()).isOk)
+    const { json } = await one.health.explain('health')
+    assert.equal((json as { health: { status: string } }).health.status, 'critical')
+    const address = one.listenAddress!
+    await one.close()
+    assert.match(await health(...through(address)), /^2 CRITICAL: cannot connect/)
+  })
+})

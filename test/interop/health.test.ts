@@ -1,0 +1,152 @@
+// `corosync-explain health` on real daemons. The quorum device is in qdevice.test.ts.
+
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { PREVIOUS_RELEASE, previousBuild } from '../support/releases/release.js'
+import { healthOn, healthReaches, toolOn } from '../support/testbed/health.js'
+import { daemonCommand, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ShellSite } from '../support/testbed/shell-site.js'
+import { type Host, interopSkip } from '../support/testbed/testbed.js'
+
+const OURS = ['ours', 'ours', 'ours'] as const
+const HEALTHY = /^0 OK: 3 nodes/
+/** A frozen node stays a member throughout the test, while its links fail quickly. */
+const PATIENT_TIMERS = `token: 120000\nhold: 200\ntoken_retransmit: 300
+${[0, 1].map(link => `interface {\nlinknumber: ${link}\nknet_ping_interval: 200\nknet_ping_timeout: 2000\n}`).join('\n')}`
+
+/** Returns the function that undoes the edit. */
+function edit({ configFile }: Host, from: string | RegExp, to: string): () => void {
+  const text = readFileSync(configFile, 'utf8')
+  assert.notEqual(text.replace(from, to), text)
+  writeFileSync(configFile, text.replace(from, to))
+  return () => writeFileSync(configFile, text)
+}
+
+describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, () => {
+  describe('on three daemons with two encrypted links', { concurrency: false }, () => {
+    const key = randomBytes(128).toString('hex')
+    let cluster: ServiceCluster
+    const reload = async () => assert.equal((await toolOn(cluster.host(1), 'corosync-cfgtool', '-R')).code, 0)
+
+    before(async () => {
+      const totem = (node: number) => `secauth: on\nkey: ${key}\n${node === 2 ? 'join: 50\n' : ''}${PATIENT_TIMERS}`
+      cluster = await ServiceCluster.form(OURS, { transport: 'knet', totem }, { links: 2 })
+    })
+    after(() => cluster?.down())
+
+    it('passes, also after a reload and a restart, and although only one file spells out a default', async () => {
+      await healthReaches(cluster.host(1), HEALTHY)
+      await reload()
+      await cluster.stop(3)
+      await healthReaches(
+        cluster.host(1),
+        /^1 WARNING: node 3 \(n3\) is missing\. Run corosync-explain why-not-joining 3\.$/,
+      )
+      assert.match(await healthOn(cluster.host(3)), /^2 CRITICAL: the daemon is not running/)
+      assert.match(await healthOn(cluster.host(1), '--without', 'n2'), /^2 CRITICAL: .* would lose quorum/)
+      assert.match(await healthOn(cluster.host(1), '--without', '10.77.1.3'), /^0 OK: without node 3/)
+      cluster.start(3)
+      await healthReaches(cluster.host(3), HEALTHY)
+    })
+
+    it('names a link that is down between two other nodes, which does not keep a node from stopping', async () => {
+      cluster.testbed.oneWayCut(2, 3, 1)
+      await healthReaches(
+        cluster.host(1),
+        /^1 WARNING: link 1 is down between node 2 \(n2\) and node 3 \(n3\)\.[^\n]*$/,
+      )
+      assert.match(await healthOn(cluster.host(1), '--without', '1'), /^0 OK/)
+      cluster.testbed.clearOneWayCuts()
+      await healthReaches(cluster.host(1), HEALTHY)
+    })
+
+    it('names a file that was not reloaded, and then the node that runs other settings', async () => {
+      const undo = edit(cluster.host(2), 'join: 50', 'join: 70')
+      const unloaded =
+        /^1 WARNING: the configuration file of node 2 .* totem\.join is 70 in the file, and not set in use/
+      await healthReaches(cluster.host(1), unloaded)
+      await reload()
+      await healthReaches(cluster.host(3), /^1 WARNING: the nodes run different .* totem\.join is 70 on node 2 [^\n]*$/)
+      undo()
+      await reload()
+    })
+
+    it('reports a changed key and an invalid file, and reveals no key', async () => {
+      const other = randomBytes(128).toString('hex')
+      const undos = [edit(cluster.host(2), key, other), edit(cluster.host(3), `key: ${key}`, `key ${key}`)]
+      const found = await healthReaches(cluster.host(1), /^1 .*encryption key has changed.*is not valid/s, '--json')
+      for (const secret of [key, other]) assert.ok(!found.includes(secret.slice(0, 16)), found)
+      for (const undo of undos) undo()
+    })
+
+    it('names a frozen node that is still a member, blames no link, and counts on no vote from it', async () => {
+      cluster.daemon(2).signal('SIGSTOP')
+      const [found, stop] = await Promise.all([
+        healthReaches(cluster.host(1), /^2 CRITICAL: node 2 \(n2\) did not answer.*\nCRITICAL: the ring is stalled/),
+        healthOn(cluster.host(3), '--without', '1'),
+      ]).finally(() => cluster.daemon(2).signal('SIGCONT'))
+      assert.doesNotMatch(found, /link/)
+      assert.match(stop, /^2 CRITICAL: .* would lose quorum.*node 2 \(n2\) did not answer/)
+    })
+  })
+
+  it('reports a C daemon and the previous release as unknown, and sends them no query', async t => {
+    const cluster = await ServiceCluster.create(['ours', 'c', 'ours', 'ours'], { totem: 'token: 10000' })
+    t.after(() => cluster.down())
+    const previous = [process.execPath, join(previousBuild(PREVIOUS_RELEASE), 'bin/corosync')]
+    for (const node of cluster.nodes)
+      cluster.start(node, node === 3 ? previous : daemonCommand(cluster.kinds[node - 1]!))
+    // The fourth byte of a packet is its type, and the fifth marks a query.
+    const counters = [2, 3, 4].map(node => `ip daddr 10.77.0.${node} meta l4proto udp @th,88,16 0x0202 counter`)
+    const table = `table ip queries {\nchain out {\ntype filter hook output priority 0\n${counters.join('\n')}\n}\n}\n`
+    cluster.host(1).network('nft', ['-f', '-'], table)
+    await healthReaches(
+      cluster.host(1),
+      /^3 UNKNOWN: the links and configuration of nodes 2 \(n2\), 3 \(n3\) were not[^\n]*$/,
+    )
+    const { stdout } = await cluster.host(1).run('nft', ['list', 'table', 'ip', 'queries'])
+    const sent = Array.from(stdout.matchAll(/packets (\d+)/g), ([, count]) => count !== '0')
+    assert.deepEqual(sent, [false, false, true])
+    await healthReaches(cluster.host(2), /^3 UNKNOWN: .* because this node runs C corosync/)
+    await healthReaches(cluster.host(2), /^0 OK: without node 1/, '--without', '1')
+  })
+
+  it("works with the original manuals' file, on redundant rings", async t => {
+    const cluster = await ServiceCluster.create(OURS, {}, { links: 2 })
+    t.after(() => cluster.down())
+    const rings = [0, 1].map(
+      ring =>
+        `interface {\nringnumber: ${ring}\nbindnetaddr: 10.77.${ring}.0\nmcastaddr: 239.192.${ring}.1\nmcastport: 5405\n}`,
+    )
+    for (const node of cluster.nodes) {
+      const { configFile, logFile } = cluster.host(node)
+      const logging = `logging {\nto_syslog: no\nto_logfile: yes\nlogfile: ${logFile}\n}\n`
+      writeFileSync(
+        configFile,
+        `totem {\nversion: 2\nsecauth: off\nrrp_mode: active\ntoken: 3000\n${rings.join('\n')}\n}\n${logging}`,
+      )
+      cluster.start(node)
+    }
+    await healthReaches(cluster.host(1), HEALTHY)
+    cluster.host(3).cut(1)
+    await healthReaches(cluster.host(1), /^1 WARNING: ring 1 is FAULTY/)
+    await cluster.stop(3)
+    await healthReaches(cluster.host(1), /node \d+ \(10\.77\.0\.3\) has left the ring/)
+  })
+
+  it('names a stopped coordination server, and protects the majority of the others', async t => {
+    const site = await ShellSite.form(3)
+    t.after(() => site.cluster.down())
+    const one = site.cluster.host(1)
+    await healthReaches(one, /^0 OK: 3 nodes.*the coordination services are ready/)
+    await healthReaches(one, /^0 OK: .*would keep their majority/, '--without', '2')
+    await site.servers.get(3)!.stop()
+    await healthReaches(site.cluster.host(3), /^1 WARNING: node 3 \(n3\) has no replica of the coordination services/)
+    await healthReaches(one, /^2 CRITICAL: .*services would lack a majority.*node 3 did not confirm/, '--without', '2')
+    await healthReaches(one, /^0 OK/, '--without', '3')
+    await healthReaches(site.cluster.host(3), /^3 UNKNOWN: .*this node cannot probe/, '--without', '2')
+  })
+})
