@@ -225,8 +225,9 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.equal(await succeeds('corosync-services', '--ready'), 'ready\n')
     await succeeds('/etc/init.d/corosync', 'restart')
     assert.equal(await succeeds('corosync-services'), 'there is no shared state\nstorage: on disk\n')
-    // A server that loses its daemon logs an error.
-    assert.match(await succeeds('cat', '/var/log/corosync/corosync-services.out'), /^(serves programs at .*\n){2}$/)
+    // A server that loses its daemon logs an error. Warnings depend on the speed of the disk.
+    const log = await succeeds('grep', '-v', ': warning: .*disk', '/var/log/corosync/corosync-services.out')
+    assert.match(log, /^(serves programs at .*\n){2}$/)
   })
 
   it('preserves the configuration, state and log when it is removed', async () => {
