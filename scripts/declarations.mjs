@@ -23,7 +23,9 @@ export function writeDeclarations(folder, entryPoints) {
     }
     const copy = join(folder, relative(modules, file))
     mkdirSync(dirname(copy), { recursive: true })
-    writeFileSync(copy, text)
+    // The compiler's indentation would take 2 % of the client's package.
+    const compact = text.replace(/^( {4})+/gm, indent => '\t'.repeat(indent.length / 4))
+    writeFileSync(copy, compact)
   }
   for (const name of entryPoints) writeFileSync(join(folder, `${name}.d.mts`), `export * from './${name}.js'\n`)
   writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }\n')
