@@ -5,6 +5,8 @@
 import { KnetEndpoint } from '../engine/knet/endpoint.js'
 import { KNET_PACKET_MAX, type KnetOutput, type KnetPeer, type ProbeResult } from '../engine/knet/types.js'
 import type { TotemParameters } from '../engine/totem/parameters.js'
+import { linkReadings } from '../runtime/executive/transport/knet-readings.js'
+import type { ListedRefusal, MeasuredLink } from '../runtime/executive/transport/transport.js'
 import type { KeyPhase } from './host-configuration.js'
 import { type KnetPlan, plannedKnetSettings } from './knet-plan.js'
 import { tapped } from './packet-tap.js'
@@ -25,6 +27,7 @@ export class KnetNode implements SimNode {
   readonly layer?: NonNullable<SimNode['layer']>
   sentPackets = 0
   readonly endpoint: KnetEndpoint
+  readonly #nodeId: number
   readonly #node: SimNode
   readonly #peers: readonly KnetPeer[]
   readonly #wire: Wire
@@ -40,6 +43,7 @@ export class KnetNode implements SimNode {
     const { links, output } = services
     const { signs } = output.network
     const others = config.memberNodeIds.filter(nodeId => nodeId !== config.nodeId)
+    this.#nodeId = config.nodeId
     this.#linkCount = plan.priorities.length
     this.#processTime = plan.processTime
     this.#peers = others.map((nodeId, peer) => ({
@@ -148,6 +152,18 @@ export class KnetNode implements SimNode {
   deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
     this.#now = now
     this.#node.deathNotice?.(now, nodeId, hash)
+  }
+
+  readings(): MeasuredLink[] {
+    return linkReadings(this.endpoint, this.#nodeId)
+  }
+
+  refusals(): ListedRefusal[] {
+    return this.endpoint.refusals.list.map(refusal => ({
+      ...refusal,
+      last: refusal.last + this.#began,
+      listedAs: this.#peers.find(({ paths }) => paths.some(({ address }) => address === refusal.from))?.nodeId,
+    }))
   }
 
   /** The time at which the peer was last heard from, on the host's clock. */

@@ -165,6 +165,13 @@ export class Network {
     for (const way of this.ways(from, to)) if (this.#cuts[way]! > 0) this.#cuts[way]!--
   }
 
+  /** Whether a small datagram can pass from `from` to `to` on some link now. */
+  isOpen(from: number, to: number): boolean {
+    return this.ways(from, to).some(
+      way => this.#cuts[way]! + this.#freezes[way]! + this.#clogs[way]! === 0 && this.extraLoss.current[way]! < 1,
+    )
+  }
+
   /** Holds the datagrams from `from` to `to` until `thaw` is called. They then arrive at once and in order. */
   freeze(from: number, to: number): void {
     for (const way of this.ways(from, to)) this.#freezes[way]!++

@@ -7,6 +7,8 @@ import type { CpgConnection, CpgListener } from '../engine/services/cpg/types.js
 import type { FastPathCounts } from '../engine/totem/ordering/fast-path/counts.js'
 import type { TotemParameters } from '../engine/totem/parameters.js'
 import type { TotemObserver } from '../engine/totem/types.js'
+import type { ExplanationsOptions } from '../runtime/executive/explanations.js'
+import type { ListedRefusal, MeasuredLink } from '../runtime/executive/transport/transport.js'
 import type { KeyPhase } from './host-configuration.js'
 import type { PacketTap } from './packet-tap.js'
 
@@ -30,8 +32,8 @@ export interface SimNode {
   leave(now: number): void
   /** Closed process groups, where the node offers them. */
   readonly cpg?: { connect(listener: CpgListener): CpgConnection }
-  /** The components whose memory use is checked, if the node exposes them. */
-  readonly ring?: {
+  /** The components that are checked and explained, if the node exposes them. */
+  readonly ring?: ReturnType<ExplanationsOptions['ring']> & {
     readonly pool: { readonly inUse: number }
     readonly queueSize: number
     readonly isFastPathOn?: boolean
@@ -50,6 +52,9 @@ export interface SimNode {
   changeKey?(now: number, phase: KeyPhase, key: number): void
   /** Reports that the set of configured links (`HostLinks.has`) has changed. */
   linksChanged?(now: number): void
+  /** The measurements of the links and the rejected datagrams, if the transport has any. */
+  readings?(): MeasuredLink[]
+  refusals?(): ListedRefusal[]
   /** The number of Totem packets sent, counted per receiver. Provided if the transport's datagram count differs. */
   readonly sentPackets?: number
 }

@@ -9,6 +9,7 @@ import { PROBE_MS } from '../engine/totem/failure-detection/failure-detector.js'
 import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../engine/totem/types.js'
 import { hashBytes } from '../runtime/recorder/payload-hash.js'
 import { Checker } from './checker/checker.js'
+import { ExplanationChecker } from './checker/explanations.js'
 import { FallbackBound } from './checker/fallback.js'
 import { GroupChecker } from './checker/groups.js'
 import { checkAtRest, checkFrames, checkHalfMessages } from './checker/memory.js'
@@ -49,6 +50,8 @@ export interface SimulationOptions {
   readonly watch?: TotemObserver
   /** If true, verifies that nodes do not modify the datagrams that they receive. */
   readonly guardInput?: boolean
+  /** If true, each node runs the daemon's explanations, which are checked against the injected faults (E1). */
+  readonly explains?: boolean
   /** Overrides the event limit, for scenarios larger than any generated one. */
   readonly eventLimit?: number
 }
@@ -126,6 +129,7 @@ export class Simulation implements FaultTarget, HostEvents {
   readonly #promises: PromiseChecker | undefined
   readonly #notice: NoticeBound
   readonly #slowRemovals: SlowRemovalChecker
+  readonly #explanations: ExplanationChecker | undefined
   #waiting: ScheduledFault[] = []
   #events = 0
   #packetsDelivered = 0
@@ -147,7 +151,7 @@ export class Simulation implements FaultTarget, HostEvents {
 
   constructor(scenario: Scenario, options: SimulationOptions) {
     this.scenario = scenario
-    this.#observe = observerOf(options)
+    this.#observe = observerOf(options, event => this.#explanations?.observe(event))
     this.#watch = options.watch
     this.#guardInput = options.guardInput ?? false
     const size = scenario.nodeIds.length
@@ -198,6 +202,7 @@ export class Simulation implements FaultTarget, HostEvents {
         ),
     )
     for (const host of this.hosts) host.configuration.key = scenario.knet?.key ?? 0
+    if (options.explains) this.#explanations = new ExplanationChecker(scenario, this.hosts, this.network)
     const context = {
       plan: scenario.workload,
       hosts: this.hosts,
@@ -238,6 +243,7 @@ export class Simulation implements FaultTarget, HostEvents {
       if (!(error instanceof Error)) throw error
       this.#fail('exception', 0, error.stack ?? error.message)
     }
+    this.#explanations?.finish(this.checker.model, this.counts)
     for (const { property, text } of this.checker.model.excused) {
       this.tell(this.now, `${property} is not required after two rings shared an id: ${text}`)
     }
@@ -739,11 +745,12 @@ export class Simulation implements FaultTarget, HostEvents {
   }
 }
 
-function observerOf({ observe, story }: SimulationOptions): SimObserver | undefined {
-  if (story === undefined) return observe
-  const narrator = new Narrator((now, nodeId, text) => story(now, nodeId, text))
+function observerOf({ observe, story, explains }: SimulationOptions, explain: SimObserver): SimObserver | undefined {
+  if (story === undefined && !explains) return observe
+  const narrator = story && new Narrator((now, nodeId, text) => story(now, nodeId, text))
   return event => {
-    narrator.observe(event)
+    explain(event)
+    narrator?.observe(event)
     observe?.(event)
   }
 }

@@ -1,12 +1,15 @@
-// What each node of a simulated cluster reports while one is sick.
+// What each node of a simulated cluster reports while one is sick, and that it accuses no healthy one (E1).
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClusterNode } from '../../src/engine/node/node.js'
 import { Explanations } from '../../src/runtime/executive/explanations.js'
 import { keptOutAdvice, missedReloadWarning, type SickReport } from '../../src/runtime/observe/sickness.js'
+import { FAULTS_INJECTED, FAULTS_NAMED } from '../../src/sim/checker/explanations.js'
+import { Counts } from '../../src/sim/counts.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
-import { factoryFor, runScenario } from '../../src/sim/run.js'
+import { factoryFor, runScenario, runSeed } from '../../src/sim/run.js'
+import type { Scenario } from '../../src/sim/scenario.js'
 import { at, cut, hosts, LONG, pause, powerOff, repeat, watch } from '../support/sim/sick-cluster.js'
 import { eventsOf, type Setting, scenarioOf } from '../support/sim/watched-cluster.js'
 
@@ -153,5 +156,48 @@ describe('a node that remove_slow_nodes has removed from the ring', () => {
     )
     assert.match(logs[0]!, /stall_ms=(\d+)\nMembership explained: node 2 was removed.* took_ms=\1$/m)
     assert.match(logs[1]!, /this node lost nodes 1, 3: it was removed, because it stalled the ring/)
+  })
+})
+
+describe('the explanations, compared with the injected faults,', () => {
+  /** Returns how many faults were named. */
+  function explain(setting: Setting, faults: (Fault | ScheduledFault)[], forMs: number, more: Partial<Scenario> = {}) {
+    const totem = { delaysReadmission: true, seqnoUnchangedConst: 4, parksToken: true, ...setting.totem }
+    const { scenario } = scenarioOf({ links: 1, ...setting, totem }, faults, forMs)
+    const { violations, counts } = runScenario({ ...scenario, ...more }, { explains: true })
+    assert.deepEqual(violations, [])
+    return counts[FAULTS_NAMED]
+  }
+
+  it('report no packet loss after quick clean restarts', () => {
+    assert.equal(explain({ nodes: 3 }, repeat({ kind: 'leave', host: 2, forMs: 700 }, 3, 4000), 12_000), 3)
+  })
+
+  it('report no packet loss after a quick reboot, during which no host refuses the pings', () => {
+    assert.equal(explain({ nodes: 3 }, repeat(powerOff(2, 200), 6, 3100), 20_000), 6)
+  })
+
+  it('report no restart of a new node that one member cannot reach at first', () => {
+    assert.equal(explain({ nodes: 4 }, [cut(2, 3, 14_000), cut(3, 2, 14_000)], 20_000, { startMs: [0, 0, 0, 9000] }), 2)
+  })
+
+  it('report no restart of a node with a slow clock that returns from a partition', () => {
+    const partition: Fault = { kind: 'partition', sides: [[2], [0, 1]], forMs: 9000 }
+    assert.equal(explain({ nodes: 3 }, [at(60_000, partition)], 75_000, { clockRates: [1, 1, 0.9] }), 1)
+  })
+
+  it('say that a crash is only a guess if a firewall may have refused the packets', () => {
+    assert.equal(explain({ nodes: 3 }, [{ kind: 'reject', host: 2, senders: [0, 1], link: 0, forMs: 9000 }], 9000), 1)
+  })
+
+  it('accuse no healthy node or network in random runs, and name the cause of most faults', () => {
+    const all = new Counts()
+    for (let seed = 1; seed <= 12; seed++) {
+      const { violations, counts } = runSeed(seed, { sick: true, removesSlowNodes: seed % 2 === 0 }, { explains: true })
+      assert.deepEqual(violations, [], `seed ${seed}`)
+      all.addAll(counts)
+    }
+    const { [FAULTS_NAMED]: named = 0, [FAULTS_INJECTED]: injected = 0 } = all.totals
+    assert.ok(named / injected >= 0.9, `${named} of ${injected}`)
   })
 })

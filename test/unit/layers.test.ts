@@ -72,7 +72,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                              library/embedded library/replication library/coordination library/operations
                              library/cluster`,
   'sim':                    `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services engine/node
-                             runtime/ipc runtime/recorder runtime/executive library/core library/codecs
+                             runtime/ipc runtime/recorder runtime/observe runtime/executive library/core library/codecs
                              library/replication library/membership testing`,
   'daemon':                 `engine/config engine/services runtime/log runtime/ipc runtime/recorder runtime/observe
                              runtime/executive library/daemon-ipc library/coordination library/health
@@ -105,6 +105,8 @@ const PURE = [
   /^base\/(?!sys\/)/,
   /^engine\//,
   /^runtime\/(executive\/(mailbox|local-members)|ipc\/ring-buffer|recorder\/(format|payload-hash|reader))$/,
+  /^runtime\/executive\/(explanations|transport\/knet-readings)$/,
+  /^runtime\/observe\/(departure|explain-(links|membership)|keys|membership-\w+|recent|refused-packets|sick-nodes|sickness|token-losses|words)$/,
   /^library\/codecs\//,
   /^library\/core\/(validation\/arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|primary|machine|majority|optimistic|upgrade)\//,

@@ -34,7 +34,7 @@ function run(task: Task): TaskResult {
   const forwarding = { seedsForwarded: 0, faultsWhileForwarding: 0 }
   const counts = new Counts()
   for (let seed = task.first; seed <= task.last; seed++) {
-    const result = runSeed(seed, task.options)
+    const result = runSeed(seed, task.options, { explains: true })
     virtualMs += result.virtualMs
     packetsDelivered += result.packetsDelivered
     installations += result.installations

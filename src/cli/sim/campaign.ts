@@ -4,6 +4,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { packageFile } from '../../base/sys/package-files.js'
+import { FAULTS_INJECTED, FAULTS_NAMED } from '../../sim/checker/explanations.js'
 import { Counts } from '../../sim/counts.js'
 import { describeCoverage, missingCoverage } from '../../sim/fast-path-coverage.js'
 import { KNOWN_FAULTS } from '../../sim/faults.js'
@@ -108,7 +109,7 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   const failedBefore = record.failures.length
   const counts = new Counts()
   counts.addAll(record.counts ?? {})
-  if (options.scenario.fastPath) record.counts = counts.totals
+  record.counts = counts.totals
   const began = Date.now()
   const realBefore = record.realSeconds
   let saved = began
@@ -150,7 +151,7 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
       record.packetsDelivered += next.packetsDelivered
       record.installations += next.installations
       record.undecided = (record.undecided ?? 0) + next.undecided
-      if (options.scenario.fastPath) counts.addAll(next.counts)
+      counts.addAll(next.counts)
       if (options.scenario.forwarding) {
         record.seedsForwarded = (record.seedsForwarded ?? 0) + next.seedsForwarded
         record.faultsWhileForwarding = (record.faultsWhileForwarding ?? 0) + next.faultsWhileForwarding
@@ -197,6 +198,12 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   if (record.settleChanges.length > 0) {
     const runs = record.settleChanges.map((count, changes) => `${count} with ${changes}`).join(', ')
     process.stderr.write(`configurations installed after the faults stopped (maximum over nodes): ${runs}\n`)
+  }
+  const { [FAULTS_INJECTED]: injected = 0, [FAULTS_NAMED]: named = 0 } = counts.totals
+  if (injected > 0) {
+    process.stderr.write(
+      `explanations named ${named} of ${injected} faults (${((100 * named) / injected).toFixed(1)} %)\n`,
+    )
   }
   if (record.seedsForwarded !== undefined) {
     const { seedsForwarded, seeds, faultsWhileForwarding } = record

@@ -28,14 +28,14 @@ export function replay(scenario: Scenario, detail: StoryDetail, html: string | u
 
 function tell(scenario: Scenario, detail: StoryDetail, print: Print): RunResult {
   const narrator = new Narrator((now, nodeId, text) => print(formatStoryLine(now, nodeId, text)), detail)
-  const result = runScenario(scenario, { observe: narrator.observe })
+  const result = runScenario(scenario, { observe: narrator.observe, explains: true })
   print('')
   return result
 }
 
 function draw(scenario: Scenario, detail: StoryDetail, plan: readonly string[], file: string, print: Print): RunResult {
   const collector = new TimelineCollector(scenario.nodeIds, detail)
-  const result = runScenario(scenario, { observe: collector.observe })
+  const result = runScenario(scenario, { observe: collector.observe, explains: true })
   try {
     const bytes = writeTimeline(file, collector.finish(timelineHead(result, plan)))
     print(`${file}: ${Math.ceil(bytes / 1000)} kB`)

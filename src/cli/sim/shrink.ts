@@ -23,7 +23,7 @@ export interface ShrinkCommandOptions {
 }
 
 export function shrinkCommand(scenario: Scenario, { minutes, out }: ShrinkCommandOptions, print: Print): number {
-  const first = runScenario(scenario)
+  const first = runScenario(scenario, { explains: true })
   if (first.violations.length === 0) {
     print(`${formatFailure(first)}: nothing to shrink`)
     return 0
@@ -38,7 +38,7 @@ export function shrinkCommand(scenario: Scenario, { minutes, out }: ShrinkComman
     scenario: smallest,
     tries,
     complete,
-  } = shrink(scenario, other => defectOf(runScenario(other)) === defect, {
+  } = shrink(scenario, other => defectOf(runScenario(other, { explains: true })) === defect, {
     otherSeeds: OTHER_SEEDS,
     outOfTime: () => Date.now() - began > minutes * 60_000,
     found: (found, by, count) => {
@@ -69,6 +69,7 @@ function sizeOf({ faults, nodeIds, engine, faultEndMs }: Scenario): string {
 function tell(scenario: Scenario, print: Print): void {
   const lines: string[] = []
   const result = runScenario(scenario, {
+    explains: true,
     story: (now, nodeId, text) => lines.push(formatStoryLine(now, nodeId, text)),
   })
   for (const line of describeScenario(scenario)) print(line)

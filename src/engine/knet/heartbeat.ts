@@ -56,7 +56,7 @@ export class Heartbeat {
   /** 1 for a ping that does not count as loss, because something else explains a missing pong. */
   readonly #excused = new Uint8Array(PINGS_KEPT)
   /** Whether the pings are excused until the next pong. */
-  #isPeerAbsent = false
+  #isInterrupted = false
   #next = 0
   #nextPing: number
   #lastPong = Number.NEGATIVE_INFINITY
@@ -152,13 +152,13 @@ export class Heartbeat {
   forgive(now: number, ms: number): void {
     // Cap the time of the last pong at `now`, because a queued pong may already have been processed.
     this.#lastPong = Math.min(now, this.#lastPong + ms)
-    // This node's own socket may have overflowed.
-    this.#excuse(this.inFlight)
+    // This node's own socket may have overflowed, and the extended deadline would hide an outage of the peer.
+    if (ms >= this.#parameters.pingIntervalMs) this.interrupted()
   }
 
-  /** The peer cannot answer for a known reason, such as a closed port. Until its next pong, no ping counts as loss. */
-  peerAbsent(): void {
-    this.#isPeerAbsent = true
+  /** Pongs are missing for a known reason, such as a closed port. Until the next pong, no ping counts as loss. */
+  interrupted(): void {
+    this.#isInterrupted = true
     this.#excuse(this.inFlight)
   }
 
@@ -189,7 +189,7 @@ export class Heartbeat {
     this.#next = (place + 1) % PINGS_KEPT
     this.#stamps[place] = stamp
     this.#fates[place] = Fate.waiting
-    this.#excused[place] = Number(this.#isPeerAbsent)
+    this.#excused[place] = Number(this.#isInterrupted)
     this.inFlight = Math.min(PINGS_KEPT, this.inFlight + 1)
     this.#undecided = Math.min(PINGS_KEPT, this.#undecided + 1)
     return stamp
@@ -200,10 +200,13 @@ export class Heartbeat {
     const place = this.#placeOf(stamp)
     if (place < 0) return false
     this.#fates[place] = Fate.answered
-    this.#isPeerAbsent = false
+    this.#isInterrupted = false
     const latency = Math.max(0, now - stamp / 1000)
-    if (this.connected ? now > this.#lastPong + this.allowanceMs : !this.answered)
+    if (this.connected ? now > this.#lastPong + this.allowanceMs : !this.answered) {
       this.resumedAt = now - Math.min(latency, this.#parameters.pingTimeoutMs)
+      // An outage is over. It can have few pings, because none is repeated while the link is down.
+      this.#excuse(this.inFlight)
+    }
     this.#lastPong = Math.max(this.#lastPong, now)
     this.lastRoundTripMs = latency
     this.inFlight = Math.min(this.inFlight, (this.#next + PINGS_KEPT - 1 - place) % PINGS_KEPT)
@@ -273,7 +276,7 @@ export class Heartbeat {
     stats.latency_ave = Math.round(this.#latencyMs * 1000)
   }
 
-  /** Updates the loss statistics. A ping is lost only once a later one is answered: the peer may be paused. */
+  /** Updates the loss statistics. A ping is lost only once a later one has a pong: the peer may be paused. */
   #measureLoss(): void {
     const until = (this.confirmedAt - REORDERING_MS) * 1000
     let answered = 0

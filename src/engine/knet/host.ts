@@ -123,13 +123,17 @@ export class KnetHost {
    * timeout.
    */
   pinged(now: number, link: KnetLink, sent: number, number: number, timed: boolean): boolean {
+    // This only affects statistics, so it need not wait until a ping with a restarted clock is accepted.
+    if (timed && number === 0) this.#started()
     if (sent <= this.#newestSent && now - this.#newestHeard < link.pingTimeoutMs) return false
     const { window } = this
     if (timed) {
       const marks = Math.abs(sent - this.#markedSent) >= OVERTAKING_US
       const hasRestarted = number === 0 ? window.last !== 0 : marks && isBehind(number, this.#marked)
-      if (hasRestarted) this.#forget()
-      if (hasRestarted || number === 0) for (const { heartbeat } of this.links) heartbeat.peerStarted()
+      if (hasRestarted) {
+        this.#forget()
+        this.#started()
+      }
       window.moveTo(number)
       if (marks) {
         this.#marked = window.last
@@ -184,6 +188,11 @@ export class KnetHost {
       blackHoleMtu: link.discovery.blackHoleMtu,
       stats: link.stats,
     }
+  }
+
+  #started(): void {
+    // rule: restart-is-not-loss
+    for (const { heartbeat } of this.links) heartbeat.peerStarted()
   }
 
   #forget(): void {

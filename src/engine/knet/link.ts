@@ -159,7 +159,7 @@ export class KnetLink {
     if (this.#isOver(now)) this.#refusedSince = now
     this.#refusal = why
     this.#refusedAt = now
-    this.heartbeat.peerAbsent()
+    this.heartbeat.interrupted()
     this.evaluate(now)
   }
 

@@ -28,7 +28,7 @@ export const GATHER_REASONS = {
   hostSilent: { number: 17, text: 'a host does not answer' },
   daemonExited: { number: 18, text: 'a host sent a death notice' },
   slowNode: { number: 19, text: 'a node stalls the ring' },
-  daemonRestarted: { number: 20, text: 'a member has crashed and restarted' },
+  daemonRestarted: { number: 20, text: 'a member has restarted without leaving' },
   readmission: { number: 21, text: 'trying to readmit a failed node' },
   settingChanged: { number: 22, text: 'remove_slow_nodes was changed' },
   removed: { number: 23, text: 'the other members have removed this node' },

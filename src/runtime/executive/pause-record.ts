@@ -1,7 +1,7 @@
 // The last time that a node did not run for a token timeout. The application's thread can read it right after a
 // freeze, before the node's thread or any timer has run, and so tell a frozen process from a busy event loop.
 
-import { hostClockMs } from './transport/knet-readings.js'
+import { hostClockMs } from './host-clock.js'
 
 const Slot = { RAN_AT: 0, PAUSE_MS: 1, RESUMED_AT: 2 } as const
 

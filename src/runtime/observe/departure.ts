@@ -12,10 +12,12 @@ export type Departure =
   | 'removed'
   /** A reload removed this node from the nodelist. */
   | 'dismissed'
-  /** The node's host responds, but the daemon's port is closed. */
+  /** The node's host has sent a death notice, or refuses packets as if the daemon's port were closed. */
   | 'ended'
-  /** The node's daemon crashed, and a new one has started before that was noticed. */
+  /** A new daemon has started on the node, although the old one had not left the ring. */
   | 'restarted'
+  /** The node is in the new ring too, but comes from another ring than this node, and nothing shows why. */
+  | 'separated'
   /** A majority removed the node, because it stalled the ring. */
   | 'slow'
   /** A majority removed this node, because it stalled the ring. */
@@ -58,7 +60,7 @@ const PAUSE_SHARE = 0.5
 const LOSS_BLAMED = 200
 
 /** True when this node was paused for long enough to lose the token. */
-export function pausedTooLong({ standstillMs, token }: MembershipRecord): boolean {
+export function pausedTooLong({ standstillMs, token }: Pick<MembershipRecord, 'standstillMs' | 'token'>): boolean {
   return standstillMs >= token.timeoutMs * PAUSE_SHARE
 }
 
@@ -95,11 +97,17 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   if (refusing === nodeId && !silent && (own.length === 0 || answered)) return 'turned'
   // Without measured links it is unknown whether this node can still reach it.
   if (refusing !== undefined && !silent && answered) return 'refused'
+  if (record.joined.includes(nodeId)) return 'separated'
   if (answered) return 'stuck'
   if (heard) return 'deaf'
   if (hostsAnswering?.includes(nodeId) !== true) return 'silent'
   if (own.length > 0) return 'frozen'
   return doubleOf(record, nodeId) === undefined ? 'gone' : 'doubled'
+}
+
+/** Whether a death notice proves that the node's daemon has crashed. A refusal may also come from a firewall. */
+export function hasDeathNotice({ grounds }: Pick<MembershipRecord, 'grounds'>, nodeId: number): boolean {
+  return grounds.some(({ kind, nodes }) => kind === 'deathNotice' && nodes?.includes(nodeId))
 }
 
 /** The members whose daemons were replaced during the change, except those that left cleanly. */

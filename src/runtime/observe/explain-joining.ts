@@ -2,6 +2,7 @@
 // from the network up. In: links, rejected datagrams, the nodelist. Out: a sentence and evidence for each missing node.
 
 import type { Departure } from './departure.js'
+import { cutWords, OR_NOT_RUNNING } from './explain-membership.js'
 import { MTU_MIN, type MtuReport } from './explain-mtu.js'
 import type { Explanation } from './explain-quorum.js'
 import type { Refusal } from './membership-record.js'
@@ -36,6 +37,8 @@ export interface JoiningFacts {
   /** If it was a member: why it left, and which node declared it failed. */
   readonly departure?: Departure
   readonly refusedBy?: number | undefined
+  /** False if only refused packets suggest that its daemon has stopped. */
+  readonly hasDeathNotice?: boolean
   /** The pairs of nodes that could not reach each other when it left, as text. */
   readonly cuts?: readonly string[]
   /** The MTU findings; undefined if the daemon does not report them. */
@@ -68,7 +71,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   if (refused !== undefined) return refused
   const tooSmall = mtu === undefined ? undefined : mtuReason(facts, mtu)
   if (tooSmall !== undefined) return tooSmall
-  if (departure === 'parted' && cuts !== undefined) return `was lost in a network partition: ${cuts.join('; ')}`
+  if (departure === 'parted' && cuts !== undefined) return `was lost in a network partition: ${cutWords(cuts)}`
   const sick = facts.sickness && sickAbsence(facts.sickness, nodeId)
   if (sick !== undefined) return sick
   const went =
@@ -76,11 +79,12 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   // The links to a stopped daemon stay up until their timeout.
   const isSilent = links.every(link => link.pingsHeard + link.pongs === 0 && (!link.connected || link.pingsSent > 0))
   if (went !== undefined && isSilent) {
-    return `${went}, and has sent nothing since${hostAnswers ? '' : '; its host does not answer either'}`
+    const doubt = departure === 'ended' && facts.hasDeathNotice === false ? ', or a firewall rejects its packets' : ''
+    return `${went}, and has sent nothing since${doubt}${hostAnswers ? '' : '; its host does not answer either'}`
   }
   if (links.some(link => link.connected)) {
     if (departure === 'refused')
-      return `was declared failed by node ${refusedBy}: the network between those two nodes is cut`
+      return `was declared failed by node ${refusedBy}: the network between those two nodes is cut, ${OR_NOT_RUNNING}`
     return 'answers pings, but does not take part in forming the ring: see its log'
   }
   if (links.some(link => link.pongs > 0)) {

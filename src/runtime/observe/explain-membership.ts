@@ -6,6 +6,7 @@ import {
   type Departure,
   departureOf,
   doubleOf,
+  hasDeathNotice,
   lossOf,
   orderOf,
   pausedTooLong,
@@ -21,6 +22,7 @@ import { elapsedText, nodes } from './words.js'
 export const LOSS_WORTH_TELLING = 50
 /** The summary names at most this many disconnected pairs of nodes; the evidence lists all. */
 const CUTS_NAMED = 3
+export const OR_NOT_RUNNING = 'or one of them was paused or not running'
 
 /**
  * The text that follows the node name for each reason, in singular and plural. `departed` handles reasons that concern
@@ -50,23 +52,27 @@ const WORDS: Readonly<
     'stopped without leaving the ring: its host reports that the daemon is no longer running',
     'stopped without leaving the ring: their hosts report that the daemons are no longer running',
   ],
-  restarted: ['crashed and restarted', 'crashed and restarted'],
+  restarted: ['restarted without leaving the ring', 'restarted without leaving the ring'],
+  separated: [
+    'was separated from this node: it restarted, one of them was paused, the network failed, or the last change was interrupted',
+    'were separated from this node: they restarted, a node was paused, the network failed, or the last change was interrupted',
+  ],
   slow: ['was removed, because it stalled the ring', 'were removed, because they stalled the ring'],
   frozen: [
-    'stopped sending, but its host answers: its daemon is frozen, or the network drops its packets',
-    'stopped sending, but their hosts answer: their daemons are frozen, or the network drops their packets',
+    'stopped sending, but its host answers: its daemon is frozen or has stopped, or the network drops its packets',
+    'stopped sending, but their hosts answer: their daemons are frozen or have stopped, or the network drops their packets',
   ],
   silent: [
     'is unreachable, and its host does not answer: the host is down, the network is cut, or a firewall blocks it',
     'are unreachable, and their hosts do not answer: the hosts are down, the network is cut (perhaps at this node), or a firewall blocks them',
   ],
   deaf: [
-    'still sends, but receives nothing from this node: the network is cut in that direction',
-    'still send, but receive nothing from this node: the network is cut in the outgoing direction',
+    'still sends, but receives nothing from this node: the network is cut in that direction, or its daemon has just started or stopped',
+    'still send, but receive nothing from this node: the network is cut in the outgoing direction, or their daemons have just started or stopped',
   ],
   stuck: [
-    'answers pings, but took no part in forming the ring: its daemon hangs or is overloaded',
-    'answer pings, but took no part in forming the ring: their daemons hang or are overloaded',
+    'answers pings, but took no part in forming the ring: its daemon hangs, is overloaded or has just stopped, or the network drops its packets',
+    'answer pings, but took no part in forming the ring: their daemons hang, are overloaded or have just stopped, or the network drops their packets',
   ],
   parted: ['was lost in a network partition', 'were lost in a network partition'],
   turned: ['declared this node failed', 'declared this node failed'],
@@ -92,7 +98,7 @@ export function membershipSentence(record: MembershipRecord): string {
         ? barredWords(record, [nodeId])
         : how === 'killed'
           ? `killed by ${killerOf(record, nodeId)}`
-          : how
+          : `${how} ${how === 'ended' && hasDeathNotice(record, nodeId)}`
     const others = alike.get(key)
     if (others === undefined) alike.set(key, { how, who: [nodeId] })
     else others.who.push(nodeId)
@@ -105,14 +111,25 @@ export function membershipSentence(record: MembershipRecord): string {
   const restarted = restartedNodes(record).filter(nodeId => !left.includes(nodeId))
   if (restarted.length > 0) parts.push(departed(record, 'restarted', restarted))
   const looping = record.crashLooping?.filter(nodeId => left.includes(nodeId) || restarted.includes(nodeId)) ?? []
-  if (looping.length > 0) parts.push(`${nodes(looping)} ${looping.length === 1 ? 'is' : 'are'} in a crash loop`)
+  if (looping.length > 0) parts.push(crashLoopWords(record, looping))
   const cuts = cutLines(record)
   if (parts.length === 0) {
     parts.push(`the ring was formed again with the same members${cuts.length === 0 ? `: ${noChange(record)}` : ''}`)
   }
-  parts.push(...cuts.slice(0, CUTS_NAMED))
-  if (cuts.length > CUTS_NAMED) parts.push(`${cuts.length - CUTS_NAMED} more pairs of nodes are disconnected`)
+  if (cuts.length > 0) parts.push(cutWords(cuts))
   return parts.join('; ')
+}
+
+/** Says that these nodes, which have failed in this change, are in a crash loop. */
+export function crashLoopWords(record: MembershipRecord, who: readonly number[]): string {
+  const probably = who.every(nodeId => hasDeathNotice(record, nodeId)) ? '' : 'probably '
+  return `${nodes(who)} ${who.length === 1 ? 'is' : 'are'} ${probably}in a crash loop`
+}
+
+/** Sums up the lines of `cutLines`. They rest on missing joins, and a stopped node sends no joins either. */
+export function cutWords(cuts: readonly string[]): string {
+  const more = cuts.length > CUTS_NAMED ? [`${cuts.length - CUTS_NAMED} more pairs of nodes are disconnected`] : []
+  return `${[...cuts.slice(0, CUTS_NAMED), ...more].join('; ')}, ${OR_NOT_RUNNING}`
 }
 
 /** One line for each pair of nodes with a connectivity failure. */
@@ -125,7 +142,8 @@ export function cutLines({ brokenWays = [] }: MembershipRecord): string[] {
   })
 }
 
-function departed(record: MembershipRecord, how: Departure, who: readonly number[]): string {
+/** Says why these nodes have left. */
+export function departed(record: MembershipRecord, how: Departure, who: readonly number[]): string {
   switch (how) {
     case 'killed':
       return `${nodes(who)} ${wereOf(who)} killed by an administrator on node ${killerOf(record, who[0]!)}`
@@ -146,10 +164,14 @@ function departed(record: MembershipRecord, how: Departure, who: readonly number
       return `${nodes(who)} ${wereOf(who)} lost: ${lossWords(record)}`
     case 'refused': {
       const by = refusalOf(record, who[0]!)
-      return `${nodes(who)} ${wereOf(who)} declared failed by node ${by}, but can reach this node: the network between them is cut`
+      return `${nodes(who)} ${wereOf(who)} declared failed by node ${by}, but can reach this node: the network between them is cut, ${OR_NOT_RUNNING}`
     }
     case 'barred':
       return `${nodes(who)} ${barredWords(record, who)}`
+    case 'ended':
+      // rule: refusal-is-a-guess
+      if (hasDeathNotice(record, who[0]!)) break
+      return `${nodes(who)} stopped without leaving the ring, or a firewall rejects packets: ${who.length === 1 ? 'its host refuses' : 'their hosts refuse'} them`
     case 'silent':
       // Until the hosts have been probed, report only that the nodes are unreachable.
       if (record.hostsAnswering === undefined) return `${nodes(who)} ${who.length === 1 ? 'is' : 'are'} unreachable`
@@ -190,7 +212,7 @@ export function formingSentence({ members, lastingMs, state, attempts }: Forming
 }
 
 /** Why a new ring with the same members was formed. */
-function noChange(record: MembershipRecord): string {
+export function noChange(record: MembershipRecord): string {
   const stalling = record.grounds.flatMap(ground => (ground.kind === 'stallsRing' && ground.nodes) || [])
   const outside = [...new Set(stalling)].filter(nodeId => !record.after.members.includes(nodeId))
   if (outside.length > 0) return `${nodes(outside)} stalled the ring while joining, and ${wereOf(outside)} not admitted`
@@ -199,7 +221,8 @@ function noChange(record: MembershipRecord): string {
   // Use the first recorded cause that names no nodes, because the texts of the others are incomplete without node
   // names.
   const first = record.grounds.find(ground => ground.nodes === undefined)
-  return first === undefined || tokenLost(record) ? 'the token was lost in the network' : GROUNDS[first.kind]
+  if (first !== undefined && !tokenLost(record)) return GROUNDS[first.kind]
+  return 'the token was lost in the network, or at a node that was paused or not running'
 }
 
 /** The evidence, one line each. */
@@ -246,13 +269,13 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   joinInCommit: 'a node requested a new ring',
   joinInRecovery: 'a node requested a new ring',
   interfaceChange: 'the network interface came up or changed',
-  daemonDied: 'a daemon has died',
+  daemonDied: 'a host refuses packets',
   daemonExited: 'this node requested a new ring after a death notice',
   deathNotice: 'a death notice came from the host of',
   hostSilent: 'a host does not answer',
   slowNode: 'a node stalls the ring',
   stallsRing: 'the ring is stalled by',
-  daemonRestarted: 'a member has crashed and restarted',
+  daemonRestarted: 'a member has restarted without leaving',
   readmission: 'this node tried to readmit a failed node',
   removed: 'the other members have removed this node',
   settingChanged: 'remove_slow_nodes was changed',

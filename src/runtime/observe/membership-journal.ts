@@ -4,6 +4,7 @@
 
 import type { TotemEvent } from '../../engine/totem/events.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
+import { pausedTooLong } from './departure.js'
 import {
   type CutWay,
   type FormingRing,
@@ -77,6 +78,9 @@ const EVIDENCE_GROUNDS = {
   silent: 'hostUnanswering',
   slow: 'stallsRing',
 } as const
+
+/** The steps that show that the nodes they name have stopped. */
+const NOT_RUNNING: readonly Ground['kind'][] = ['leaves', 'deathNotice', 'restarted']
 
 export class MembershipJournal {
   /** The kept records, newest first. */
@@ -259,6 +263,12 @@ export class MembershipJournal {
     // Only a pause that ended within one token timeout before the change was noticed can have caused the token loss.
     const near = change.noticedAt - tokenTimeoutMs
     const time = timeOfDay()
+    const standstillMs = Math.round(this.#longestStall(near, Number.POSITIVE_INFINITY))
+    const token = { timeoutMs: tokenTimeoutMs, ageMs: change.tokenAgeMs }
+    // A node that was not running sent and read no joins, which says nothing about the network.
+    const idle = change.grounds.flatMap(({ kind, nodes = [] }) => (NOT_RUNNING.includes(kind) ? nodes : []))
+    if (pausedTooLong({ standstillMs, token })) idle.push(nodeId)
+    const brokenWays = change.brokenWays.filter(({ from, to }) => !idle.includes(from) && !idle.includes(to))
     const facts: MembershipRecord = {
       schema: MEMBERSHIP_SCHEMA,
       number: ++this.#count,
@@ -271,13 +281,13 @@ export class MembershipJournal {
       unannounced: event.unannounced,
       tookMs: Math.round(now - change.since),
       grounds: change.grounds,
-      token: { timeoutMs: tokenTimeoutMs, ageMs: change.tokenAgeMs },
-      standstillMs: Math.round(this.#longestStall(near, Number.POSITIVE_INFINITY)),
+      token,
+      standstillMs,
       earlierStandstillMs: Math.round(this.#longestStall(now - WINDOW_MS, near)),
       retransmitsAsked: now - this.#asked.at <= WINDOW_MS ? this.#asked.count : 0,
       links: linkFacts(change.links, this.#options.links(), [...event.joined, ...event.left]),
       refusals: refusals().filter(refusal => refusal.last >= time - (now - near)),
-      ...(change.brokenWays.length === 0 ? {} : { brokenWays: change.brokenWays }),
+      ...(brokenWays.length === 0 ? {} : { brokenWays }),
       ...(orders.length === 0 ? {} : { orders }),
       ...(now - this.#unlistedAt <= WINDOW_MS ? { unlisted: true as const } : {}),
     }

@@ -4,7 +4,7 @@
 
 import type { LogSink } from '../../base/log-types.js'
 import type { TotemEvent } from '../../engine/totem/events.js'
-import { type Departure, departureOf, restartedNodes } from './departure.js'
+import { type Departure, departureOf, hasDeathNotice, restartedNodes } from './departure.js'
 import type { MembershipRecord } from './membership-record.js'
 import { Recent } from './recent.js'
 import {
@@ -37,6 +37,9 @@ const SLOW_OVERDUE_MS = 60_000
 /** The departures that point at the departed node, if most members stay together. */
 const FAILURES: readonly Departure[] = ['frozen', 'silent', 'gone', 'stuck', 'deaf', 'lossy', 'slow']
 
+/** A ring that has broken sooner than this may not have been installed on all members. */
+const INSTALLED_MS = 100
+
 const LACKS = {
   quorum: 'quorum',
   majority: 'a majority of the votes',
@@ -67,6 +70,7 @@ export class SickNodes {
   /** The absent nodes that an administrator has killed or removed. The ring cannot tell that from a crash. */
   readonly #stoppedByOrder = new Recent<number, true>()
   #holds = 0
+  #changedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: SickNodesOptions) {
     this.#options = options
@@ -141,15 +145,21 @@ export class SickNodes {
     if (before?.members.join() !== after.members.join()) this.#losses.clear()
     const isMajority = 2 * unannounced.length < (before?.members.length ?? 0)
     const restarted = restartedNodes(record)
+    // If a change is interrupted, healthy members reach the next ring from different rings.
+    const wasInterrupted =
+      now - record.tookMs - this.#changedAt < INSTALLED_MS ||
+      record.grounds.some(({ kind }) => kind.endsWith('InRecovery'))
+    this.#changedAt = now
     for (const nodeId of new Set([...left, ...restarted])) {
       const how = restarted.includes(nodeId) && !left.includes(nodeId) ? 'restarted' : departureOf(record, nodeId)
       const hasCrashed = how === 'ended' || how === 'restarted'
       const incident = { nodeId, stallMs: record.tookMs }
+      const hasFailed = FAILURES.includes(how) || (how === 'separated' && !wasInterrupted)
       const wasOrdered = how === 'killed' || how === 'removed'
       this.#absentCrashes.set(nodeId, hasCrashed || wasOrdered ? 1 : 0)
       if (wasOrdered) this.#stoppedByOrder.set(nodeId, true)
-      if (hasCrashed) this.#count(now, 'crash_loop', incident)
-      else if (isMajority && FAILURES.includes(how)) this.#count(now, 'flapping', incident)
+      if (hasCrashed) this.#countCrash(now, incident, hasDeathNotice(record, nodeId))
+      else if (isMajority && hasFailed) this.#count(now, 'flapping', incident)
       else if (how === 'left') this.#findings.delete(keyOf('crash_loop', incident))
     }
     for (const nodeId of joined) {
@@ -172,13 +182,14 @@ export class SickNodes {
     if (restarts > (this.#absentCrashes.get(now, nodeId) ?? 0)) {
       this.#absentCrashes.set(nodeId, restarts)
       this.#stoppedByOrder.delete(nodeId)
-      this.#count(now, 'crash_loop', { nodeId, stallMs: 0 })
+      this.#countCrash(now, { nodeId, stallMs: 0 }, false)
     }
     let why: KeptOutNode['cause'] = cause
     if (this.#stoppedByOrder.get(now, nodeId)) why = 'stopped'
     else if (this.#has(now, 'crash_loop', nodeId)) why = 'crash_loop'
     else if (restarts > 0 && cause === 'timeout') why = 'restarted'
-    this.#keepOut(now, { nodeId, cause: why, waitMs }, `failures=${failures}`)
+    const isGuess = why === 'crash_loop' && this.#findings.get(now, keyOf(why, { nodeId }))?.isGuess
+    this.#keepOut(now, { nodeId, cause: why, waitMs, ...(isGuess && { isGuess }) }, `failures=${failures}`)
   }
 
   #keepOut(now: number, node: KeptOutNode, facts: string): void {
@@ -193,6 +204,13 @@ export class SickNodes {
       `kept out ${nodeId} ${cause}`,
       () => `${sentence(keptOutSentence(node, this.#options.nodeId))} node=${nodeId} wait_ms=${waitMs} ${facts}`,
     )
+  }
+
+  /** A crash loop is a guess until one of its crashes is proven. */
+  #countCrash(now: number, incident: Incident, isProven: boolean): void {
+    const earlier = this.#findings.get(now, keyOf('crash_loop', incident))
+    const isGuess = !isProven && (earlier === undefined || earlier.isGuess)
+    this.#count(now, 'crash_loop', { ...incident, ...(isGuess && { isGuess }) })
   }
 
   #count(now: number, reason: SickReason, incident: Incident): void {

@@ -21,6 +21,8 @@ export interface Sickness extends Suspect {
   readonly stallMs: number
   /** The share of lost packets, from 0 to 1. */
   readonly loss?: number | undefined
+  /** Set for a crash loop that no death notice proves. */
+  readonly isGuess?: true | undefined
 }
 
 /** A node that must answer steadily for `waitMs` before it is readmitted. */
@@ -29,6 +31,8 @@ export interface KeptOutNode {
   /** `stopped`: an administrator killed or removed it. `unknown` is for the local node, which is not told why. */
   readonly cause: FailureCause | 'crash_loop' | 'stopped' | 'unknown'
   readonly waitMs: number
+  /** Set for a crash loop that no death notice proves. */
+  readonly isGuess?: true | undefined
 }
 
 export interface SickReport {
@@ -39,11 +43,10 @@ export interface SickReport {
   readonly removedAsSlow?: readonly number[]
 }
 
-const CAUSES: Readonly<Record<KeptOutNode['cause'], string>> = {
-  crash_loop: 'it is in a crash loop',
+const CAUSES: Readonly<Record<Exclude<KeptOutNode['cause'], 'crash_loop'>, string>> = {
   exited: 'its daemon crashed',
-  refused: 'its daemon crashed',
-  restarted: 'its daemon crashed',
+  refused: 'its daemon crashed, or a firewall rejected packets',
+  restarted: 'its daemon restarted without leaving the ring',
   silent: 'its host stopped answering',
   timeout: 'it stopped answering',
   slow: 'it stalled the ring',
@@ -57,7 +60,7 @@ export function sicknessSentence(sickness: Sickness, localNodeId: number): strin
   return `${symptom(sickness, localNodeId)}${stallMs < 1 ? '' : `; this has stalled the ring for ${elapsedText(stallMs)}`}`
 }
 
-function symptom({ nodeId, from, reason, count, loss = 0 }: Sickness, localNodeId: number): string {
+function symptom({ nodeId, from, reason, count, loss = 0, isGuess }: Sickness, localNodeId: number): string {
   const who = subject(nodeId, localNodeId)
   const times = count === 1 ? 'once' : `${count} times`
   switch (reason) {
@@ -71,7 +74,9 @@ function symptom({ nodeId, from, reason, count, loss = 0 }: Sickness, localNodeI
     case 'flapping':
       return `${who} is flapping: it has dropped out of the ring ${times}`
     case 'crash_loop':
-      return `${who} is in a crash loop: its daemon has crashed ${times}`
+      return isGuess
+        ? `${who} ${crashLoop(isGuess)}: it has restarted without leaving the ring, or refused packets, ${times}`
+        : `${who} ${crashLoop(isGuess)}: its daemon has stopped ${times} without leaving the ring`
   }
 }
 
@@ -83,7 +88,8 @@ export function keptOutSentence(node: KeptOutNode, localNodeId: number): string 
 export function sickAbsence({ sick, keptOut, localNodeId }: SickReport, nodeId: number): string | undefined {
   const kept = keptOut.find(node => node.nodeId === nodeId)
   if (kept !== undefined) return keptOutWords(kept)
-  if (sick.some(one => one.nodeId === nodeId && one.reason === 'crash_loop')) return 'is in a crash loop: see its log'
+  const loop = sick.find(one => one.nodeId === nodeId && one.reason === 'crash_loop')
+  if (loop !== undefined) return `${crashLoop(loop.isGuess)}: see its log`
   const own = keptOut.find(node => node.nodeId === localNodeId)
   return own && `is not in this ring: this node ${keptOutWords(own)}`
 }
@@ -104,8 +110,14 @@ export function missedReloadWarning({ keptOut, removedAsSlow = [], localNodeId }
   return `The reload did not reach ${missed} kept out of the ring. Repeat it after the readmission.`
 }
 
-function keptOutWords({ cause, waitMs }: KeptOutNode): string {
-  return `is kept out until it has answered steadily for ${elapsedText(waitMs)}, because ${CAUSES[cause]}`
+function keptOutWords({ cause, waitMs, isGuess }: KeptOutNode): string {
+  const why = cause === 'crash_loop' ? `it ${crashLoop(isGuess)}` : CAUSES[cause]
+  return `is kept out until it has answered steadily for ${elapsedText(waitMs)}, because ${why}`
+}
+
+/** A failing network can lose the leave message of a clean stop, and a firewall can refuse packets. */
+function crashLoop(isGuess: true | undefined): string {
+  return `is in a crash loop${isGuess ? ', or its network fails' : ''}`
 }
 
 function subject(nodeId: number, localNodeId: number): string {

@@ -2,7 +2,7 @@
 // `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
-import { set, skip } from './edits.js'
+import { force, set, skip } from './edits.js'
 
 export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/slow-nodes', {
@@ -20,6 +20,11 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/engine/totem/membership/connectivity', {
     'sends joins with the next ring sequence': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
+  }),
+  ...caughtIn('sim/sick-reports', {
+    'no packet loss after a quick reboot': [['pings to the old daemon count as lost', skip('restart-is-not-loss')]],
+    'no restart of a new node': [['its first start is a restart', set('first-start-is-no-restart', '0')]],
+    'only a guess if a firewall': [['a refusal proves a crash', force('refusal-is-a-guess', true)]],
   }),
   ...caughtIn('sim/readmission', {
     'repeated partitions': [['every failure causes a wait', set('only-repeated-restarts-wait', 'true')]],

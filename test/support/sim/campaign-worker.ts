@@ -15,6 +15,7 @@ process.on('message', ({ first, last }: { first: number; last: number }) => {
     installations: 2,
     settleChanges: [1, 2],
     undecided: 1,
+    counts: {},
   })
 })
 process.on('disconnect', () => process.exit(0))

@@ -45,7 +45,7 @@ export class Restarts {
    */
   lastSeenAt(processor: Processor, wasMember: boolean): number {
     const { now, parameters } = this.#environment.timers
-    if (!wasMember) return this.#latest.get(processor)?.at ?? now
+    if (!wasMember) return /* rule: first-start-is-no-restart */ this.#latest.get(processor)?.at ?? now
     return Math.max(this.#installedAt, Math.min(now, this.#gatheringSince) - 2 * parameters.tokenTimeoutMs)
   }
 

@@ -7,7 +7,7 @@ import { sameAddress } from '../../../engine/config/addresses.js'
 import { isLoopback, parseIp } from '../../../engine/config/ip.js'
 import { transportInForce } from '../../../engine/config/transport-in-force.js'
 import { hostAnswers } from '../../../runtime/executive/host-answers.js'
-import { departureOf, refusalOf } from '../../../runtime/observe/departure.js'
+import { departureOf, hasDeathNotice, refusalOf } from '../../../runtime/observe/departure.js'
 import { explainAbsence, type JoiningFacts } from '../../../runtime/observe/explain-joining.js'
 import { cutLines } from '../../../runtime/observe/explain-membership.js'
 import type { MtuReport } from '../../../runtime/observe/explain-mtu.js'
@@ -79,6 +79,7 @@ export async function explainAbsences(
       sickness,
       ...(went && {
         departure: departureOf(went, node.nodeId),
+        hasDeathNotice: hasDeathNotice(went, node.nodeId),
         refusedBy: refusalOf(went, node.nodeId),
         cuts: cutLines(went),
       }),

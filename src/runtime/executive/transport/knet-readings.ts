@@ -1,5 +1,5 @@
-// What the native and the portable knet transport both read: the measurements of an endpoint's links, the datagrams
-// that it rejected, and the clock for its pings. Read-only.
+// What the native and the portable knet transport both read: the measurements of an endpoint's links, and the
+// datagrams that it rejected. Read-only.
 
 import { sameAddress } from '../../../engine/config/addresses.js'
 import type { KnetEndpoint } from '../../../engine/knet/endpoint.js'
@@ -33,13 +33,4 @@ export function listedRefusals(endpoint: KnetEndpoint, members: readonly Transpo
       addresses.some(address => sameAddress(address, refusal.from))
     return { ...refusal, listedAs: members.find(has)?.nodeId }
   })
-}
-
-/**
- * A time in ms that keeps growing across restarts of this process. On Deno and Bun, `hrtime` counts from the start of
- * the process, so the time of day is used there.
- */
-export function hostClockMs(): number {
-  const { deno, bun } = process.versions
-  return (deno ?? bun) === undefined ? Number(process.hrtime.bigint()) / 1e6 : Date.now()
 }

@@ -107,8 +107,8 @@ describe('the statistics of a knet link', () => {
   })
 
   for (const [when, before, during, after] of [
-    ['its host refuses one of them', undefined, 'peerAbsent', undefined],
-    ['its host has refused an earlier packet', 'peerAbsent', undefined, undefined],
+    ['its host refuses one of them', undefined, 'interrupted', undefined],
+    ['its host has refused an earlier packet', 'interrupted', undefined, undefined],
     ['it turns out to have restarted', undefined, undefined, 'peerStarted'],
     ['this node was paused meanwhile', undefined, 'forgive', undefined],
   ] as const) {
@@ -116,8 +116,8 @@ describe('the statistics of a knet link', () => {
       const { beat, stats } = heartbeat()
       let now = answer(beat, 10)
       const miss = () => {
-        now += LINK.pingIntervalMs
-        beat.pinged(now, 'timed')
+        now += 10
+        beat.pinged(now, 'extra')
       }
       const lossAfterPongs = (told?: 'peerStarted') => {
         now = answer(beat, 4, 1, now + LINK.pingIntervalMs)
@@ -128,13 +128,21 @@ describe('the statistics of a knet link', () => {
       if (before) beat[before]()
       miss()
       miss()
-      if (during) beat[during](now, 100)
+      if (during) beat[during](now, LINK.pingIntervalMs)
       assert.equal(lossAfterPongs(after), 0)
       miss()
       miss()
       assert.equal(lossAfterPongs(), 100)
     })
   }
+
+  it('do not count an outage as loss even if it has only a few pings', () => {
+    const { beat, stats } = heartbeat()
+    const last = answer(beat, 10)
+    for (const step of [1, 2, 3]) beat.pinged(last + step * LINK.pingIntervalMs, 'timed')
+    beat.expire(answer(beat, 4, 1, last + 4 * LINK.pingIntervalMs))
+    assert.equal(stats.loss, 0)
+  })
 
   it('do not count pings as lost while a paused peer may still answer them', () => {
     const { beat, stats } = heartbeat()

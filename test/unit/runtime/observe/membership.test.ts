@@ -345,14 +345,15 @@ describe('the diagnosis of a node that was lost in a partial network partition',
 
   it('names the pair of nodes that cannot communicate, or the direction that is broken', () => {
     const lost = 'node 3 was lost in a network partition; '
-    assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other`)
-    assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3`)
+    const doubt = ', or one of them was paused or not running'
+    assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other${doubt}`)
+    assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3${doubt}`)
   })
 
   it('lists a few disconnected pairs, and counts the rest', () => {
     assert.match(
       sentence([2, 3], [4, 3], [5, 3], [6, 3], [7, 3]),
-      /node 5 do not reach node 3; 2 more pairs of nodes are disconnected$/,
+      /node 5 do not reach node 3; 2 more pairs of nodes are disconnected, or one/,
     )
   })
 })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { standingOf } from '../../../../src/library/health/standing.js'
 import { explainLinks } from '../../../../src/runtime/observe/explain-links.js'
+import { MEMBERSHIP_SCHEMA, type MembershipRecord } from '../../../../src/runtime/observe/membership-record.js'
 import { metricsText } from '../../../../src/runtime/observe/metrics.js'
 import { RECENT_MAX, Recent } from '../../../../src/runtime/observe/recent.js'
 import { LOG_INTERVAL_MS, SickNodes } from '../../../../src/runtime/observe/sick-nodes.js'
@@ -55,6 +56,55 @@ describe('the diagnosis of token loss', () => {
     assert.match(lines[4]!, /^Node 2 loses 10 % /)
     assert.deepEqual(sick.report(now + 60_000).sick, [])
     assert.ok(Math.abs(sick.stallMsOf(now + 60_000, 2) - 3000) < 10)
+  })
+})
+
+describe('a node that has left the ring three times without a leave message, and restarted', () => {
+  function after(facts: Partial<MembershipRecord>) {
+    const { sick, lines } = afterLosses('', 0)
+    const record: MembershipRecord = {
+      schema: MEMBERSHIP_SCHEMA,
+      number: 1,
+      time: 0,
+      localNodeId: 1,
+      before: { nodeId: 1, seq: 1, members: [1, 2, 3] },
+      after: { nodeId: 1, seq: 2, members: [1, 2] },
+      joined: [],
+      left: [3],
+      unannounced: [3],
+      tookMs: 5,
+      grounds: [{ afterMs: 0, kind: 'deathNotice', nodes: [3] }],
+      token: { timeoutMs: 3000, ageMs: 0 },
+      standstillMs: 0,
+      earlierStandstillMs: 0,
+      retransmitsAsked: 0,
+      links: [],
+      refusals: [],
+      ...facts,
+    }
+    for (const now of [1000, 2000, 3000]) {
+      sick.changed(now, record)
+      sick.take(now, { kind: 'readmissionDelayed', nodeId: 3, cause: 'exited', failures: 1, restarts: 1, waitMs: 750 })
+    }
+    return { found: sick.report(3000).sick.map(({ reason, count, isGuess }) => [reason, count, isGuess]), lines }
+  }
+
+  it('is in a crash loop if its host has sent death notices', () => {
+    assert.deepEqual(after({}).found, [['crash_loop', 3, undefined]])
+  })
+
+  it('is only suspected of a crash loop if its host has merely refused packets', () => {
+    const { found, lines } = after({ grounds: [{ afterMs: 0, kind: 'hostRefuses', nodes: [3] }] })
+    assert.deepEqual(found, [['crash_loop', 3, true]])
+    assert.match(lines.at(-1)!, /because it is in a crash loop, or its network fails\./)
+  })
+
+  it('has not crashed if an administrator has killed or removed it', () => {
+    for (const kind of ['killed', 'removed'] as const) {
+      const { found, lines } = after({ orders: [{ kind, nodeId: 3, by: 1 }] })
+      assert.deepEqual(found, [])
+      assert.match(lines.join(), /^Node 3 is kept out [^,]*, because an administrator stopped it\.[^,]*$/)
+    }
   })
 })
 
