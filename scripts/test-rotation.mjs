@@ -31,6 +31,7 @@ const SLOW_FILES = {
   'integration/base/sys/disk': 8,
   'integration/base/sys/exit-by-signal': 8,
   'integration/cli/amf': 15,
+  'integration/cli/explain-health': 8,
   'integration/cli/force-recovery': 8,
   'integration/cli/interruption': 8,
   'integration/cli/node-commands': 50,
@@ -154,7 +155,7 @@ const INTEROP_FILES = `
   access alerts augeas availability availability-page blackbox c-confdb-sam c-groups c-libraries capture
   changing-members client client-faults client-programs cmapctl comparison configuration-module container
   cpg-transcripts cuts defaults dgram embedded-key-rotation events failover-example failover-recipes failure-detection
-  first-cluster floating-address hardening host-answers hostile-programs incidents install interruptions knet-keys
+  first-cluster floating-address hardening health host-answers hostile-programs incidents install interruptions knet-keys
   knet-links link lint-scripts live-names maintenance managers manual metrics mtu names no-cable node-limit nodelists
   notifyd old-files operations package portable portable-daemon primary-component private-node programs python-client
   python-install qdevice rdma-layout readiness reconnect record reload replicas rings rings-link rpm services-access

@@ -3,6 +3,7 @@
 // not know: how the values are applied.
 
 import { closeSync, openSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { loadConfiguration } from '../engine/config/load.js'
 import { rereadConfiguration } from '../engine/config/reload.js'
@@ -91,6 +92,10 @@ export class LiveConfiguration {
   /** Unlike a reload, it logs nothing, creates no log file, and accepts changes that need a restart. */
   async #readAsAtStart(): Promise<HostInspection['file']> {
     const { path, environment, addresses } = this.#options
+    // The loader reads synchronously. If the disk hangs, this read does so first, and blocks no thread of the daemon.
+    await open(path)
+      .then(file => file.read().finally(() => file.close()))
+      .catch(() => {})
     const source = await configurationSource(path, environment)
     const host = await resolveHost(source.path, () => {}, source.read)
     const loaded = loadConfiguration({ ...source, host: addresses?.forReload(host) ?? host, withoutWireAdvice: true })

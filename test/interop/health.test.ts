@@ -126,13 +126,16 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
       const logging = `logging {\nto_syslog: no\nto_logfile: yes\nlogfile: ${logFile}\n}\n`
       writeFileSync(
         configFile,
-        `totem {\nversion: 2\nsecauth: off\nrrp_mode: active\ntoken: 3000\n${rings.join('\n')}\n}\n${logging}`,
+        `totem {\nversion: 2\nsecauth: off\nrrp_mode: passive\ntoken: 3000\n${rings.join('\n')}\n}\n${logging}`,
       )
       cluster.start(node)
     }
     await healthReaches(cluster.host(1), HEALTHY)
     cluster.host(3).cut(1)
     await healthReaches(cluster.host(1), /^1 WARNING: ring 1 is FAULTY/)
+    // A query must not divert the ring test, which would then pass without node 3.
+    for (const node of cluster.nodes) await healthReaches(cluster.host(node), /FAULTY/)
+    assert.doesNotMatch(cluster.nodes.map(node => cluster.log(node)).join(), /recovered ring/)
     await cluster.stop(3)
     await healthReaches(cluster.host(1), /node \d+ \(10\.77\.0\.3\) has left the ring/)
   })

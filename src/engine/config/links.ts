@@ -17,7 +17,7 @@ import type {
 export const LINK_MAX = 7
 /** Corosync 1.x and 2.x have at most two rings. */
 export const RING_MAX = 1
-const DEFAULT_PORT = 5405
+export const DEFAULT_MCAST_PORT = 5405
 
 /** A link without its knet values, which are derived later from the timers. */
 export type LinkDraft = Omit<LinkConfiguration, 'knet'>
@@ -69,7 +69,7 @@ export function portOf(settings: Settings, link: number): number {
   const broadcasts = (number: number) => settings.given(linkKey(number, 'broadcast')) === 'yes'
   const apart =
     settings.generation !== '3' || Array.from({ length: link + 1 }, (_, number) => number).some(broadcasts) ? 2 : 1
-  return DEFAULT_PORT + apart * link
+  return DEFAULT_MCAST_PORT + apart * link
 }
 
 export function ttlOf(settings: Settings, link: number): number {

@@ -3,6 +3,7 @@
 // not tell: it has derived values, which depend on whether a reload has happened, and values that await a restart.
 
 import { defaultOf, findStoredKey, isSecret } from './keys.js'
+import { DEFAULT_MCAST_PORT } from './links.js'
 import { type MapValue, sameValue } from './map.js'
 import type { Entry } from './reload.js'
 import type { KeySchema } from './schema.js'
@@ -77,6 +78,9 @@ export class SettingsInUse {
       if (schema === undefined || schema.reload === 'none' || isSecret(key) || key === COMMAND_KEY) return []
       const value = String(stored.value)
       const isDefault = value === defaultOf(schema, this.#generation) || (schema.zeroIsDefault && value === '0')
+      const link = /^totem\.interface\.(\d+)\.mcastport$/.exec(key)?.[1]
+      // The description of an embedded node always has the port.
+      if (link !== undefined && stored.value === DEFAULT_MCAST_PORT + Number(link)) return []
       if (isDefault && !WITHOUT_PLAIN_DEFAULT.includes(key)) return []
       const member = /^(totem\.interface\.\d+\.member)\.\d+$/.exec(key)?.[1]
       if (member !== undefined) return [{ name: `${member}[${value}]`, value: 'listed', schema }]

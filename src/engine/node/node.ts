@@ -89,6 +89,7 @@ export class ClusterNode {
     // packets out.
     const generations = new GenerationLog(output.log, '3')
     const guess = () => wire.guessSender(this.#lastBuf, this.#lastOff)
+    const answersQueries = options.reporter !== undefined && !output.network.reachesOnlySuccessor
     this.layer = new ServiceLayer({
       nodeId: config.nodeId,
       createRing: upper =>
@@ -111,7 +112,7 @@ export class ClusterNode {
             options.totemEvent?.(this.#now, event)
           },
           observer: options.observer,
-          queryReceived: options.reporter && ((nodeId, bytes) => this.#survey?.receive(nodeId, bytes)),
+          queryReceived: answersQueries ? (nodeId, bytes) => this.#survey?.receive(nodeId, bytes) : undefined,
           ...(options.firstSeq === undefined ? {} : { firstSeq: options.firstSeq }),
           strict: options.strict,
         }),

@@ -27,6 +27,11 @@ export class RingOutput implements TotemLower {
     else if (!this.isIsolated) this.#network.unicast(nodeId, buf, off, len, isRepeat)
   }
 
+  query(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#network.query === undefined) this.unicast(nodeId, buf, off, len)
+    else if (!this.isIsolated) this.#network.query(nodeId, buf, off, len)
+  }
+
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void {
     if (loopback) this.#loopback.push(buf, off, len)
     if (!this.isIsolated) this.#network.multicast(buf, off, len)

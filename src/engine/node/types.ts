@@ -34,6 +34,10 @@ export interface NodeNetwork {
    * may be dropped after waiting that long.
    */
   forward?(nodeId: number, buf: Uint8Array, off: number, len: number, waitMs?: number): void
+  /** Like `unicast`, which is the default, for a transport that takes every unicast for a token. */
+  query?(nodeId: number, buf: Uint8Array, off: number, len: number): void
+  /** True if a unicast can reach only this node's successor in the ring, which rules out queries. */
+  readonly reachesOnlySuccessor?: boolean
   /** Discards received datagrams that have not been processed, including those in the kernel. Returns their number. */
   discardInput(): number
   /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */

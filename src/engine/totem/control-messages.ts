@@ -118,7 +118,7 @@ export class ControlMessages {
     const message = { nodeId: this.#nodeId, targetNodeId: 0, systemFrom: this.#self, ring, isQuery: true }
     const length = this.#wire.writeMergeDetect(message, this.#bytes, 0)
     this.#bytes.set(bytes, length)
-    this.#lower.unicast(nodeId, this.#bytes, 0, length + bytes.length)
+    this.#lower.query?.(nodeId, this.#bytes, 0, length + bytes.length)
   }
 
   #writeMergeDetect(

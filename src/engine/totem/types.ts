@@ -88,6 +88,8 @@ export interface TotemLower {
    * returns, as joins and hold cancels require (spec: totem 7.6).
    */
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void
+  /** See `NodeNetwork.query`. */
+  query?(nodeId: number, buf: Uint8Array, off: number, len: number): void
   /** See `NodeNetwork.forward`. */
   readonly forward?: ((nodeId: number, buf: Uint8Array, off: number, len: number, waitMs: number) => void) | undefined
   /** Discards every datagram that was received but not handed to the ring yet. Returns their number. */

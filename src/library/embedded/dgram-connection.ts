@@ -117,6 +117,7 @@ export function createDgramConnection(
     ...watch.hooks,
     monitor: watch.monitor,
     transport: driver,
+    readings: () => transport.readings(),
     links: transport.linkStatus(() => node.ring),
     lookUp: name => lookups.start(name),
     now: () => performance.now(),

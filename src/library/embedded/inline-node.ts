@@ -9,7 +9,7 @@ import { LocalPrograms } from '../../runtime/executive/local-programs.js'
 import { NodeReporter } from '../../runtime/executive/node-reporter.js'
 import type { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
-import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
+import type { RingTransport, TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { PeerTransport } from '../../runtime/net/peer-transport.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
@@ -23,6 +23,8 @@ export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer' | 
   readonly transport: PeerTransport & { tune?(tuning: TransportTuning): void }
   /** The link status for clients. If omitted, there are no links. */
   readonly links?: LinkStatusSource
+  /** The state of the links, for this node's report. */
+  readonly readings?: RingTransport['readings']
   /** Starts a lookup, whose result must come back through `answered` of the node, in a later call. */
   lookUp(name: string): void
   now(): number
@@ -84,7 +86,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     output: driver.output,
     random: Math.random,
     hostReport: setup.hostReport,
-    reporter: new NodeReporter({ setup, map, members: () => node.ring.members }),
+    reporter: new NodeReporter({ setup, map, members: () => node.ring.members, links: { readings: driver.readings } }),
     whileIsolated: peers.whileIsolated,
     observer: driver.observer,
     totemEvent: driver.totemEvent,

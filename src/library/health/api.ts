@@ -22,7 +22,7 @@ import { explainedHealth } from './check/findings.js'
 import type { ServiceChecks, StopVerdict } from './check/service-findings.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
 import { type Explained, explainSession, joinParts, type NodeClients } from './explain/session.js'
-import { nodeReply } from './request-limits.js'
+import { nodeReply, singleFlight } from './request-limits.js'
 import { createHealthHandler } from './routes.js'
 import { serviceProblems } from './server-checks.js'
 import { explainMajority, hasMajority, whyUnready } from './standing.js'
@@ -79,6 +79,8 @@ export class Health {
   /** Serves /livez, /readyz, /metrics, /explain and /explain/TOPIC. It checks no credentials. */
   readonly handler: HealthHandler = createHealthHandler(this)
   readonly #source: HealthSource
+  /** A check is work for every node, so concurrent callers share one. */
+  readonly #sharedHealth = singleFlight(() => this.#explainHealth(undefined))
   #explanations = 0
 
   /** @internal */
@@ -169,7 +171,8 @@ export class Health {
     }
     this.#explanations++
     try {
-      if (topic === 'health') return await this.#explainHealth(options.without ?? undefined)
+      const without = options.without ?? undefined
+      if (topic === 'health') return await (without === undefined ? this.#sharedHealth() : this.#explainHealth(without))
       const { explainTopic } = await loadTopics()
       const { isEmbedded = false } = this.#source
       const explained = await this.#source.withClients(clients =>

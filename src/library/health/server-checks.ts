@@ -36,6 +36,7 @@ export function serviceProblems(
   return {
     problems: restartProblems.length > 0 ? restartProblems : reasonLines(readings),
     isBlocked: readings.some(({ isBlocked }) => isBlocked),
+    isProbed: readings.length > 0,
   }
 }
 

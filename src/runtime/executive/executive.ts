@@ -104,7 +104,7 @@ export class Executive {
       setup,
       map,
       members: () => this.#node.ring.members,
-      transport: this.#loop.transport,
+      links: this.#loop.transport,
       inspectionWanted: setup.ipc && (() => main.tell({ type: 'inspectHost' })),
     })
     this.#reconfiguration = this.#createReconfiguration(setup, map)

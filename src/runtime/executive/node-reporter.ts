@@ -33,8 +33,10 @@ const SHARED_SECTIONS = /^(totem|quorum|nodelist)\./
  */
 const LOCAL_KEYS =
   /^(totem\.(nodeid|threads|wire|ip_version|name_lookup|interface\.bindnetaddr)|quorum\.(votes|device\.net\.force_ip_version))$/
-/** A command of the heuristics is specific to its host, and may contain a password. */
-const COMMANDS = 'quorum.device.heuristics.exec_*'
+/** Keys with free names, such as the commands of heuristics. They may hold passwords, so no value leaves the node. */
+const FREE_KEYS = /\*$/
+/** The fields of a nodelist entry that are compared by themselves. Its name and addresses become one digest. */
+const VOTE_FIELDS = ['quorum_votes', 'shared_state']
 
 /** What the main thread has found on the host. */
 export interface HostInspection {
@@ -48,7 +50,7 @@ export interface NodeReporterOptions {
   readonly setup: ExecutiveSetup
   readonly map: LiveMap
   readonly members: () => readonly number[]
-  readonly transport?: Pick<RingTransport, 'readings' | 'rings'>
+  readonly links: { readonly readings?: RingTransport['readings'] | undefined; readonly rings?: RingTransport['rings'] }
   /** Asks for a call of `inspected`. An embedded node omits it. */
   readonly inspectionWanted?: (() => void) | undefined
 }
@@ -92,7 +94,7 @@ export class NodeReporter implements Reporter {
   }
 
   report(): string {
-    const { transport, inspectionWanted } = this.#options
+    const { links, inspectionWanted } = this.#options
     const isEmbedded = inspectionWanted === undefined
     const { settings } = this.#inUse
     const problems = isEmbedded ? [] : this.#inspection?.problems
@@ -100,7 +102,7 @@ export class NodeReporter implements Reporter {
       settings: sharedSettings(settings, isEmbedded),
       file: isEmbedded ? { state: 'none' } : this.#fileState(settings),
       links: this.#troubledLinks().slice(0, LINKS_MAX),
-      faultyRings: (transport?.rings() ?? []).filter(({ faulty }) => faulty).map(({ number }) => number),
+      faultyRings: (links.rings?.() ?? []).filter(({ faulty }) => faulty).map(({ number }) => number),
       problems: problems?.slice(0, PROBLEMS_MAX).map(text => text.slice(0, PROBLEM_LENGTH_MAX)),
     }
     const text = asciiJson(report)
@@ -109,7 +111,7 @@ export class NodeReporter implements Reporter {
 
   #troubledLinks(): readonly TroubledLink[] {
     const members = this.#options.members()
-    return (this.#options.transport?.readings() ?? [])
+    return (this.#options.links.readings?.() ?? [])
       .filter(({ nodeId, connected, loss }) => members.includes(nodeId) && (!connected || loss >= LOSS_REPORTED))
       .map(({ nodeId, link, connected, loss }) => ({ nodeId, link, loss: connected ? loss : undefined }))
   }
@@ -122,7 +124,7 @@ export class NodeReporter implements Reporter {
       ({ name }) => inUse.get(name)?.value !== inFile.get(name)?.value,
     )
     const shown = (one: Setting | undefined): string | undefined =>
-      one?.schema.path === COMMANDS ? DIGEST_MARK : one && shortened(one.value)
+      FREE_KEYS.test(one?.schema.path ?? '') ? DIGEST_MARK : one && shortened(one.value)
     const changes = changed.map(({ name }) => ({
       name: name.slice(0, TEXT_LENGTH_MAX),
       inUse: shown(inUse.get(name)),
@@ -155,9 +157,9 @@ function sharedSettings(settings: readonly Setting[], isEmbedded: boolean): Reco
   const entries = new Map<string, string[]>()
   for (const { name, value, schema } of settings) {
     const { path, reload } = schema
-    if (!SHARED_SECTIONS.test(path) || LOCAL_KEYS.test(path) || path === COMMANDS || reload === 'crypto') continue
-    const [, node, field] = /^(nodelist\.node\[.*?\])\.(.*)$/.exec(name) ?? []
-    if (node === undefined) shared[name] = shortened(value)
+    if (!SHARED_SECTIONS.test(path) || LOCAL_KEYS.test(path) || FREE_KEYS.test(path) || reload === 'crypto') continue
+    const [, node, field = ''] = /^(nodelist\.node\[.*?\])\.(.*)$/.exec(name) ?? []
+    if (node === undefined || VOTE_FIELDS.includes(field)) shared[name] = shortened(value)
     else entries.set(node, [...(entries.get(node) ?? []), `${field}=${value}`])
   }
   for (const [node, fields] of entries) shared[node] = isEmbedded ? ANY_VALUE : digestOf(fields.sort().join('\n'))

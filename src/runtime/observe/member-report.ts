@@ -4,8 +4,8 @@
 
 export interface MemberReport {
   /**
-   * The settings that should be equal on all nodes. Each entry of the nodelist is one setting, with a digest as its
-   * value, or with ANY_VALUE. Absent if they do not fit into a report.
+   * The settings that should be equal on all nodes. The name and addresses of a listed node are one setting, with a
+   * digest or ANY_VALUE as its value. Absent if they do not fit into a report.
    */
   readonly settings?: Readonly<Record<string, string>> | undefined
   readonly file: FileState

@@ -17,6 +17,8 @@ import { checkStop } from './stop.js'
  */
 const TRANSIENT: readonly FindingKind[] = ['link', 'settings', 'file', 'ring', 'quorum_device']
 const SECOND_LOOK_MS = 1500
+/** To probe replicas that are in other processes, the check would have to fetch their whole state each time. */
+const UNPROBED = 'have their replicas (this host has no coordination server to probe them)'
 
 /** With `without`, a node's id, name or address, it judges only the stop of that node. */
 export async function checkHealth(
@@ -32,7 +34,7 @@ export async function checkHealth(
     ...(quorum?.votes ? [`${quorum.votes.total} of ${quorum.votes.expected} votes`] : []),
     'no link is down',
     'the configurations agree',
-    ...(replicas.size > 0 ? ['the coordination services are ready'] : []),
+    ...(replicas.size > 0 ? [`the coordination services ${state.isProbed ? 'are ready' : UNPROBED}`] : []),
   ]
   return healthResult([...findings, ...serviceFindings(view, state, replicas)], checked.join(', '))
 }

@@ -155,7 +155,7 @@ function uncheckedFindings(view: ClusterView): Finding[] {
   return [
     ...unknown(
       nodeIds,
-      `${subject}, because ${wordFor(nodeIds, 'it sends', 'they send')} no report, as with ${older}`,
+      `${subject}, because ${wordFor(nodeIds, 'it sends', 'they send')} no report, as with transport iba, ${older}`,
       'run corosync-cfgtool -s there, and compare the files',
     ),
     ...unknown(large, `the configuration of ${nodesOf(view, large)} is too large to be compared`, 'compare the files'),

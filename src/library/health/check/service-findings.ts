@@ -20,6 +20,8 @@ export interface ServiceProblems {
   readonly problems: readonly string[]
   /** True if a service of this node commits nothing. */
   readonly isBlocked: boolean
+  /** False if the queried node has no replica that it could ask, as beside a daemon without a coordination server. */
+  readonly isProbed: boolean
 }
 
 /** What the queried node can find out about its replicas. Neither method rejects. */

@@ -211,6 +211,18 @@ export class RingsTransport implements RingTransport, RingsOutput {
     }
   }
 
+  /** Sends on every ring. The redundant ring layer must not see it: it would send its ring tests to that node. */
+  query(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    this.#drainQueue()
+    this.#envelope.seal(buf, off, len)
+    const rings = this.#usable((1 << this.#links.length) - 1)
+    for (let ring = 0; ring < this.#links.length; ring++) if ((rings & (1 << ring)) !== 0) this.#sendTo(ring, nodeId)
+  }
+
+  get reachesOnlySuccessor(): boolean {
+    return this.#iba !== undefined
+  }
+
   sendTest(ring: number, nodeId: number, buf: Uint8Array, off: number, len: number): void {
     this.#drainQueue()
     this.#envelope.seal(buf, off, len)

@@ -11,16 +11,18 @@ interface File {
   readonly totem?: string
   readonly quorum?: string
   readonly more?: string
+  /** Further lines of each node. */
+  readonly node?: string
   readonly nodes?: readonly number[]
   readonly links?: number
 }
 
 const host = fakeHost({ interfaces: ['10.0.0.1/16', '10.1.0.1/16'] })
 
-function load({ totem = '', quorum = '', more = '', nodes = [1, 2, 3], links = 1 }: File) {
+function load({ totem = '', quorum = '', more = '', node = '', nodes = [1, 2, 3], links = 1 }: File) {
   const addresses = (id: number) =>
     Array.from({ length: links }, (_, link) => `ring${link}_addr: 10.${link}.${id >> 8}.${id & 255}\n`).join('')
-  const list = nodes.map(id => `node {\nnodeid: ${id}\nname: n${id}\n${addresses(id)}}\n`).join('')
+  const list = nodes.map(id => `node {\nnodeid: ${id}\nname: n${id}\n${node}\n${addresses(id)}}\n`).join('')
   const rest = `quorum {\nprovider: corosync_votequorum\n${quorum}\n}\nnodelist {\n${list}}\n${more}\n`
   return configured(`totem {\nversion: 2\ncluster_name: test\n${totem}\n}\n${rest}`, host)
 }
@@ -28,7 +30,7 @@ function load({ totem = '', quorum = '', more = '', nodes = [1, 2, 3], links = 1
 function daemon(start: File) {
   const setup = executiveSetup(load(start), undefined as unknown as LogFilter['state'], { stateDir: undefined })
   const map = liveMap(setup.map)
-  const reporter = new NodeReporter({ setup, map, members: () => [], inspectionWanted: () => {} })
+  const reporter = new NodeReporter({ setup, map, members: () => [], links: {}, inspectionWanted: () => {} })
   const text = (file = start) => {
     const { given, crypto } = load(file)
     let report = ''
@@ -50,7 +52,8 @@ describe("a node's report", () => {
   it('has equal settings despite another order, spelled-out defaults and local keys', () => {
     const local = {
       nodes: [3, 1, 2],
-      totem: 'token: 3000\ncrypto_model: openssl\ninterface {\nlinknumber: 0\nbindnetaddr: 10.0.0.0\n}',
+      totem:
+        'token: 3000\ncrypto_model: openssl\ninterface {\nlinknumber: 0\nmcastport: 5405\nbindnetaddr: 10.0.0.0\n}',
       quorum: 'two_node: 0',
       more: 'logging {\ndebug: on\n}\nsystem {\nsched_rr: no\n}',
     }
@@ -58,7 +61,14 @@ describe("a node's report", () => {
   })
 
   it('has other settings for another timer, node, address or quorum option', () => {
-    const others = [{ totem: 'token: 3001' }, { nodes: [1, 2] }, { links: 2 }, { quorum: 'wait_for_all: 0' }, {}]
+    const others = [
+      { totem: 'token: 3001' },
+      { nodes: [1, 2] },
+      { links: 2 },
+      { quorum: 'wait_for_all: 0' },
+      { node: 'quorum_votes: 2' },
+      {},
+    ]
     assert.equal(new Set(others.map(file => JSON.stringify(daemon(file).report().settings))).size, others.length)
   })
 
@@ -98,10 +108,12 @@ describe("a node's report", () => {
   it('notices a new key or command, and contains neither', () => {
     const withSecret = (secret: string) => ({
       totem: `secauth: on\nkey: ${secret.repeat(60)}\nkye: ${secret}`,
+      nodes: [1, 2],
+      node: `password: ${secret}`,
       quorum: `device {\nmodel: net\nvotes: 1\nheuristics {\nexec_a: login ${secret}\n}\n}`,
     })
     const text = daemon(withSecret('first')).text(withSecret('other'))
-    assert.match(text, /the encryption key.*exec_a/)
+    assert.match(text, /the encryption key.*password.*exec_a/)
     assert.doesNotMatch(text, /first|other/)
   })
 
