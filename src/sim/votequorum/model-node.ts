@@ -197,6 +197,13 @@ export class ModelNode {
       if (many || few) this.#windowAt = now + (this.#start.lastManStandingWindowMs ?? WINDOW_MS)
     }
     this.#before = this.#members
+    const stayed = members.filter(id => this.#before.includes(id))
+    const { waitForAll, tieBreaker } = this.#settings
+    const isOddTie = waitForAll && tieBreaker !== undefined && own.expected % 2 === 1
+    if (isOddTie && gone.length > 0 && stayed.length < members.length) {
+      this.#members = stayed
+      this.#count(false, false)
+    }
     this.#members = members
     this.#awaited = own.registered && own.alive
     if (this.#awaited) this.#pollBy = now + (this.#config.device?.syncTimeoutMs ?? DEVICE_SYNC_TIMEOUT_MS)

@@ -17,6 +17,7 @@ export const QUORUM_MUTATIONS: readonly TestedMutation[] = caughtIn('unit/engine
   'handles no later message': [['a killed node handles messages', skip('withdrawn-node-delivers-nothing')]],
 }).concat(
   caughtIn('unit/engine/services/votequorum/recorded', {
+    'keeps the loser of a tie': [['both sides of a tie are quorate', skip('odd-tie-before-joiners')]],
     'starts again on a node that loses': [['outdated own flags end wait_for_all', skip('own-votes-end-no-wait')]],
   }),
 )

@@ -36,7 +36,7 @@ export async function compareWithC(script: Script, tokenMs: number): Promise<Com
       const results = await Promise.all(rings.map(ring => ring.play(step)))
       if ('last_man_standing' in script.file.quorum) await pause(WINDOW_MS)
       requireEqual('the result', results)
-      const [states, changes] = await settle(rings)
+      const [states, changes] = await settle(rings, step.do === 'reload')
       const quorum = changes.map(each => each.join(', ') || 'no change')
       requireEqual(
         'the quorum',
@@ -63,7 +63,10 @@ export async function compareWithC(script: Script, tokenMs: number): Promise<Com
 }
 
 /** Returns each ring's states and changes of quorum, once they are equal and stable, or after `LAG_MS`. */
-async function settle(rings: readonly ScriptedRing[]): Promise<[states: string[], changes: string[][]]> {
+async function settle(
+  rings: readonly ScriptedRing[],
+  isReload: boolean,
+): Promise<[states: string[], changes: string[][]]> {
   const seen = rings.map(() => new Set<string>())
   const deadline = performance.now() + LAG_MS
   let before = ''
@@ -71,13 +74,19 @@ async function settle(rings: readonly ScriptedRing[]): Promise<[states: string[]
     const states = await Promise.all(rings.map(async ring => (await ring.states()).join('\n    ')))
     const changes = rings.map((ring, i) => {
       for (const change of ring.takeChanges()) seen[i]!.add(change)
-      return [...seen[i]!].sort()
+      return [...seen[i]!].filter(change => !isReload || !isBriefLoss(change, seen[i]!, states[i]!)).sort()
     })
     const [ofC, ours] = states.map((state, i) => `${state} ${changes[i]}`)
     if ((ofC === ours && ofC === before) || performance.now() > deadline) return [states, changes]
     before = ofC === ours ? ofC! : ''
     await pause(QUIET_MS)
   }
+}
+
+/** In a reload, both daemons can lose quorum for a moment, depending on which node announces its votes first. */
+function isBriefLoss(change: string, changes: ReadonlySet<string>, states: string): boolean {
+  const node = change.replace(/ \w+$/, '')
+  return changes.has(`${node} lost`) && changes.has(`${node} gained`) && states.includes(`${node}: quorate=true`)
 }
 
 function requireEqual(what: string, [ofC, ours]: readonly string[]): void {

@@ -315,9 +315,25 @@ export class VotequorumService implements Service {
       this.#unlistedLeft = listed !== undefined && gone.some(nodeId => !listed.includes(nodeId))
     }
     state.previousMembers = state.members
+    // rule: odd-tie-before-joiners
+    if (gone.length > 0) this.#breakOddTie(members)
     state.members = members
     this.#ring = ring
     this.device.syncBegins()
+  }
+
+  /**
+   * With odd votes, the loser of a tie can still join a majority, and only wait_for_all keeps that from quorum. If nodes
+   * 2 and 3 of three split, node 3 wins, and node 2 meets node 1 in the same ring change, both sides would be quorate.
+   * So the remaining members decide first, as if they had formed a ring of their own.
+   */
+  #breakOddTie(members: readonly number[]): void {
+    const { state } = this
+    if (!state.waitForAll || state.tieBreaker.kind === 'none' || state.us.expected % 2 === 0) return
+    const remaining = members.filter(nodeId => state.previousMembers.includes(nodeId))
+    if (remaining.length === members.length) return
+    state.members = remaining
+    state.recalculate(false, false)
   }
 
   #windowOpens(members: number, someoneLeft: boolean): boolean {

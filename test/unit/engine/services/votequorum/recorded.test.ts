@@ -336,6 +336,19 @@ describe('wait_for_all beside other changes', () => {
     assert.equal(cluster.status(3), '3/2/2')
   })
 
+  it('keeps the loser of a tie from quorum with a third node, whichever sends its votes first', () => {
+    for (const [winner, loser, third] of [
+      [1, 2, 3],
+      [1, 3, 2],
+    ] as const) {
+      const cluster = new VoteCluster({ nodes: [1, 2, 3], quorum: { wait_for_all: 1, auto_tie_breaker: 1 } })
+      cluster.startAll()
+      cluster.rings([winner, loser], [third])
+      cluster.rings([winner], [loser, third])
+      assert.deepEqual([cluster.status(winner), cluster.statusOf(loser, third)], ['3/1/2 Q', '3/2/2'])
+    }
+  })
+
   it('restores the configured expected votes when it is cancelled', () => {
     const cluster = new VoteCluster({ nodes: [1, 2, 3, 4, 5], quorum: { wait_for_all: 1 } })
     cluster.start(1, 2)
