@@ -16,7 +16,7 @@ import { explainLinks } from '../../runtime/observe/explain-links.js'
 import { crashLoopWords, cutLines, cutWords, departed, noChange } from '../../runtime/observe/explain-membership.js'
 import type { MembershipRecord } from '../../runtime/observe/membership-record.js'
 import { type KeptOutNode, keptOutSentence, type Sickness, sicknessSentence } from '../../runtime/observe/sickness.js'
-import type { Cause } from './injected-faults.js'
+import type { Cause, TroubleKind } from './injected-faults.js'
 
 export interface CauseClaim {
   /** The kind of finding. */
@@ -24,6 +24,8 @@ export interface CauseClaim {
   readonly text: string
   /** At least one of these must have happened. */
   readonly causes: readonly Cause[]
+  /** Other faults that make the text true, although it does not name them. */
+  readonly unnamed?: readonly Cause[]
   /** Whether the text must be worded as a guess, because it names a cause that the evidence does not prove. */
   readonly isGuess?: boolean
   /** Whether the finding sums up a period, and so can refer to any earlier fault. */
@@ -32,7 +34,10 @@ export interface CauseClaim {
 
 type Blame = Pick<CauseClaim, 'causes' | 'isGuess'>
 
-const NETWORK = ['dropping', 'delaying', 'unlinked'] as const
+/** A link with no more pongs than this is still coming up. */
+const PONGS_UNTIL_UP = 3
+
+const NETWORK = ['lossy', 'dropping', 'delaying', 'unlinked'] as const
 const crashed = (nodeId: number): Cause => ({ kinds: ['crashed'], nodeId })
 const left = (nodeId: number): Cause => ({ kinds: ['left'], nodeId })
 const stalled = (nodeId: number): Cause => ({ kinds: ['stalled'], nodeId })
@@ -169,17 +174,24 @@ function blameOfKeptOut({ nodeId, cause, isGuess }: KeptOutNode): Blame {
 
 /** Any loss counts, because the metrics show even what the text leaves out. */
 export function claimsOfLink(reading: MeasuredLink, localNodeId: number): CauseClaim[] {
-  const { nodeId, link, connected, loss, avoided, avoidedLoss } = reading
-  if (!connected || (loss === 0 && avoided === undefined)) return []
+  const { nodeId, link, connected, pongs, loss, avoided, avoidedLoss } = reading
+  if (connected ? loss === 0 && avoided === undefined : pongs <= PONGS_UNTIL_UP) return []
   const spared = avoided === undefined ? [] : [{ nodeId, link, loss: avoidedLoss }]
   const text = explainLinks([{ nodeId, name: '', links: [reading] }], spared)?.details.join()
+  if (!connected) {
+    const unnamed: Cause[] = [notRunning(nodeId), stalled(localNodeId), { kinds: ['reconfigured'] }]
+    return [{ finding: 'link down', text: text ?? '', causes: between(localNodeId, nodeId, link), unnamed }]
+  }
+  const onLink = (...kinds: TroubleKind[]): Cause[] =>
+    between(localNodeId, nodeId, link).map(cause => ({ ...cause, kinds }))
+  const outages = onLink('dropping', 'delaying')
   return [
     {
       finding: avoided === undefined ? 'link loss' : `${avoided} link`,
       text: text ?? `link ${link} to node ${nodeId} has a loss of ${loss / 10} %`,
-      ...fact(
-        ...between(localNodeId, nodeId, link).map((cause): Cause => ({ ...cause, kinds: ['dropping', 'delaying'] })),
-      ),
+      // A short outage loses pings too, but a loss rate does not describe it.
+      causes: avoided === 'silent' ? [...onLink('lossy'), ...outages] : onLink('lossy'),
+      unnamed: outages,
     },
   ]
 }

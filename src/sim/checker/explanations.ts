@@ -57,7 +57,9 @@ export class ExplanationChecker {
     this.#nextReading = event.time + READING_MS
     for (const { nodeId, node } of this.#hosts) {
       this.#checkSickness(nodeId)
-      for (const reading of node?.readings?.() ?? []) this.#check(nodeId, claimsOfLink(reading, nodeId))
+      // A link that is down is reported only for a member.
+      const readings = node?.readings?.().filter(link => node.ring?.members.includes(link.nodeId) || link.connected)
+      for (const reading of readings ?? []) this.#check(nodeId, claimsOfLink(reading, nodeId))
     }
   }
 
@@ -120,9 +122,9 @@ export class ExplanationChecker {
 
   /** Only faults that lasted until `from` count. */
   #check(nodeId: number, claims: readonly CauseClaim[], from = 0): void {
-    for (const { finding, text, causes, isGuess, isSummary } of claims) {
+    for (const { finding, text, causes, unnamed = [], isGuess, isSummary } of claims) {
       const since = isSummary ? 0 : from
-      const fitting = causes.flatMap(cause => this.#injected.fitting(cause, since))
+      const fitting = [...causes, ...unnamed].flatMap(cause => this.#injected.fitting(cause, since))
       if (fitting.length === 0) this.#fail(nodeId, finding, `no such fault was injected: "${text}"`)
       else {
         if (isGuess && !GUESS.test(text)) this.#fail(nodeId, `${finding} as a fact`, `this is only a guess: "${text}"`)

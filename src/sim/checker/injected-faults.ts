@@ -15,7 +15,8 @@ export type TroubleKind =
   | 'refusing'
   /** The node's key, its interface or a setting changes. */
   | 'reconfigured'
-  /** The path from `nodeId` to `to` drops or delays packets. */
+  /** The path from `nodeId` to `to` drops a random share of the packets, drops all of some kind, or delays them. */
+  | 'lossy'
   | 'dropping'
   | 'delaying'
   /** The path's link is not in the configuration. */
@@ -51,9 +52,9 @@ export class InjectedFaults {
     this.#scenario = scenario
     const { conditions, uplinks, faultEndMs } = scenario
     const lasting = { fault: undefined, since: 0, until: faultEndMs }
-    if (conditions.loss > 0) this.#troubles.push({ kind: 'dropping', ...lasting })
+    if (conditions.loss > 0) this.#troubles.push({ kind: 'lossy', ...lasting })
     if (conditions.reorder > 0) this.#troubles.push({ kind: 'delaying', ...lasting })
-    if (uplinks !== undefined) this.#troubles.push({ kind: 'dropping', ...lasting, until: Number.POSITIVE_INFINITY })
+    if (uplinks !== undefined) this.#troubles.push({ kind: 'lossy', ...lasting, until: Number.POSITIVE_INFINITY })
   }
 
   observe(event: SimEvent): void {
@@ -122,13 +123,13 @@ export class InjectedFaults {
       case 'swizzle':
         return [...paths('delaying', fault.hosts, all), ...paths('delaying', all, fault.hosts)]
       case 'bandwidth':
-        return paths('dropping', fault.hosts, all)
+        return paths('lossy', fault.hosts, all)
       case 'mtu':
         return paths('dropping', fault.hosts, fault.hosts)
       case 'linkmtu':
         return paths('dropping', fault.hosts, fault.hosts, fault.link)
       case 'overflow':
-        return [...of('stalled', [fault.host]), ...paths('dropping', all, [fault.host])]
+        return [...of('stalled', [fault.host]), ...paths('lossy', all, [fault.host])]
       case 'reject':
         return [...of('refusing', [fault.host]), ...paths('dropping', fault.senders, [fault.host], fault.link)]
       case 'firewall':
@@ -141,7 +142,7 @@ export class InjectedFaults {
         // A refusal takes a knet link down, which cuts the path.
         return [...of('refusing', [fault.from]), ...paths('dropping', [fault.to], [fault.from])]
       case 'link':
-        return paths(fault.loss > 0 ? 'dropping' : 'delaying', fault.senders, fault.receivers, fault.link)
+        return paths(kindOfLoss(fault.loss), fault.senders, fault.receivers, fault.link)
       case 'packets':
         return paths('dropping', fault.senders, fault.receivers)
       case 'interface':
@@ -160,6 +161,11 @@ export class InjectedFaults {
         return []
     }
   }
+}
+
+function kindOfLoss(loss: number): TroubleKind {
+  if (loss === 0) return 'delaying'
+  return loss < 1 ? 'lossy' : 'dropping'
 }
 
 function durationOf(fault: Fault): number {
