@@ -27,7 +27,7 @@ export interface CfgServiceOptions extends Pick<ReloadOptions, 'accepted'> {
   readonly log: LogSink
   /** The node's environment. If absent, the node cannot be shut down and has no files. */
   readonly host?: CfgEnvironment | undefined
-  /** Stops the node's services, before `host` is told that the node was killed. */
+  /** Stops the node's services, before `host` is notified that the node was killed. */
   readonly withdraw?: (() => void) | undefined
 }
 
