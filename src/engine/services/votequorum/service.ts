@@ -323,9 +323,9 @@ export class VotequorumService implements Service {
   }
 
   /**
-   * With odd votes, the loser of a tie can still join a majority, and only wait_for_all keeps that from quorum. If nodes
-   * 2 and 3 of three split, node 3 wins, and node 2 meets node 1 in the same ring change, both sides would be quorate.
-   * So the remaining members decide first, as if they had formed a ring of their own.
+   * With odd votes, the loser of a tie can still join a majority, and only wait_for_all keeps that from quorum. If
+   * nodes 2 and 3 of three split, node 3 wins, and node 2 meets node 1 in the same ring change, both sides would be
+   * quorate. So the remaining members decide first, as if they had formed a ring of their own.
    */
   #breakOddTie(members: readonly number[]): void {
     const { state } = this
