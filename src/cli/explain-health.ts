@@ -20,7 +20,7 @@ type StoppingNode = number | string | undefined
 /** How long the daemon may take for one request, and a server to accept a connection. */
 const REPLY_MS = 4000
 /** Every part of the check has a shorter limit of its own. */
-const CHECK_MS = 15_000
+const CHECK_MS = 20_000
 
 /** Never rejects. */
 export async function healthOfTarget(given: Target | undefined, without: StoppingNode): Promise<HealthResult> {
@@ -54,7 +54,9 @@ async function askDaemon(without: StoppingNode): Promise<HealthResult> {
     const { state, summary, details } = await whyDaemonIsSilent(error)
     const isUnknown = state === 'access_denied' || without !== undefined
     const remedy =
-      state === 'access_denied' ? details.join('; ') : 'run corosync-explain, and this check on another node'
+      state === 'access_denied'
+        ? details.join('; ')
+        : 'run corosync-explain, and this check on another node; for corosync-node, add --credential-file'
     const text = summary.charAt(0).toLowerCase() + summary.slice(1).replace(/\.$/, '')
     return healthResult([
       { status: isUnknown ? 'unknown' : 'critical', kind: 'daemon', nodeIds: [], summary: text, remedy },
@@ -71,7 +73,8 @@ async function askServers(settings: ClientSettings, without: StoppingNode): Prom
   if (unready === undefined || isUnreachable) return health
   const isRepeated = ({ kind, status }: Finding): boolean => kind === 'services' && status === 'warning'
   const summary = `corosync-services --ready fails: ${unready}`
-  const finding: Finding = { status: 'warning', kind: 'services', nodeIds: [], summary, remedy: SEE_SERVICES }
+  const remedy = `${SEE_SERVICES}; if one was removed, update the credential file`
+  const finding: Finding = { status: 'warning', kind: 'services', nodeIds: [], summary, remedy }
   return healthResult([...health.findings.filter(one => !isRepeated(one)), finding])
 }
 

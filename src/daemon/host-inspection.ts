@@ -1,10 +1,16 @@
 // The main thread's part of this node's report for `corosync-explain health`. In: a reader of the configuration, and
-// the coordination server's socket. Out: what a start would load now, and the problems of this host. It logs nothing.
+// the coordination server's socket. Out: what a start would load now, whether the arbiter of the quorum device is
+// reachable, and the problems of this host. It logs nothing.
 
+import { connect } from 'node:net'
+import type { MapValue } from '../engine/config/map.js'
+import type { Configuration } from '../engine/config/types.js'
 import type { HostInspection } from '../runtime/executive/node-reporter.js'
 
 /** Less than the time that a report waits for its host, so that a slow name server hides no other problem. */
 const FILE_MS = 2000
+const ARBITER_MS = 1500
+const ARBITER_PORT = 5403
 
 export class HostInspector {
   readonly #readFile: () => Promise<HostInspection['file']>
@@ -17,15 +23,20 @@ export class HostInspector {
     this.#ipcPrefix = ipcPrefix
   }
 
-  async inspect(): Promise<HostInspection> {
+  /** `given`: the values of the file that was loaded last. */
+  async inspect(given: Configuration['given']): Promise<HostInspection> {
     this.#reading ??= this.#readFile()
       .catch(() => undefined)
       .finally(() => {
         this.#reading = undefined
       })
     const late = new Promise<undefined>(resolve => setTimeout(() => resolve(undefined), FILE_MS).unref())
-    const [file, problems] = await Promise.all([Promise.race([this.#reading, late]), this.#serverProblems()])
-    return { file, problems }
+    const [file, problems, reachesArbiter] = await Promise.all([
+      Promise.race([this.#reading, late]),
+      this.#serverProblems(),
+      connectsToArbiter(new Map(given)),
+    ])
+    return { file, problems, reachesArbiter }
   }
 
   async #serverProblems(): Promise<readonly string[]> {
@@ -33,4 +44,20 @@ export class HostInspector {
     const { serverProblems } = await import('../library/health/server-checks.js')
     return serverProblems(this.#ipcPrefix)
   }
+}
+
+/** corosync-qdevice keeps voting for about 16 s after it has lost corosync-qnetd, so its vote proves little. */
+async function connectsToArbiter(values: ReadonlyMap<string, MapValue>): Promise<boolean | undefined> {
+  const text = (name: string): string => String(values.get(`quorum.device.${name}`)?.value ?? '')
+  if (text('model') !== 'net' || text('net.host') === '') return undefined
+  const family = Number(text('net.force_ip_version'))
+  return new Promise<boolean>(resolve => {
+    const socket = connect({ host: text('net.host'), port: Number(text('net.port') || ARBITER_PORT), family })
+    const end = (isConnected: boolean): void => {
+      socket.destroy()
+      resolve(isConnected)
+    }
+    socket.on('connect', () => end(true)).on('error', () => end(false))
+    socket.setTimeout(ARBITER_MS, () => end(false))
+  }).catch(() => false)
 }

@@ -38,10 +38,13 @@ export interface LiveConfigurationOptions {
 export class LiveConfiguration {
   readonly #options: LiveConfigurationOptions
   readonly #inspector: HostInspector
+  /** The values of the last valid file. */
+  #given: Configuration['given']
   #warned: readonly string[]
 
   constructor(options: LiveConfigurationOptions) {
     this.#options = options
+    this.#given = options.start.given
     this.#inspector = new HostInspector(() => this.#readAsAtStart(), options.start.ipcPrefix)
     this.#warned = options.start.warnings.map(({ message }) => message)
   }
@@ -75,6 +78,7 @@ export class LiveConfiguration {
       withEngineLimits({ ...reread.configuration, scheduling: start.scheduling }, environment),
     )
     this.#warn(warnings.flatMap(({ key, message }) => (key?.startsWith('totem.knet_') ? [] : [message])))
+    this.#given = reread.file
     return {
       kind: 'valid',
       file: reread.file.map(([key, value]) => ({ key, value })),
@@ -86,7 +90,7 @@ export class LiveConfiguration {
   }
 
   inspectHost(): Promise<HostInspection> {
-    return this.#inspector.inspect()
+    return this.#inspector.inspect(this.#given)
   }
 
   /** Unlike a reload, it logs nothing, creates no log file, and accepts changes that need a restart. */

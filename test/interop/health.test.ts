@@ -150,6 +150,11 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
     await healthReaches(site.cluster.host(3), /^1 WARNING: node 3 \(n3\) has no replica of the coordination services/)
     await healthReaches(one, /^2 CRITICAL: .*services would lack a majority.*node 3 did not confirm/, '--without', '2')
     await healthReaches(one, /^0 OK/, '--without', '3')
-    await healthReaches(site.cluster.host(3), /^3 UNKNOWN: .*this node cannot probe/, '--without', '2')
+    await healthReaches(
+      site.cluster.host(3),
+      /^3 UNKNOWN: .*no coordination server .* answers on this host/,
+      '--without',
+      '2',
+    )
   })
 })

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { healthReaches, toolOn } from '../support/testbed/health.js'
+import { healthOn, healthReaches, toolOn } from '../support/testbed/health.js'
 import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
@@ -74,7 +74,11 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
 
     it('that one node has lost is named by the other, which may then not stop', async () => {
       const [one, two] = [cluster.host(1), cluster.host(2)]
-      await healthReaches(one, /^0 OK: .* would keep quorum with the vote of the quorum device/, '--without', '1')
+      await healthReaches(two, /^0 OK: .* would keep quorum with the vote of the quorum device/, '--without', '1')
+      // Node 2 counts the vote until its timeout, but there is no poll to confirm it.
+      devices.get(2)!.signal('SIGSTOP')
+      assert.match(await healthOn(two, '--without', '1'), /^[23] /)
+      devices.get(2)!.signal('SIGCONT')
       if (!kinds.includes('c')) await healthReaches(one, /^0 OK: 2 nodes, 3 of 3 votes/)
       await devices.get(2)!.stop('SIGTERM')
       await healthReaches(
@@ -84,9 +88,17 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
       const { stdout } = await toolOn(one, 'corosync-explain', 'quorum')
       assert.match(stdout, /losing one more ends quorum on node 2\n.*node 2 \(n2\) lacks the vote of the quorum device/)
       await healthReaches(one, /^2 CRITICAL: .* node 2 \(n2\) would lose quorum, with 1 of the 2/, '--without', 'n1')
-      await healthReaches(two, /^0 OK/, '--without', 'n2')
+      await healthReaches(two, kinds.includes('c') ? /^3 UNKNOWN: .*cannot ask node 1/ : /^0 OK/, '--without', 'n2')
       startDevice(2)
       await settled(2, { quorate: true, total: 3, nodes: 2 })
+    })
+
+    it('whose arbiter has become unreachable is not relied on, although it still votes', async () => {
+      cluster.host(ARBITER).cut()
+      assert.match(await healthOn(cluster.host(2), '--without', '1'), /^[23] /)
+      cluster.host(ARBITER).heal()
+      await healthReaches(cluster.host(2), /^0 OK/, '--without', '1')
+      for (const node of [1, 2]) await settled(node, { quorate: true, total: 3, nodes: 2 })
     })
 
     it('decides which half of a partition keeps quorum', async () => {

@@ -28,7 +28,6 @@ import { RollCall } from './failure-detection/roll-call.js'
 import { type Frame, FramePool } from './frame.js'
 import { type Invariant, reportWhenBroken, throwWhenBroken } from './invariant.js'
 import { Membership } from './membership/membership.js'
-import { QUERIES } from './membership/peer-features.js'
 import type { FastPathCounts } from './ordering/fast-path/counts.js'
 import { FastPath } from './ordering/fast-path/fast-path.js'
 import { Ordering } from './ordering/ordering.js'
@@ -401,9 +400,7 @@ export class SingleRing {
       case MessageType.mergeDetect:
         if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
         else if (wire.header.encapsulated === QUERY_MARK) {
-          const { nodeId } = this.#mergeDetect
-          if (this.answersQueries(nodeId))
-            this.#queryReceived?.(nodeId, buf.subarray(off + wire.mergeDetectLength, off + len))
+          this.#receiveQuery(this.#mergeDetect.nodeId, buf.subarray(off + wire.mergeDetectLength, off + len))
         } else if (!this.#fastPath.probeCame(this.#mergeDetect, buf, off + MERGE_LENGTH, off + len)) {
           this.#receiveMergeDetect(this.#mergeDetect, from)
         }
@@ -428,6 +425,12 @@ export class SingleRing {
         this.#drop()
         this.#event({ kind: 'headerRejected', reject: type, from, length: len })
     }
+  }
+
+  #receiveQuery(nodeId: number, bytes: Uint8Array): void {
+    if (nodeId === this.#nodeId || !this.members.includes(nodeId)) return
+    this.#membership.features.noteQueryable([this.#wire.processorOfNode(nodeId)])
+    this.#queryReceived?.(nodeId, bytes)
   }
 
   #receiveMergeDetect(message: MergeDetect, from: string): void {
@@ -511,7 +514,7 @@ export class SingleRing {
   /** True for another member that has announced that it answers queries. */
   answersQueries(nodeId: number): boolean {
     if (nodeId === this.#nodeId || !this.members.includes(nodeId)) return false
-    return this.#membership.features.has(this.#wire.processorOfNode(nodeId), QUERIES) === true
+    return this.#membership.features.answersQueries(this.#wire.processorOfNode(nodeId))
   }
 
   /** Sends a short query or answer, unless the node does not answer queries. It needs no token, and may be lost. */

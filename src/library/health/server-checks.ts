@@ -1,13 +1,16 @@
 // The checks of the coordination services for `corosync-explain health` beside a daemon. In: the socket of this host's
 // coordination server, which need not exist. Out: its problems, and its verdicts on the stop of a node.
 
-import type { ReplicaReading } from '../../runtime/observe/metrics.js'
+import { type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import { SERVER_VERSION, STOP_QUERY } from '../coordination/common/server-frames.js'
 import { askServer } from '../coordination/server-connection/server-requests.js'
 import { serverSocket } from '../daemon-ipc/connect.js'
 import type { ServiceChecks, ServiceProblems, StopVerdict } from './check/service-findings.js'
 import { absentServerReadings, RESTART_REPLY_MS, serverReadings, serverRestartProblems } from './replicas.js'
 import { reasonLines } from './standing.js'
+
+/** From this share of a limit on, the stored data is reported, because larger writes are already refused. */
+export const NEARLY_FULL = 0.9
 
 export function serverChecks(ipcPrefix: string): ServiceChecks {
   const socket = serverSocket(ipcPrefix)
@@ -25,7 +28,8 @@ export function serverChecks(ipcPrefix: string): ServiceChecks {
 
 /** Why this host's replicas are not ready. Unlike the check before a restart, it writes nothing. */
 export async function serverProblems(ipcPrefix: string): Promise<readonly string[]> {
-  return reasonLines(await readingsOf(serverSocket(ipcPrefix)))
+  const readings = await readingsOf(serverSocket(ipcPrefix))
+  return [...reasonLines(readings), ...shortagesOf(readings, 'volume')]
 }
 
 /** The reasons against a restart include those of the built-in replicas. */
@@ -35,7 +39,8 @@ export function serviceProblems(
 ): ServiceProblems {
   return {
     problems: restartProblems.length > 0 ? restartProblems : reasonLines(readings),
-    isBlocked: readings.some(({ isBlocked }) => isBlocked),
+    isBlocked: readings.some(({ name, isBlocked }) => isBlocked || name === SERVER_READING),
+    shortages: shortagesOf(readings),
     isProbed: readings.length > 0,
   }
 }
@@ -53,6 +58,31 @@ export async function serverStopVerdicts(
   } catch {
     return []
   }
+}
+
+/** The quota and the size limit are the same on all nodes, but each has its own volume. */
+function shortagesOf(readings: readonly ReplicaReading[], only?: 'volume'): readonly string[] {
+  const sizes = readings.flatMap(({ name, size }) => (size === undefined ? [] : { name, ...size }))
+  const total = sizes.reduce((sum, { bytes }) => sum + bytes, 0)
+  const shortage = (what: string, bytes: number, limits: readonly (number | undefined)[]): string[] => {
+    const limit = Math.min(...limits.map(one => one ?? Number.POSITIVE_INFINITY))
+    return bytes < NEARLY_FULL * limit ? [] : [`the stored data has ${bytes} bytes, and ${what} ${limit}`]
+  }
+  const volume = shortage(
+    'the volume has room for',
+    total,
+    sizes.map(({ volumeBytes }) => volumeBytes),
+  )
+  if (only === 'volume') return volume
+  return [
+    ...shortage(
+      'the quota is',
+      total,
+      sizes.map(({ quotaBytes }) => quotaBytes),
+    ),
+    ...volume,
+    ...sizes.flatMap(({ name, bytes, limitBytes }) => shortage(`the size limit of ${name} is`, bytes, [limitBytes])),
+  ]
 }
 
 async function readingsOf(socket: string | undefined): Promise<readonly ReplicaReading[]> {

@@ -60,7 +60,8 @@ export async function probeStop(
     const canTakeOver = remaining.length > 0 && remaining.every(other => others.has(other))
     const unconfirmed = [...new Set(voters)].filter(voter => voter !== nodeId && !others.has(voter))
     const cause = unconfirmed.length === 0 ? '' : `, because ${nodesInWords(unconfirmed)} did not confirm a write`
-    lack = count >= needed || canTakeOver ? undefined : `${count} of the ${needed} voters needed would remain${cause}`
+    lack =
+      count >= needed || canTakeOver ? undefined : `${count} of ${new Set(voters).size} voters would remain${cause}`
     // A node without a replica takes nothing away, whatever the voters become.
     return lack ?? (control.holderNodes.includes(nodeId) ? pendingChange(control, listed()) : undefined)
   })

@@ -87,6 +87,7 @@ export class Explanations {
 
   ordered(order: Order): void {
     this.#journal.ordered(this.#options.now(), order)
+    if (order.kind === 'removed') this.#sick.forget(this.#options.now(), order.nodeId)
   }
 
   /** Records whether this host is in the nodelist of the configuration file as last read. */

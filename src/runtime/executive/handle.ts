@@ -273,7 +273,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   async #inspectHost(): Promise<void> {
     const found = await this.#listener.tasks?.inspectHost?.().catch(() => undefined)
     const problems = found?.problems?.concat(this.ringId?.problem ?? [])
-    this.#post({ type: 'inspection', inspection: { file: found?.file, problems } })
+    this.#post({ type: 'inspection', inspection: { file: undefined, ...found, problems } })
   }
 
   #readConfiguration(): void {

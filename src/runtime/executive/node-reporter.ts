@@ -42,6 +42,7 @@ const VOTE_FIELDS = ['quorum_votes', 'shared_state']
 export interface HostInspection {
   /** What a start would load now. Undefined if reading it took too long. */
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
+  readonly reachesArbiter?: boolean | undefined
   /** Undefined if the inspection has failed. */
   readonly problems: readonly string[] | undefined
 }
@@ -51,6 +52,8 @@ export interface NodeReporterOptions {
   readonly map: LiveMap
   readonly members: () => readonly number[]
   readonly links: { readonly readings?: RingTransport['readings'] | undefined; readonly rings?: RingTransport['rings'] }
+  /** The time since the last poll of the quorum device; Infinity or undefined if there was none. */
+  readonly devicePollAgeMs?: () => number | undefined
   /** Asks for a call of `inspected`. An embedded node omits it. */
   readonly inspectionWanted?: (() => void) | undefined
 }
@@ -98,11 +101,14 @@ export class NodeReporter implements Reporter {
     const isEmbedded = inspectionWanted === undefined
     const { settings } = this.#inUse
     const problems = isEmbedded ? [] : this.#inspection?.problems
+    const pollAgeMs = this.#options.devicePollAgeMs?.() ?? Number.POSITIVE_INFINITY
     const report: MemberReport = {
       settings: sharedSettings(settings, isEmbedded),
       file: isEmbedded ? { state: 'none' } : this.#fileState(settings),
       links: this.#troubledLinks().slice(0, LINKS_MAX),
       faultyRings: (links.rings?.() ?? []).filter(({ faulty }) => faulty).map(({ number }) => number),
+      devicePollAgeMs: Number.isFinite(pollAgeMs) ? Math.ceil(pollAgeMs) : undefined,
+      reachesArbiter: this.#inspection?.reachesArbiter,
       problems: problems?.slice(0, PROBLEMS_MAX).map(text => text.slice(0, PROBLEM_LENGTH_MAX)),
     }
     const text = asciiJson(report)

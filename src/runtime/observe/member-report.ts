@@ -13,6 +13,10 @@ export interface MemberReport {
   readonly links: readonly TroubledLink[]
   /** The numbers of the redundant rings that are FAULTY. */
   readonly faultyRings: readonly number[]
+  /** The time since this node's quorum device last polled. Absent if it never has. */
+  readonly devicePollAgeMs?: number | undefined
+  /** Whether this host can connect to corosync-qnetd. Absent if there is none, or the inspection was late. */
+  readonly reachesArbiter?: boolean | undefined
   /** Why the coordination server or the state directory is unwell. Absent if the daemon could not tell in time. */
   readonly problems?: readonly string[] | undefined
 }

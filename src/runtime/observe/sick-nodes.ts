@@ -86,6 +86,15 @@ export class SickNodes {
     }
   }
 
+  /** Drops what was found about a node that an administrator has removed from the nodelist. */
+  forget(now: number, nodeId: number): void {
+    for (const one of this.#findings.values(now)) {
+      if (one.nodeId === nodeId || one.from === nodeId) this.#findings.delete(keyOf(one.reason, one))
+    }
+    this.#keptOut.delete(nodeId)
+    this.#removedAsSlow.delete(nodeId)
+  }
+
   /** How long a node has stalled the ring since this node started. */
   stallMsOf(now: number, nodeId: number): number {
     return this.#stallsMs.get(now, nodeId) ?? 0

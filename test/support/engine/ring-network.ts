@@ -49,11 +49,11 @@ export class Member {
   awaitsSafe = false
   /** The last completed round. */
   round = 0
-  /** The direct messages, as short texts. */
+  /** The direct messages and queries, as short texts. */
   readonly direct: string[] = []
 
   constructor(network: RingNetwork, nodeId: number, persisted: number, options: Required<RingNetworkOptions>) {
-    const { firstSeq, parameters, strict, wire, signs } = options
+    const { firstSeq, parameters, strict, wire, signs, answersQueries } = options
     this.nodeId = nodeId
     this.persisted = persisted
     const upper: TotemUpper = {
@@ -96,12 +96,16 @@ export class Member {
       event: event => this.events.push(event),
       firstSeq,
       strict,
+      queryReceived: answersQueries(nodeId)
+        ? (from, bytes) => this.direct.push(`${from}?${Buffer.from(bytes)}`)
+        : undefined,
       lower: {
         signs: signs(nodeId),
         get cutsAreMutual() {
           return network.cutsAreMutual
         },
         unicast: (to, buf, off, len) => network.send(nodeId, to, buf, off, len),
+        query: (to, buf, off, len) => network.send(nodeId, to, buf, off, len),
         multicast: (buf, off, len, loopback) => {
           for (const other of network.members.values()) {
             if (other.nodeId !== nodeId || loopback) network.send(nodeId, other.nodeId, buf, off, len)
@@ -140,6 +144,8 @@ export interface RingNetworkOptions {
   readonly wire?: (nodeId: number) => WireGeneration
   /** The liveness information from each node's transport. Defaults to none. */
   readonly signs?: (nodeId: number) => LifeSigns | undefined
+  /** Defaults to none. */
+  readonly answersQueries?: (nodeId: number) => boolean
 }
 
 export class RingNetwork {
@@ -164,6 +170,7 @@ export class RingNetwork {
       strict: true,
       wire: () => createGeneration3(),
       signs: () => undefined,
+      answersQueries: () => false,
       ...options,
     }
   }

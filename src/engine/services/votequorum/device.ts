@@ -41,6 +41,8 @@ export class Device {
   settings: DeviceSettings | undefined
   /** Deadline of the next poll; Infinity if no device is polling. */
   deadline = Number.POSITIVE_INFINITY
+  /** The time of the last poll. */
+  polledAt = Number.NEGATIVE_INFINITY
   /** True while a synchronisation is waiting for the device's next poll. */
   awaited = false
   /** The name of the cluster's quorum device. All nodes must use the same name. */
@@ -127,6 +129,7 @@ export class Device {
     state.setFlag(NodeFlag.QDEVICE_ALIVE, true)
     state.setFlag(NodeFlag.QDEVICE_CAST_VOTE, castVote)
     if (state.us.flags !== before) this.#host.sendNodeInfo()
+    this.polledAt = this.#host.now
     this.deadline = this.#host.now + (this.settings?.timeoutMs ?? DEFAULT_TIMEOUT_MS)
     this.#stopWaiting()
     return CsError.OK

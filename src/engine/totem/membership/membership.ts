@@ -57,6 +57,7 @@ import {
   offerWindow,
   ownOffer,
   PARKING_FLAG,
+  QUERIES_FLAG,
 } from './window-offer.js'
 
 /** -1 as a u32. Added to a ring's first sequence number, it gives the first token's aru, which no node can be below. */
@@ -671,6 +672,8 @@ export class Membership {
     if (this.#ordering.repeats.isEnabled) token.partReaders++
     if (token.memberIndex === 0 && this.features.allHave(token.members, Feature.tokenParking))
       token.retransFlag |= PARKING_FLAG
+    if (token.memberIndex === 0 && token.members.every(member => this.features.answersQueries(member)))
+      token.retransFlag |= QUERIES_FLAG
     token.memberIndex++
     copyRingId(token.ring, this.ring)
     this.#ringSeq.adopted(this.ring.seq)
@@ -727,6 +730,7 @@ export class Membership {
     const window = agreedWindow(token)
     this.#ordering.begin(this.#oldRing, window, token.members.length)
     this.#ordering.hold.begin(this.#environment.firstSeq, (token.retransFlag & PARKING_FLAG) !== 0)
+    if ((token.retransFlag & QUERIES_FLAG) !== 0) this.features.noteQueryable(token.members)
     this.#ordering.resender.begin(token)
     this.#ordering.forwarding.begin(isForwardingAgreed(token) ? this.#newMemberIds : [])
     timers.startToken()

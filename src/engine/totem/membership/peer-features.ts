@@ -14,12 +14,11 @@ import type { RingEnvironment } from '../environment.js'
 /** The joins of at most this many nodes are remembered between two rings: the members, and as many others. */
 export const SENDERS_MAX = 2 * PROCESSOR_COUNT_MAX
 
-/** Stands for QUERY_MARK among the announced features. It is no bit of the notes, which only 3.x has. */
-export const QUERIES = 0x100
-
 export class PeerFeatures {
   readonly #environment: RingEnvironment
   readonly #announced = new Map<Processor, number>()
+  /** The nodes that answer queries. That offer is not in the notes, which only 3.x has. */
+  readonly #queryable = new Set<Processor>()
 
   constructor(environment: RingEnvironment) {
     this.#environment = environment
@@ -33,12 +32,24 @@ export class PeerFeatures {
   /** Call it while the join is the datagram that was opened last. */
   joinCame({ systemFrom, notes }: Join): void {
     if (this.#announced.size >= SENDERS_MAX && !this.#announced.has(systemFrom)) return
-    const queries = this.#environment.wire.header.encapsulated === QUERY_MARK ? QUERIES : 0
-    this.#announced.set(systemFrom, (notes?.features ?? 0) | queries)
+    this.#announced.set(systemFrom, notes?.features ?? 0)
+    if (this.#environment.wire.header.encapsulated === QUERY_MARK) this.#queryable.add(systemFrom)
+    else this.#queryable.delete(systemFrom)
+  }
+
+  /** Takes other evidence than a join. Only the representative is sure to have the joins of all members. */
+  noteQueryable(processors: readonly Processor[]): void {
+    for (const processor of processors) this.#queryable.add(processor)
+  }
+
+  answersQueries(processor: Processor): boolean {
+    const { self, answersQueries = false } = this.#environment
+    return processor === self ? answersQueries : this.#queryable.has(processor)
   }
 
   ringInstalled(members: readonly Processor[]): void {
     for (const processor of this.#announced.keys()) if (!members.includes(processor)) this.#announced.delete(processor)
+    for (const processor of this.#queryable) if (!members.includes(processor)) this.#queryable.delete(processor)
   }
 
   /** Whether a node has an extension, or undefined if none of its joins has arrived. */

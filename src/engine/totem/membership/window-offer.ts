@@ -1,7 +1,7 @@
 // Negotiates a larger flow control window than C nodes use. Each member updates the commit token with the number of
 // members that have made an offer, and the smallest offer. Both are stored in `retrans_flg`, which the C engine sets to
 // 0 and never reads (spec: totem 2.7). A ring that includes a C node therefore keeps the configured window. The same
-// field counts the members that offer forwarding (../ordering/forwarding.ts), and announces token parking.
+// field counts the members that offer forwarding (../ordering/forwarding.ts), and announces token parking and queries.
 
 import type { CommitToken } from '../../../base/wire/generation.js'
 import type { TotemParameters } from '../parameters.js'
@@ -16,6 +16,8 @@ const WINDOW_MASK = 0xfff
 const FORWARDING_SHIFT = 21
 /** Set by the representative, which has the joins of all members. Another member may have missed some. */
 export const PARKING_FLAG = 1 << 30
+/** Likewise: all members answer queries. */
+export const QUERIES_FLAG = 1 << 31
 /** The receive buffer space used per frame byte, including the kernel's overhead. */
 const BUFFERED_PER_BYTE = 1.5
 
@@ -35,7 +37,7 @@ export function offerWindow(token: CommitToken, offer: number): void {
   const members = token.retransFlag & MEMBERS_MASK
   const smallest = (token.retransFlag >>> MEMBER_BITS) & WINDOW_MASK
   const window = members === 0 ? Math.min(offer, WINDOW_OFFER_MAX) : Math.min(smallest, offer)
-  const others = token.retransFlag & (PARKING_FLAG | (MEMBERS_MASK << FORWARDING_SHIFT))
+  const others = token.retransFlag & (QUERIES_FLAG | PARKING_FLAG | (MEMBERS_MASK << FORWARDING_SHIFT))
   token.retransFlag = others | (window << MEMBER_BITS) | ((members + 1) & MEMBERS_MASK)
 }
 

@@ -8,7 +8,7 @@ import { type ClusterView, readClusterView, wordFor } from './cluster-view.js'
 import { type Finding, type FindingKind, type HealthResult, healthResult } from './findings.js'
 import { reportFindings } from './report-findings.js'
 import { ringFindings } from './ring-findings.js'
-import { replicaNodes, type ServiceChecks, serviceFindings } from './service-findings.js'
+import { replicaNodes, type ServiceChecks, serviceFindings, stoppedServiceFindings } from './service-findings.js'
 import { checkStop } from './stop.js'
 
 /**
@@ -16,7 +16,7 @@ import { checkStop } from './stop.js'
  * one by one, and a node may join between two queries. So they count only if a second look confirms them.
  */
 const TRANSIENT: readonly FindingKind[] = ['link', 'settings', 'file', 'ring', 'quorum_device']
-const SECOND_LOOK_MS = 1500
+const SECOND_LOOK_MS = 2000
 /** To probe replicas that are in other processes, the check would have to fetch their whole state each time. */
 const UNPROBED = 'have their replicas (this host has no coordination server to probe them)'
 
@@ -60,7 +60,9 @@ async function look(session: ExplainSession): Promise<Look> {
   const findings = [...(await ringFindings(session, view)), ...reportFindings(view, await ownLinks(session, view))]
   // The group service does not answer while a ring forms.
   const isWorking = view.quorum !== undefined && view.forming === undefined && view.silent.length === 0
-  return { view, findings, replicas: isWorking ? await replicaNodes(session) : new Map() }
+  const replicas = isWorking ? await replicaNodes(session) : new Map<string, readonly number[]>()
+  if (isWorking && replicas.size === 0) findings.push(...(await stoppedServiceFindings(session, view)))
+  return { view, findings, replicas }
 }
 
 /** A daemon without surveys still shows which of its own links are down. */

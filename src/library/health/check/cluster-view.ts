@@ -93,6 +93,11 @@ async function runSurvey({ stats }: ExplainSession): Promise<Surveyed | undefine
   return { localNodeId, reports, silent, members: [...answered, ...silent, ...unsupported] }
 }
 
+/** The members whose hosts could not connect to corosync-qnetd. */
+export function withoutArbiter({ reports }: ClusterView): readonly number[] {
+  return [...reports].filter(([, { reachesArbiter }]) => reachesArbiter === false).map(([nodeId]) => nodeId)
+}
+
 /** 'node 3 (n3)', or 'nodes 1 (n1), 2 (n2)'. A long list has only the ids. */
 export function nodesOf({ known }: Pick<ClusterView, 'known'>, nodeIds: readonly number[]): string {
   const labelOf = (nodeId: number): string => {

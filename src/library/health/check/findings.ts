@@ -23,6 +23,7 @@ export type FindingKind =
   | 'file'
   | 'encryption'
   | 'services'
+  | 'storage'
 
 export interface Finding {
   readonly status: Exclude<HealthStatus, 'ok'>

@@ -123,7 +123,9 @@ function fileFindings(view: ClusterView): Finding[] {
       }
       case 'differs': {
         const summary = `${subject} differs from what runs: ${listOf(file.changes.map(changeText), file.count)}`
-        const apply = file.needsRestart ? 'restart the daemon there, because a reload cannot apply all of it' : RELOAD
+        const apply = file.needsRestart
+          ? 'restart the daemon there, because a reload cannot apply all of it'
+          : `make it on every node and ${RELOAD}`
         return [{ status: 'warning', kind, nodeIds, summary, remedy: `undo the change, or ${apply}` }]
       }
       default: {

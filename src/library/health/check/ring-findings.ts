@@ -10,7 +10,7 @@ import { sicknessSentence } from '../../../runtime/observe/sickness.js'
 import type { PartitionFacts } from '../explain/quorum.js'
 import { type ExplainSession, readJsonStat } from '../explain/session.js'
 import { readClearText } from '../explain/topics.js'
-import { type ClusterView, nodesOf, wordFor } from './cluster-view.js'
+import { type ClusterView, nodesOf, withoutArbiter, wordFor } from './cluster-view.js'
 import type { Finding } from './findings.js'
 
 export const SEE_MEMBERSHIP = 'run corosync-explain membership'
@@ -64,18 +64,31 @@ const DEVICE_REMEDIES = {
   not_voting: 'run corosync-qdevice-tool -s there, and check corosync-qnetd',
 } as const
 
-function deviceFindings(view: ClusterView, { votes }: PartitionFacts): Finding[] {
+function deviceFindings(view: ClusterView, { votes, memberVotes }: PartitionFacts): Finding[] {
   if (votes?.device?.usable === false) {
     const summary = 'the quorum device is disabled, because other settings contradict it'
     return [{ status: 'warning', kind: 'quorum_device', nodeIds: [], summary, remedy: 'run corosync -t' }]
   }
-  return (['unregistered', 'silent', 'not_voting'] as const).flatMap(fault => {
+  const faults = (['unregistered', 'silent', 'not_voting'] as const).flatMap((fault): Finding[] => {
     const nodeIds = (votes?.withoutDevice ?? []).filter(node => node.fault === fault).map(({ nodeId }) => nodeId)
     if (nodeIds.length === 0) return []
     const lacks = `${wordFor(nodeIds, 'lacks', 'lack')} the vote of the quorum device`
     const summary = `${nodesOf(view, nodeIds)} ${lacks}: ${DEVICE_FAULTS[fault]}`
-    return { status: 'warning', kind: 'quorum_device', nodeIds, summary, remedy: DEVICE_REMEDIES[fault] }
+    return [{ status: 'warning', kind: 'quorum_device', nodeIds, summary, remedy: DEVICE_REMEDIES[fault] }]
   })
+  const nodeIds = withoutArbiter(view).filter(nodeId => memberVotes.get(nodeId)?.device.castsVote)
+  if (nodeIds.length === 0) return faults
+  const summary = `${nodesOf(view, nodeIds)} cannot connect to corosync-qnetd, and may soon lose the vote of the quorum device`
+  return [
+    ...faults,
+    {
+      status: 'warning',
+      kind: 'quorum_device',
+      nodeIds,
+      summary,
+      remedy: 'check corosync-qnetd, and the network to it',
+    },
+  ]
 }
 
 /** Votes that differ from the configuration, although no node is missing. */

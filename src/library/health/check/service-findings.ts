@@ -2,6 +2,7 @@
 // members' reports. Out: findings. It starts no service, and opens no replica.
 
 import { REPLICATED_SERVICES } from '../../../base/service-traits.js'
+import { HOST_REPORTS_KEY, parseHostReports } from '../../../base/wire/host-report.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import type { ExplainSession } from '../explain/session.js'
 import { type ClusterView, nodesByText, nodesOf, wordFor } from './cluster-view.js'
@@ -18,6 +19,8 @@ export interface StopVerdict {
 export interface ServiceProblems {
   /** Why `corosync-services --ready` would fail on this node, or why a replica is not ready. */
   readonly problems: readonly string[]
+  /** Limits on the stored data that are nearly reached. */
+  readonly shortages: readonly string[]
   /** True if a service of this node commits nothing. */
   readonly isBlocked: boolean
   /** False if the queried node has no replica that it could ask, as beside a daemon without a coordination server. */
@@ -31,7 +34,7 @@ export interface ServiceChecks {
   stopVerdicts(nodeId: number): Promise<readonly StopVerdict[]>
 }
 
-export const SEE_SERVICES = 'run corosync-services, which shows each service'
+export const SEE_SERVICES = 'check the server on the nodes that it names: its process, log and disk'
 
 /** The nodes with a replica, for each service that has one. Call it only while a ring works. */
 export async function replicaNodes({ cpg }: ExplainSession): Promise<ReadonlyMap<string, readonly number[]>> {
@@ -44,9 +47,25 @@ export async function replicaNodes({ cpg }: ExplainSession): Promise<ReadonlyMap
   )
 }
 
+/** The members whose hosts have stored a state of the coordination services. */
+export async function nodesWithState({ stats }: ExplainSession): Promise<readonly number[]> {
+  const reports = parseHostReports(String((await stats.get(HOST_REPORTS_KEY))?.value ?? ''))
+  return [...reports].filter(([, { hasStoredState }]) => hasStoredState).map(([nodeId]) => nodeId)
+}
+
+/** For a ring without any replica. Servers that were stopped cleanly leave only their stored state behind. */
+export async function stoppedServiceFindings(session: ExplainSession, view: ClusterView): Promise<Finding[]> {
+  const nodeIds = await nodesWithState(session)
+  if (nodeIds.length === 0) return []
+  const summary = `no coordination server runs, although there is a stored state on ${nodesOf(view, nodeIds)}`
+  const remedy =
+    'start the servers, or move services-* and marker-services-* out of the state directories if you no longer use them'
+  return [{ status: 'critical', kind: 'services', nodeIds, summary, remedy }]
+}
+
 export function serviceFindings(
   view: ClusterView,
-  { problems, isBlocked }: ServiceProblems,
+  { problems, shortages, isBlocked }: ServiceProblems,
   replicas: ReadonlyMap<string, readonly number[]>,
 ): Finding[] {
   const kind = 'services'
@@ -60,6 +79,10 @@ export function serviceFindings(
       remedy: SEE_SERVICES,
     }),
   )
+  const remedy = 'delete data, or raise the limit'
+  own.push(
+    ...shortages.map((summary): Finding => ({ status: 'warning', kind: 'storage', nodeIds: [], summary, remedy })),
+  )
   // The report of the queried node would repeat its problems.
   const reported = [...view.reports]
     .filter(([nodeId]) => nodeId !== view.localNodeId || own.length === 0)
@@ -70,7 +93,7 @@ export function serviceFindings(
       kind,
       nodeIds,
       summary: `on ${nodesOf(view, nodeIds)}: ${text}`,
-      remedy: 'run corosync-services there, and read the log',
+      remedy: 'check the server there: its process, log and disk',
     }),
   )
   const late = [...view.reports].filter(([, report]) => report.problems === undefined).map(([nodeId]) => nodeId)

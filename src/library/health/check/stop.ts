@@ -9,18 +9,20 @@ import type { NodelistEntry } from '../explain/listed-nodes.js'
 import type { PartitionFacts } from '../explain/quorum.js'
 import { ExplainError, type ExplainSession } from '../explain/session.js'
 import { type ClusterView, knownNodes, nodesOf, readClusterView, wordFor } from './cluster-view.js'
+import { doubtOfDevice } from './device-evidence.js'
 import { type Finding, type HealthResult, healthResult } from './findings.js'
 import { SEE_MEMBERSHIP } from './ring-findings.js'
-import { replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
+import { nodesWithState, replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
 
 const VOTE_SETTINGS = /^quorum\.(provider|two_node|auto_tie_breaker|auto_tie_breaker_node|device\.votes)$/
-const KEEP_RUNNING = 'keep it running, and repair what corosync-explain health reports'
+const KEEP_RUNNING = 'keep it running; corosync-explain health shows whether a fault is the cause'
 
 export async function checkStop(
   session: ExplainSession,
   services: ServiceChecks,
   node: number | string,
 ): Promise<HealthResult> {
+  const began = performance.now()
   const nodeId = findNode(await knownNodes(session), node, session.prefix)
   const [view, verdicts] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
   const { quorum, members, silent, stallMs } = view
@@ -66,12 +68,19 @@ export async function checkStop(
   if (undecided !== '') findings.push(finding('unknown', 'services', `${isUnknown}: ${undecided}`, KEEP_RUNNING))
   const unjudged = [...replicas].find(([name]) => !verdicts.some(({ service }) => service === name))
   if (unjudged !== undefined) {
-    const [name, nodeIds] = unjudged
-    const remedy = `run this check beside a coordination server of 0.5.0 or later; replicas are on ${nodesOf(view, nodeIds)}`
-    findings.push(finding('unknown', 'services', `${isUnknown}, because this node cannot probe ${name}`, remedy))
+    const remedy = `run this check beside one; the replicas are on ${nodesOf(view, unjudged[1])}`
+    const text = `${isUnknown}, because no coordination server of 0.5.0 or later answers on this host`
+    findings.push(finding('unknown', 'services', text, remedy))
   }
-  const reliesOnDevice =
-    quorum.votes !== undefined && votesOf(quorum, others) < quorum.votes.needed && hasDevice(quorum, others)
+  if (replicas.size === 0 && verdicts.length === 0 && (await nodesWithState(session)).length > 0) {
+    findings.push(finding('critical', 'services', 'the coordination services would be down, as now', KEEP_RUNNING))
+  }
+  const reliesOnDevice = lack === undefined && whyNoQuorum(view, quorum, others, false) !== undefined
+  const doubt = reliesOnDevice && findings.length === 0 ? await doubtOfDevice(session, view, others, began) : undefined
+  if (doubt !== undefined) {
+    const text = `quorum would depend on the quorum device, but ${doubt}`
+    findings.push(finding('unknown', 'quorum_device', text, 'keep it running, and run corosync-qdevice-tool -s there'))
+  }
   const kept = [
     `${nodesOf(view, others)} would ${quorum.provider === '' ? 'continue' : 'keep quorum'}`,
     reliesOnDevice ? ' with the vote of the quorum device' : '',
@@ -109,6 +118,7 @@ export function whyNoQuorum(
   view: Pick<ClusterView, 'known'>,
   quorum: PartitionFacts,
   others: readonly number[],
+  countsDevice = true,
 ): string | undefined {
   const { provider, quorate, votes, members } = quorum
   if (others.length === 0) return 'no node would be left'
@@ -120,7 +130,7 @@ export function whyNoQuorum(
   if (votes === undefined) return 2 * others.length > members.length ? undefined : `${who} would lose quorum`
   const { features, expected, deciding, device } = votes
   // A node counts the device's votes only if they are cast for that node itself.
-  const isCast = hasDevice(quorum, others)
+  const isCast = countsDevice && hasDevice(quorum, others)
   const total = votesOf(quorum, others) + (isCast ? (device?.votes ?? 0) : 0)
   const needed = features.twoNode && others.length + (isCast ? 1 : 0) <= 2 ? 1 : votes.needed
   if (total >= needed) return undefined

@@ -90,7 +90,7 @@ describe("the coordination services' verdict on the stop of one node", () => {
     }
     for (const nodeId of [1, 2, 3]) assert.deepEqual(await verdicts(nodeId), ['kept'])
     freeze(t, cluster.node(3))
-    const lost = ['lost 1 of the 2 voters needed would remain, because node 3 did not confirm a write']
+    const lost = ['lost 1 of 3 voters would remain, because node 3 did not confirm a write']
     assert.deepEqual([await verdicts(1), await verdicts(2), await verdicts(3)], [lost, lost, ['kept']])
   })
 })

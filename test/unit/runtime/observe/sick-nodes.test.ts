@@ -86,7 +86,7 @@ describe('a node that has left the ring three times without a leave message, and
       sick.changed(now, record)
       sick.take(now, { kind: 'readmissionDelayed', nodeId: 3, cause: 'exited', failures: 1, restarts: 1, waitMs: 750 })
     }
-    return { found: sick.report(3000).sick.map(({ reason, count, isGuess }) => [reason, count, isGuess]), lines }
+    return { sick, found: sick.report(3000).sick.map(({ reason, count, isGuess }) => [reason, count, isGuess]), lines }
   }
 
   it('is in a crash loop if its host has sent death notices', () => {
@@ -97,6 +97,12 @@ describe('a node that has left the ring three times without a leave message, and
     const { found, lines } = after({ grounds: [{ afterMs: 0, kind: 'hostRefuses', nodes: [3] }] })
     assert.deepEqual(found, [['crash_loop', 3, true]])
     assert.match(lines.at(-1)!, /because it is in a crash loop, or its network fails\./)
+  })
+
+  it('is forgotten once it is removed from the nodelist', () => {
+    const { sick } = after({})
+    sick.forget(3000, 3)
+    assert.deepEqual(sick.report(3000), { localNodeId: 1, sick: [], keptOut: [], removedAsSlow: [] })
   })
 
   it('has not crashed if an administrator has killed or removed it', () => {
