@@ -153,7 +153,7 @@ export const AGENT_VARIABLE = 'COROSYNC_AMF_SOCKET'
 
 const MESSAGE_BYTES_MAX = 1 << 20
 /** Valid messages have a few levels. The agent repeats parts of one in its reply, which it must be able to encode. */
-const MESSAGE_LEVELS_MAX = 500
+const MESSAGE_DEPTH_MAX = 500
 
 export function componentFrame(message: AgentMessage | ComponentMessage): Uint8Array {
   const body = new TextEncoder().encode(JSON.stringify(message))
@@ -170,14 +170,14 @@ export class ComponentFrames<Message extends AgentMessage | ComponentMessage> {
   *take(chunk: Uint8Array): Generator<Message> {
     for (const bytes of this.#frames.take(chunk)) {
       const message: Message = JSON.parse(new TextDecoder().decode(bytes))
-      checkLevels(message, 1)
+      checkDepth(message, 1)
       yield message
     }
   }
 }
 
-function checkLevels(value: unknown, level: number): void {
+function checkDepth(value: unknown, depth: number): void {
   if (typeof value !== 'object' || value === null) return
-  if (level > MESSAGE_LEVELS_MAX) throw new RangeError(`the message has more than ${MESSAGE_LEVELS_MAX} levels`)
-  for (const part of Object.values(value)) checkLevels(part, level + 1)
+  if (depth > MESSAGE_DEPTH_MAX) throw new RangeError(`the message has more than ${MESSAGE_DEPTH_MAX} levels`)
+  for (const part of Object.values(value)) checkDepth(part, depth + 1)
 }
