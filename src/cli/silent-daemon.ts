@@ -3,6 +3,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { LOG_LEVELS } from '../base/log-types.js'
 import { escapeControls, printableJson } from '../base/printable.js'
 import { Errno } from '../base/sys/errno.js'
 import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
@@ -19,6 +20,7 @@ import { errorOf, type Terminal } from './tool.js'
 const PROGRAM = 'corosync-explain'
 /** Short, because a missing daemon refuses at once, and the query has already waited for a stalled one. */
 const HANDSHAKE_MS = 500
+const LAST_ERROR_MS = 5000
 
 export interface DaemonSilence {
   readonly state: 'waiting' | 'not_running' | 'not_responding' | 'access_denied'
@@ -37,7 +39,8 @@ export async function whyDaemonIsSilent(error: ClusterError): Promise<DaemonSile
   }
   const wait = isDaemonAbsent(errno) ? await readWaitNotice(await stateDirectory()) : 'silent'
   if (wait === undefined) {
-    const details = ['no process listens on its sockets; if it was started, see its log or corosync-blackbox']
+    const advice = 'no process listens on its sockets; if it was started, see its log, corosync -t or corosync-blackbox'
+    const details = [advice, ...(await lastError())]
     return { state: 'not_running', summary: 'The daemon is not running.', details }
   }
   if (wait === 'denied') {
@@ -73,14 +76,27 @@ interface LeftChanges {
   readonly notice: string
 }
 
-/** The last membership changes in the flight data file. Undefined if it has none, or is unreadable. */
-async function leftChanges(count: number): Promise<LeftChanges | undefined> {
-  let data: FlightData
+/** Undefined if the file is unreadable. */
+async function leftFlightData(): Promise<FlightData | undefined> {
   try {
-    data = readFlightData(readFileSync(join(await stateDirectory(), 'fdata')))
+    return readFlightData(readFileSync(join(await stateDirectory(), 'fdata')))
   } catch {
     return undefined
   }
+}
+
+/** The first of the errors that the daemon logged just before it exited. Later ones are usually its consequences. */
+async function lastError(): Promise<readonly string[]> {
+  const records = (await leftFlightData())?.records ?? []
+  const since = (records.at(-1)?.timeMs ?? 0) - LAST_ERROR_MS
+  const error = records.find(({ priority, timeMs }) => priority <= LOG_LEVELS.indexOf('error') && timeMs >= since)
+  return error === undefined ? [] : [`shortly before its last exit, it logged: ${escapeControls(error.message)}`]
+}
+
+/** The last membership changes in the flight data file. Undefined if it has none, or is unreadable. */
+async function leftChanges(count: number): Promise<LeftChanges | undefined> {
+  const data = await leftFlightData()
+  if (data === undefined) return undefined
   const records = recordedObjects(data.records, MEMBERSHIP_SCHEMA) as MembershipRecord[]
   return records.length === 0 ? undefined : { records: records.slice(-count).reverse(), notice: leftBehind(data) }
 }

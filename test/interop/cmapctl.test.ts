@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { toolOn } from '../support/testbed/health.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type CommandResult, type Host, type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
@@ -313,6 +314,10 @@ describe('totem.config_version', { skip: interopSkip() }, () => {
         )
         assert.match(cluster.log(2), /Received config version \(5\) is different than my config version \(4\)! Exiting/)
         assert.ok(cluster.daemon(1).running)
+        if (kinds[1] === 'ours') {
+          const { stderr } = await toolOn(cluster.host(2), 'corosync-explain')
+          assert.match(stderr, /before its last exit, it logged: Received config version \(5\)/)
+        }
       } finally {
         await cluster.down()
       }

@@ -2,7 +2,9 @@
 // It accepts only evidence that it has gathered itself. In: a cluster handle. Out: the reasons against a restart.
 
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
+import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { nodesInWords } from '../core/members.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import type { StopVerdict } from '../health/check/service-findings.js'
 import { serverRestartProblems } from '../health/replicas.js'
@@ -22,8 +24,16 @@ export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): 
   if (served !== undefined) return served
   const listed = await listedVoters(cluster)
   const verdicts = Array.from(loadedReplicas(cluster), async ([service, { driver, status }]): Promise<StopVerdict> => {
-    if (driver !== undefined) return { service, ...(await probeStop(driver, listed, nodeId)) }
-    return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
+    if (driver === undefined)
+      return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
+    const verdict = await probeStop(driver, listed, nodeId)
+    const space = spaceOf(cluster).services.get(service)
+    if (verdict.majority !== 'kept' || !space?.needsRoomOf(nodeId)) return { service, ...verdict }
+    return {
+      service,
+      majority: 'lost',
+      reason: `writes would be refused for lack of space on ${nodesInWords(space.fullVoters)}`,
+    }
   })
   return Promise.all(verdicts)
 }

@@ -60,7 +60,7 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
   const { services, volume } = spaceOf(cluster)
   const space = services.get(service)
   if (space?.stored === undefined) return undefined
-  const { stored, refusals, dataLimit, overheadBytes } = space
+  const { stored, refusals, dataLimit, overheadBytes, fullVoters } = space
   const memoryBytes = memoryOf(cluster).bytes
   const volumeBytes = Number.isFinite(volume.capacityBytes) ? volume.dataBytesMax : undefined
   return {
@@ -70,6 +70,7 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
     quotaBytes: dataLimit?.bytes,
     volumeBytes,
     reserveBytes: volume.reserve?.bytes,
+    ...(fullVoters.length > 0 && { fullVoters }),
     memoryBytes: Number.isFinite(memoryBytes) ? memoryBytes : undefined,
   }
 }

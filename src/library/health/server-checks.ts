@@ -3,14 +3,12 @@
 
 import { type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import { SERVER_VERSION, STOP_QUERY } from '../coordination/common/server-frames.js'
+import { NEARLY_FULL } from '../coordination/replica/disk/service-space.js'
 import { askServer } from '../coordination/server-connection/server-requests.js'
 import { serverSocket } from '../daemon-ipc/connect.js'
 import type { ServiceChecks, ServiceProblems, StopVerdict } from './check/service-findings.js'
 import { absentServerReadings, RESTART_REPLY_MS, serverReadings, serverRestartProblems } from './replicas.js'
 import { reasonLines } from './standing.js'
-
-/** From this share of a limit on, the stored data is reported, because larger writes are already refused. */
-export const NEARLY_FULL = 0.9
 
 export function serverChecks(ipcPrefix: string): ServiceChecks {
   const socket = serverSocket(ipcPrefix)
@@ -29,7 +27,7 @@ export function serverChecks(ipcPrefix: string): ServiceChecks {
 /** Why this host's replicas are not ready. Unlike the check before a restart, it writes nothing. */
 export async function serverProblems(ipcPrefix: string): Promise<readonly string[]> {
   const readings = await readingsOf(serverSocket(ipcPrefix))
-  return [...reasonLines(readings), ...shortagesOf(readings, 'volume')]
+  return [...reasonLines(readings), ...shortagesOf(readings)]
 }
 
 /** The reasons against a restart include those of the built-in replicas. */
@@ -60,28 +58,17 @@ export async function serverStopVerdicts(
   }
 }
 
-/** The quota and the size limit are the same on all nodes, but each has its own volume. */
-function shortagesOf(readings: readonly ReplicaReading[], only?: 'volume'): readonly string[] {
+function shortagesOf(readings: readonly ReplicaReading[]): readonly string[] {
   const sizes = readings.flatMap(({ name, size }) => (size === undefined ? [] : { name, ...size }))
   const total = sizes.reduce((sum, { bytes }) => sum + bytes, 0)
-  const shortage = (what: string, bytes: number, limits: readonly (number | undefined)[]): string[] => {
-    const limit = Math.min(...limits.map(one => one ?? Number.POSITIVE_INFINITY))
-    return bytes < NEARLY_FULL * limit ? [] : [`the stored data has ${bytes} bytes, and ${what} ${limit}`]
-  }
-  const volume = shortage(
-    'the volume has room for',
-    total,
-    sizes.map(({ volumeBytes }) => volumeBytes),
-  )
-  if (only === 'volume') return volume
+  const quota = Math.min(...sizes.map(({ quotaBytes = Number.POSITIVE_INFINITY }) => quotaBytes))
+  const full = [...new Set(sizes.flatMap(({ fullVoters = [] }) => fullVoters))].sort((a, b) => a - b)
   return [
-    ...shortage(
-      'the quota is',
-      total,
-      sizes.map(({ quotaBytes }) => quotaBytes),
-    ),
-    ...volume,
-    ...sizes.flatMap(({ name, bytes, limitBytes }) => shortage(`the size limit of ${name} is`, bytes, [limitBytes])),
+    ...(total >= NEARLY_FULL * quota ? [`the stored data nearly fills its quota of ${quota} bytes`] : []),
+    ...sizes
+      .filter(({ bytes, limitBytes }) => bytes >= NEARLY_FULL * limitBytes)
+      .map(({ name, limitBytes }) => `the data of ${name} nearly fills its size limit of ${limitBytes} bytes`),
+    ...full.map(nodeId => `the volume of node ${nodeId} has hardly any room for more data`),
   ]
 }
 

@@ -51,6 +51,8 @@ interface SizeReading {
   readonly quotaBytes: number | undefined
   readonly volumeBytes: number | undefined
   readonly reserveBytes: number | undefined
+  /** The voters whose volumes have hardly any room for more data. */
+  readonly fullVoters?: readonly number[]
   /** The memory from which the replica's process derives its budgets. */
   readonly memoryBytes?: number | undefined
 }

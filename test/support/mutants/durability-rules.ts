@@ -416,6 +416,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['its space stays taken', set('unfinished-image-frees-its-space', 'false')],
     ],
     'the last commit depends on': [['a needed copy is removed', set('remove-only-outdated-files', 'true')]],
+    'keeps another voter from stopping': [['a full voter counts', skip('stop-needs-room')]],
     'causes no refused writes if it is one': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
   ...caughtIn('unit/library/backup/stopped-node', {

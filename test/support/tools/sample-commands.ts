@@ -12,6 +12,7 @@ import { keygen } from '../../../src/cli/keygen.js'
 import { quorumtool } from '../../../src/cli/quorumtool.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
+import { testcpg } from '../../../src/cli/testcpg.js'
 import type { Tool } from '../../../src/cli/tool.js'
 import { parseCommandLine } from '../../../src/daemon/options.js'
 
@@ -27,6 +28,7 @@ const TOOLS: Readonly<Record<string, Tool>> = {
   'corosync-keygen': keygen,
   'corosync-quorumtool': quorumtool,
   'corosync-services': servicesTool,
+  testcpg,
 }
 const WITH_SUBCOMMANDS: readonly Tool[] = [amfTool, explain, servicesTool]
 /** Appended to the options: the first must be the first error. The second stops a tool that took it as an argument. */

@@ -79,14 +79,17 @@ export function serviceFindings(
       remedy: SEE_SERVICES,
     }),
   )
-  const remedy = 'delete data, or raise the limit'
+  const remedy = 'delete data, or make more room'
   own.push(
     ...shortages.map((summary): Finding => ({ status: 'warning', kind: 'storage', nodeIds: [], summary, remedy })),
   )
-  // The report of the queried node would repeat its problems.
+  // The report of the queried node would repeat its problems, and all servers know of the same shortages.
+  const told = new Set(shortages)
   const reported = [...view.reports]
     .filter(([nodeId]) => nodeId !== view.localNodeId || own.length === 0)
-    .flatMap(([nodeId, report]) => (report.problems ?? []).map(text => [nodeId, text] as const))
+    .flatMap(([nodeId, report]) =>
+      (report.problems ?? []).filter(text => !told.has(text)).map(text => [nodeId, text] as const),
+    )
   const others = [...nodesByText(reported)].map(
     ([text, nodeIds]): Finding => ({
       status: 'warning',

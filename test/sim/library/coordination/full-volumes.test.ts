@@ -249,6 +249,25 @@ describe('a node with a small disk volume', () => {
       await cluster.advanceUntil(node.ready({ waitMs: 20_000 }))
     }))
 
+  it('keeps another voter from stopping, because writes would then be refused', () =>
+    onSmallVolumes({ sizes: [32, 32, 32] }, async ({ cluster, volumes: [, , volume] }) => {
+      const node = cluster.node(1)
+      const reasons = async (nodeId: number) => {
+        const verdicts = await cluster.advanceUntil(node.health.stopVerdicts(nodeId))
+        return [...new Set(verdicts.flatMap(({ reason }) => reason ?? []))]
+      }
+      await cluster.advanceUntil(set(node, 0, 100))
+      assert.deepEqual(await reasons(2), [])
+      volume!.fill()
+      await cluster.advance(6000)
+      assert.deepEqual(
+        [await reasons(2), await reasons(3)],
+        [['writes would be refused for lack of space on node 3'], []],
+      )
+      await cluster.kill(2)
+      assert.equal(await cluster.advanceUntil(isStored(set(node, 1, 100))), false)
+    }))
+
   it('catches up on missed writes even if another process takes any large block of space that becomes free', () =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async ({ cluster, volumes: [, , volume] }) => {
       await cluster.advance(1100)

@@ -15,10 +15,10 @@ describe('the health check of the coordination services', () => {
   it('reports data that has nearly reached the quota, the volume or the size limit', () => {
     const shortages = (bytes: number, limits: object) =>
       serviceProblems([holding('maps', bytes, limits), holding('queues', 100, limits)], []).shortages
-    assert.deepEqual(shortages(799, { quotaBytes: 1000, volumeBytes: 1000, limitBytes: 1000 }), [])
-    assert.deepEqual(shortages(800, { quotaBytes: 1000 }), ['the stored data has 900 bytes, and the quota is 1000'])
-    assert.match(`${shortages(800, { volumeBytes: 1000 })}`, /the volume has room for 1000$/)
-    assert.match(`${shortages(900, { limitBytes: 1000 })}`, /the size limit of maps is 1000$/)
+    assert.deepEqual(shortages(799, { quotaBytes: 1000, limitBytes: 1000 }), [])
+    assert.deepEqual(shortages(800, { quotaBytes: 1000 }), ['the stored data nearly fills its quota of 1000 bytes'])
+    assert.deepEqual(shortages(0, { fullVoters: [3] }), ['the volume of node 3 has hardly any room for more data'])
+    assert.match(`${shortages(900, { limitBytes: 1000 })}`, /^the data of maps nearly fills its size limit/)
   })
 
   it('counts a server that does not reply as unavailable', () => {

@@ -38,6 +38,8 @@ const UNLIMITED = Number.POSITIVE_INFINITY
 const OVERFULL = 1.25
 /** The bytes in flight of all nodes together fit the reserve of a volume that another program has just filled. */
 const FLIGHT_BYTES_MAX = 6 << 20
+/** From this share of a limit on, the health check reports it, because larger writes are already refused. */
+export const NEARLY_FULL = 0.9
 const WINDOW_BYTES_MIN = 32 << 10
 /** A snapshot keeps the old values of what changes meanwhile, so writers of large values must not outrun it. */
 const COMPACTION_WINDOW_BYTES = 192 << 10
@@ -195,6 +197,25 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
       bytes: Math.min(...reports.map(each => (each.nodeId === nodeId ? (each.roomBytes ?? UNLIMITED) : UNLIMITED))),
     })
     return (storing.length >= this.#neededDisks ? storing : running).map(roomOf).sort((a, b) => b.bytes - a.bytes || 0)
+  }
+
+  /** The running voters whose volumes have hardly any room for more data. */
+  get fullVoters(): readonly number[] {
+    if (this.stored === undefined || !this.#options.driver.status.isDurable) return []
+    const isFull = (voter: number): boolean =>
+      this.#reports.all.some(
+        ({ nodeId, roomBytes = UNLIMITED }) => nodeId === voter && this.#totalBytes >= NEARLY_FULL * roomBytes,
+      )
+    return [...new Set(this.#runningVoters)].filter(isFull)
+  }
+
+  /** True if the stop of this node would leave too few voters with room, so that writes would be refused. */
+  needsRoomOf(nodeId: number): boolean {
+    const full = this.fullVoters
+    const roomy = new Set(this.#runningVoters.filter(voter => !full.includes(voter)))
+    // rule: stop-needs-room
+    if (full.length > 0 && roomy.has(nodeId)) return roomy.size <= this.#neededDisks
+    return false
   }
 
   /** A voter that is at the end of its reserve, if a commit needs one of those. */
