@@ -38,9 +38,9 @@ const FREE_KEYS = /\*$/
 /** The fields of a nodelist entry that are compared by themselves. Its name and addresses become one digest. */
 const VOTE_FIELDS = ['quorum_votes', 'shared_state']
 
-/** What the main thread has found on the host. */
+/** The facts that the main thread has gathered on the host. */
 export interface HostInspection {
-  /** What a start would load now. Undefined if reading it took too long. */
+  /** The values that a start would load now. Undefined if reading it took too long. */
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
   /** Undefined if the inspection has failed. */

@@ -30,7 +30,7 @@ export interface Finding {
   readonly kind: FindingKind
   /** The nodes that it is about; empty if it is about the whole cluster. */
   readonly nodeIds: readonly number[]
-  /** What was observed, and what to do. Both lack a full stop. */
+  /** The observation, and the advised action. Both lack a full stop. */
   readonly summary: string
   readonly remedy: string
 }

@@ -27,7 +27,7 @@ export interface ServiceProblems {
   readonly isProbed: boolean
 }
 
-/** What the queried node can find out about its replicas. Neither method rejects. */
+/** The checks that the queried node can run on its replicas. Neither method rejects. */
 export interface ServiceChecks {
   state(): Promise<ServiceProblems>
   /** Omits the services that it cannot judge. */
