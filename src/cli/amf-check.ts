@@ -3,11 +3,11 @@
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import type { AvailabilityCheck, ProblemKind } from '../library/availability/manager/explanations/problems.js'
+import { HEALTH_EXIT_CODES } from '../library/health/check/findings.js'
 import { resultUnlessLate } from './time-limit.js'
 import type { Terminal } from './tool.js'
 
 const TIMEOUT_S = 10
-const EXIT_STATUS = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const
 const WORDS: Readonly<Record<ProblemKind, string>> = {
   service_down: 'is down',
   service_locked: 'is locked',
@@ -38,7 +38,7 @@ export async function runCheck(
   const result = reply ?? unknown(`the cluster has not replied within ${limitS} s`)
   if (json) terminal.out(printableJson({ schema: 'corosync-amf-check/1', ...result }, 2))
   else for (const line of linesOf(result)) terminal.out(escapeControls(line))
-  return EXIT_STATUS[result.status]
+  return HEALTH_EXIT_CODES[result.status]
 }
 
 function unknown(reason: string): CheckResult {

@@ -10,7 +10,7 @@ import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
 import { ExplainError, type Explained, explainSession } from '../library/health/explain/session.js'
 import { serverChecks } from '../library/health/server-checks.js'
 import type { ClientSettings } from '../library/network-client/settings.js'
-import { targetSettings, withServer } from './services/admin-connection.js'
+import { isAccessRefused, targetSettings, withServer } from './services/admin-connection.js'
 import { chooseTarget, type Target } from './services/target.js'
 import { whyDaemonIsSilent } from './silent-daemon.js'
 import { resultUnlessLate } from './time-limit.js'
@@ -88,10 +88,7 @@ async function askOneServer(settings: ClientSettings, without: StoppingNode): Pr
     return (json as { readonly health: HealthResult }).health
   } catch (error) {
     if (error instanceof ConnectionLostError) {
-      const isRefused = /ACCES|CERT|UNABLE_TO_VERIFY/.test(
-        (error.cause as NodeJS.ErrnoException | undefined)?.code ?? '',
-      )
-      if (isRefused || without !== undefined) throw error
+      if (isAccessRefused(error) || without !== undefined) throw error
       const remedy = 'start corosync-node, or check the addresses and the network'
       return healthResult([{ status: 'critical', kind: 'daemon', nodeIds: [], summary: error.message, remedy }])
     }

@@ -5,7 +5,10 @@
 import { connect } from 'node:net'
 import type { MapValue } from '../engine/config/map.js'
 import type { Configuration } from '../engine/config/types.js'
+import { readMarker } from '../library/coordination/replica/disk/host-marker.js'
+import { configuredFolderIn } from '../library/coordination/replica/disk/service-directories.js'
 import type { HostInspection } from '../runtime/executive/node-reporter.js'
+import { findUnwritableFolder } from '../runtime/executive/unwritable-folder.js'
 
 /** Less than the time that a report waits for its host, so that a slow name server hides no other problem. */
 const FILE_MS = 2000
@@ -14,13 +17,13 @@ const ARBITER_PORT = 5403
 
 export class HostInspector {
   readonly #readFile: () => Promise<HostInspection['file']>
-  readonly #ipcPrefix: string
+  readonly #start: Configuration
   /** A read that hangs is not started again. */
   #reading: Promise<HostInspection['file']> | undefined
 
-  constructor(readFile: () => Promise<HostInspection['file']>, ipcPrefix: string) {
+  constructor(readFile: () => Promise<HostInspection['file']>, start: Configuration) {
     this.#readFile = readFile
-    this.#ipcPrefix = ipcPrefix
+    this.#start = start
   }
 
   /** `given`: the values of the file that was loaded last. */
@@ -31,18 +34,21 @@ export class HostInspector {
         this.#reading = undefined
       })
     const late = new Promise<undefined>(resolve => setTimeout(() => resolve(undefined), FILE_MS).unref())
-    const [file, problems, reachesArbiter] = await Promise.all([
+    const [file, problems, reachesArbiter, unwritableFolder] = await Promise.all([
       Promise.race([this.#reading, late]),
       this.#serverProblems(),
       connectsToArbiter(new Map(given)),
+      readMarker(configuredFolderIn(this.#start.stateDir, this.#start)).then(marker =>
+        findUnwritableFolder(marker?.folders ?? []),
+      ),
     ])
-    return { file, problems, reachesArbiter }
+    return { file, problems, reachesArbiter, unwritableFolder }
   }
 
   async #serverProblems(): Promise<readonly string[]> {
     // Imported lazily, because most daemons are never asked.
     const { serverProblems } = await import('../library/health/server-checks.js')
-    return serverProblems(this.#ipcPrefix)
+    return serverProblems(this.#start.ipcPrefix)
   }
 }
 

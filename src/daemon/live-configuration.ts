@@ -45,7 +45,7 @@ export class LiveConfiguration {
   constructor(options: LiveConfigurationOptions) {
     this.#options = options
     this.#given = options.start.given
-    this.#inspector = new HostInspector(() => this.#readAsAtStart(), options.start.ipcPrefix)
+    this.#inspector = new HostInspector(() => this.#readAsAtStart(), options.start)
     this.#warned = options.start.warnings.map(({ message }) => message)
   }
 

@@ -148,7 +148,12 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
     await healthReaches(one, /^0 OK: .*would keep their majority/, '--without', '2')
     await site.servers.get(3)!.stop()
     await healthReaches(site.cluster.host(3), /^1 WARNING: node 3 \(n3\) has no replica of the coordination services/)
-    await healthReaches(one, /^2 CRITICAL: .*services would lack a majority.*node 3 did not confirm/, '--without', '2')
+    await healthReaches(
+      one,
+      /^2 CRITICAL: .*services would lack a working majority.*node 3 did not confirm/,
+      '--without',
+      '2',
+    )
     await healthReaches(one, /^0 OK/, '--without', '3')
     await healthReaches(
       site.cluster.host(3),

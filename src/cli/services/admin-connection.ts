@@ -67,6 +67,11 @@ export async function withServer<Result>(
   }
 }
 
+/** True if the connection failed for a permission or a certificate, which says nothing about the server's health. */
+export function isAccessRefused({ cause }: ConnectionLostError): boolean {
+  return /ACCES|CERT|UNABLE_TO_VERIFY/.test((cause as NodeJS.ErrnoException | undefined)?.code ?? '')
+}
+
 export function nodeStatusOf(server: CallClient): Promise<ServedNodeStatus> {
   return server.call('node.status')
 }

@@ -16,7 +16,7 @@ import type { ClientSettings } from '../../library/network-client/settings.js'
 import { isHeldByOthers, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
 import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
-import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
+import { isAccessRefused, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { connectToDaemon } from './administration.js'
 import { grantPauseLine } from './lines.js'
 import { secondClusterIn } from './second-cluster.js'
@@ -139,7 +139,7 @@ function reasonOf({ isOk, reasons }: HealthCheck): string | undefined {
 /** Throws the error unless waiting may help. */
 function reasonToWait(error: unknown): string {
   if (!(error instanceof ConnectionLostError)) throw error
-  if (/ACCES|CERT|UNABLE_TO_VERIFY/.test((error.cause as NodeJS.ErrnoException | undefined)?.code ?? '')) throw error
+  if (isAccessRefused(error)) throw error
   return error.message
 }
 

@@ -10,6 +10,7 @@ import { NodeReporter } from '../../runtime/executive/node-reporter.js'
 import type { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
 import type { RingTransport, TransportTuning } from '../../runtime/executive/transport/transport.js'
+import { findUnwritableFolder } from '../../runtime/executive/unwritable-folder.js'
 import type { PeerTransport } from '../../runtime/net/peer-transport.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
@@ -81,12 +82,24 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     wake: () => driver.wake(),
   })
   const addressesOf = (nodeId: number): readonly string[] => peers.addressesOf(nodeId)
+  const { servicesFolder } = setup
+  const inspect = async (folder: string): Promise<void> => {
+    const unwritableFolder = await findUnwritableFolder([folder])
+    run(() => reporter.inspected({ file: undefined, problems: [], unwritableFolder }))
+  }
+  const reporter: NodeReporter = new NodeReporter({
+    setup,
+    map,
+    members: () => node.ring.members,
+    links: { readings: driver.readings },
+    inspectionWanted: servicesFolder === undefined ? undefined : () => void inspect(servicesFolder),
+  })
   const node: ClusterNode = new ClusterNode({
     config: nodeConfig(setup),
     output: driver.output,
     random: Math.random,
     hostReport: setup.hostReport,
-    reporter: new NodeReporter({ setup, map, members: () => node.ring.members, links: { readings: driver.readings } }),
+    reporter,
     whileIsolated: peers.whileIsolated,
     observer: driver.observer,
     totemEvent: driver.totemEvent,

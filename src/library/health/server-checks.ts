@@ -68,7 +68,7 @@ function shortagesOf(readings: readonly ReplicaReading[]): readonly string[] {
     ...sizes
       .filter(({ bytes, limitBytes }) => bytes >= NEARLY_FULL * limitBytes)
       .map(({ name, limitBytes }) => `the data of ${name} nearly fills its size limit of ${limitBytes} bytes`),
-    ...full.map(nodeId => `the volume of node ${nodeId} has hardly any room for more data`),
+    ...full.map(nodeId => `the volume of node ${nodeId} is full or nearly so`),
   ]
 }
 

@@ -157,7 +157,12 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const marker = folder === undefined ? undefined : await awaitFolderAtStart(folder, readMarker(folder), warn)
   const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
-  const setup = { ...setupOf(configuration, options), hostReport: hostReportOf(marker), startsIsolated }
+  const setup = {
+    ...setupOf(configuration, options),
+    hostReport: hostReportOf(marker),
+    servicesFolder: folder,
+    startsIsolated,
+  }
   const start: Start = { setup, log, record: options.record }
   const starting = startEngine(start, options)
   preloadServices()

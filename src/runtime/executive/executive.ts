@@ -106,7 +106,7 @@ export class Executive {
       members: () => this.#node.ring.members,
       links: this.#loop.transport,
       devicePollAgeMs: () => this.#node.votequorum && this.#loop.clock() - this.#node.votequorum.device.polledAt,
-      inspectionWanted: setup.ipc && (() => main.tell({ type: 'inspectHost' })),
+      inspectionWanted: () => main.tell({ type: 'inspectHost' }),
     })
     this.#reconfiguration = this.#createReconfiguration(setup, map)
     this.#explanations = this.#createExplanations(setup.nodeId)

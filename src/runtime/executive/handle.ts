@@ -19,6 +19,7 @@ import { answeringNodes } from './host-answers.js'
 import type { FromService, ToService } from './local-programs.js'
 import { BELLS_BYTES } from './mailbox-bell.js'
 import { NameLookups } from './name-service.js'
+import type { HostInspection } from './node-reporter.js'
 import type { FromPeers, ToPeers } from './peers.js'
 import {
   type FromExecutive,
@@ -32,6 +33,7 @@ import {
 import { RingIdWriter } from './ring-id-writer.js'
 import { type ExecutiveSetup, ringIdFileName } from './setup.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.js'
+import { findUnwritableFolder } from './unwritable-folder.js'
 
 /** The additional events that the embedded library listens for. */
 export interface EmbeddedListener extends ExecutiveListener {
@@ -74,6 +76,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   #snapshotTaken: (snapshot: NodeSnapshot) => void = () => {}
   readonly #recording: EngineRecording | undefined
   readonly #isDaemon: boolean
+  readonly #servicesFolder: string | undefined
   readonly #deathNotice: DeathNoticeKeeper
   readonly #lookups = new NameLookups((name, addresses, failure) =>
     this.peers({ kind: 'answer', name, addresses, failure }),
@@ -94,6 +97,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#listener = listener
     this.#recording = recording
     this.#isDaemon = setup.ipc !== undefined
+    this.#servicesFolder = setup.servicesFolder
     const log: LogSink = (level, subsystem, message) => listener.log({ timeMs: Date.now(), level, subsystem, message })
     if (setup.stateDir !== undefined)
       this.ringId = new RingIdWriter(join(setup.stateDir, ringIdFileName(setup)), log, this.#isDaemon)
@@ -271,7 +275,13 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 
   async #inspectHost(): Promise<void> {
-    const found = await this.#listener.tasks?.inspectHost?.().catch(() => undefined)
+    const folders = this.#servicesFolder === undefined ? [] : [this.#servicesFolder]
+    const ofEmbeddedNode = async (): Promise<HostInspection> => ({
+      file: undefined,
+      problems: [],
+      unwritableFolder: await findUnwritableFolder(folders),
+    })
+    const found = await (this.#listener.tasks?.inspectHost?.() ?? ofEmbeddedNode()).catch(() => undefined)
     const problems = found?.problems?.concat(this.ringId?.problem ?? [])
     this.#post({ type: 'inspection', inspection: { file: undefined, ...found, problems } })
   }

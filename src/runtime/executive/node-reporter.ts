@@ -43,6 +43,7 @@ export interface HostInspection {
   /** The values that a start would load now. Undefined if reading it took too long. */
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
+  readonly unwritableFolder?: string | undefined
   /** Undefined if the inspection has failed. */
   readonly problems: readonly string[] | undefined
 }
@@ -54,7 +55,7 @@ export interface NodeReporterOptions {
   readonly links: { readonly readings?: RingTransport['readings'] | undefined; readonly rings?: RingTransport['rings'] }
   /** The time since the last poll of the quorum device; Infinity or undefined if there was none. */
   readonly devicePollAgeMs?: () => number | undefined
-  /** Asks for a call of `inspected`. An embedded node omits it. */
+  /** Asks for a call of `inspected`. A node without a host omits it. */
   readonly inspectionWanted?: (() => void) | undefined
 }
 
@@ -97,10 +98,10 @@ export class NodeReporter implements Reporter {
   }
 
   report(): string {
-    const { links, inspectionWanted } = this.#options
-    const isEmbedded = inspectionWanted === undefined
+    const { links, setup, inspectionWanted } = this.#options
+    const isEmbedded = setup.ipc === undefined
     const { settings } = this.#inUse
-    const problems = isEmbedded ? [] : this.#inspection?.problems
+    const problems = inspectionWanted === undefined ? [] : this.#inspection?.problems
     const pollAgeMs = this.#options.devicePollAgeMs?.() ?? Number.POSITIVE_INFINITY
     const report: MemberReport = {
       settings: sharedSettings(settings, isEmbedded),
@@ -109,6 +110,7 @@ export class NodeReporter implements Reporter {
       faultyRings: (links.rings?.() ?? []).filter(({ faulty }) => faulty).map(({ number }) => number),
       devicePollAgeMs: Number.isFinite(pollAgeMs) ? Math.ceil(pollAgeMs) : undefined,
       reachesArbiter: this.#inspection?.reachesArbiter,
+      unwritableFolder: this.#inspection?.unwritableFolder?.slice(0, PROBLEM_LENGTH_MAX),
       problems: problems?.slice(0, PROBLEMS_MAX).map(text => text.slice(0, PROBLEM_LENGTH_MAX)),
     }
     const text = asciiJson(report)

@@ -40,6 +40,8 @@ export interface ExecutiveSetup {
   readonly legacyWire?: LegacyWireConfiguration | undefined
   /** The directory that stores the ring id; undefined if it is not persisted. */
   readonly stateDir: string | undefined
+  /** Embedded nodes only: the folder of the coordination services. */
+  readonly servicesFolder?: string | undefined
   /** The last ring sequence number of a node that ran in this process under another address. */
   readonly ringSequenceMin?: number | undefined
   /** The text of base/wire/host-report.ts at the start. */

@@ -17,6 +17,8 @@ export interface MemberReport {
   readonly devicePollAgeMs?: number | undefined
   /** Whether this host can connect to corosync-qnetd. Absent if there is none, or the inspection was late. */
   readonly reachesArbiter?: boolean | undefined
+  /** A folder of the coordination services in which no file can be created. */
+  readonly unwritableFolder?: string | undefined
   /** Why the coordination server or the state directory is unwell. Absent if the daemon could not tell in time. */
   readonly problems?: readonly string[] | undefined
 }
@@ -55,8 +57,8 @@ export interface TroubledLink {
 export function parseMemberReport(text: string): MemberReport | undefined {
   try {
     const report = JSON.parse(text) as MemberReport
-    const { settings = {}, file, links, faultyRings, problems = [] } = report
-    const texts = [...Object.values(settings), ...problems, file.state]
+    const { settings = {}, file, links, faultyRings, problems = [], unwritableFolder = '' } = report
+    const texts = [...Object.values(settings), ...problems, unwritableFolder, file.state]
     if (file.state === 'differs')
       texts.push(...file.changes.flatMap(one => [one.name, one.inUse ?? '', one.inFile ?? '']))
     const numbers = [...faultyRings, ...links.flatMap(({ nodeId, link, loss = 0 }) => [nodeId, link, loss])]

@@ -1,7 +1,8 @@
 // `corosync-explain health` through the listeners of embedded nodes, as on hosts with corosync-node.
 
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
+import { type PathLike, promises, rmSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { explain } from '../../../src/cli/explain.js'
@@ -65,6 +66,17 @@ describe('corosync-explain health', () => {
     assert.match(await health(...first, '--without', '9'), /^3 UNKNOWN: .*'9' names none of nodes 1 /)
     const withDeadServer = through(one.listenAddress!, `127.0.0.1:${await freePort()}`)
     await reaches(/^1 WARNING: corosync-services --ready fails: [^\n]*$/, ...withDeadServer)
+
+    // Root may write anywhere, so the mode of a folder would not do.
+    const { access } = promises
+    const refuse = (path: PathLike, mode?: number) =>
+      /-3\/maps$/.test(`${path}`) ? Promise.reject(Object.assign(new Error(), { code: 'EROFS' })) : access(path, mode)
+    const { mock } = t.mock.method(promises, 'access', refuse)
+    syncBuiltinESMExports()
+    await reaches(/^1 WARNING: node 3 .* cannot create files in /, ...first)
+    await reaches(/^2 CRITICAL: .* would need node 3 /, ...first, '--without', '2')
+    mock.restore()
+    syncBuiltinESMExports()
 
     await three.close()
     await reaches(/^1 WARNING: node 3 \(127\.0\.0\.3\) is missing/, ...first)

@@ -100,11 +100,16 @@ export function serviceFindings(
     }),
   )
   const late = [...view.reports].filter(([, report]) => report.problems === undefined).map(([nodeId]) => nodeId)
-  const summary = `the daemon of ${nodesOf(view, late)} did not inspect its host in time; its main thread may be busy`
+  const summary = `${nodesOf(view, late)} did not inspect its host in time; its main thread may be busy`
   const unknown: Finding[] =
     late.length === 0 ? [] : [{ status: 'unknown', kind, nodeIds: late, summary, remedy: 'read the log there' }]
+  const unwritable = [...view.reports].flatMap(([nodeId, { unwritableFolder: folder }]): Finding[] => {
+    const summary = `${nodesOf(view, [nodeId])} cannot create files in ${folder}, so it would fail in the next election`
+    const remedy = 'check the mount, owner, mode and attributes of that folder'
+    return folder === undefined ? [] : [{ status: 'warning', kind: 'storage', nodeIds: [nodeId], summary, remedy }]
+  })
   const named = others.flatMap(({ nodeIds }) => nodeIds)
-  return [...own, ...others, ...withoutReplica(view, [...replicas.values()].flat(), named), ...unknown]
+  return [...own, ...others, ...unwritable, ...withoutReplica(view, [...replicas.values()].flat(), named), ...unknown]
 }
 
 /** A server that was stopped cleanly leaves no trace on its host, except that its replicas are missing. */

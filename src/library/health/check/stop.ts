@@ -61,8 +61,13 @@ export async function checkStop(
   const [lost, undecided] = [lines('lost'), lines('unknown')]
   if (lost !== '') {
     findings.push(
-      finding('critical', 'services', `the coordination services would lack a majority: ${lost}`, KEEP_RUNNING),
+      finding('critical', 'services', `the coordination services would lack a working majority: ${lost}`, KEEP_RUNNING),
     )
+  }
+  const unwritable = neededUnwritable(view, others)
+  if (replicas.size > 0 && unwritable.length > 0) {
+    const text = `the coordination services would need ${nodesOf(view, unwritable)}, where no file can be created`
+    findings.push(finding('critical', 'storage', text, KEEP_RUNNING))
   }
   const isUnknown = 'the majority of the coordination services is unknown'
   if (undecided !== '') findings.push(finding('unknown', 'services', `${isUnknown}: ${undecided}`, KEEP_RUNNING))
@@ -87,6 +92,14 @@ export async function checkStop(
     verdicts.length > 0 ? ', and the coordination services would keep their majority' : '',
   ]
   return healthResult(findings, `${without}, ${kept.join('')}`)
+}
+
+/** The remaining voters with an unwritable folder, unless the others are a majority. A stop causes an election. */
+function neededUnwritable({ known, reports }: ClusterView, others: readonly number[]): readonly number[] {
+  const voters = known.filter(({ isVoter }) => isVoter).map(({ nodeId }) => nodeId)
+  const remaining = others.filter(nodeId => voters.includes(nodeId))
+  const unwritable = remaining.filter(nodeId => reports.get(nodeId)?.unwritableFolder !== undefined)
+  return 2 * (remaining.length - unwritable.length) > voters.length ? [] : unwritable
 }
 
 /** The prediction uses the settings of the queried node, but each of the others decides by its own. */

@@ -17,7 +17,7 @@ describe('the health check of the coordination services', () => {
       serviceProblems([holding('maps', bytes, limits), holding('queues', 100, limits)], []).shortages
     assert.deepEqual(shortages(799, { quotaBytes: 1000, limitBytes: 1000 }), [])
     assert.deepEqual(shortages(800, { quotaBytes: 1000 }), ['the stored data nearly fills its quota of 1000 bytes'])
-    assert.deepEqual(shortages(0, { fullVoters: [3] }), ['the volume of node 3 has hardly any room for more data'])
+    assert.deepEqual(shortages(0, { fullVoters: [3] }), ['the volume of node 3 is full or nearly so'])
     assert.match(`${shortages(900, { limitBytes: 1000 })}`, /^the data of maps nearly fills its size limit/)
   })
 

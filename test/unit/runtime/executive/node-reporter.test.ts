@@ -28,7 +28,10 @@ function load({ totem = '', quorum = '', more = '', node = '', nodes = [1, 2, 3]
 }
 
 function daemon(start: File) {
-  const setup = executiveSetup(load(start), undefined as unknown as LogFilter['state'], { stateDir: undefined })
+  const setup = executiveSetup(load(start), undefined as unknown as LogFilter['state'], {
+    stateDir: undefined,
+    ipc: { transport: 'shm', prefix: '' },
+  })
   const map = liveMap(setup.map)
   const reporter = new NodeReporter({ setup, map, members: () => [], links: {}, inspectionWanted: () => {} })
   const text = (file = start) => {
