@@ -145,7 +145,7 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Repli
     notReadyReason: whyNotReady(driver, expected),
     isDurable: driver.status.isDurable,
     diskError,
-    ...(driver.algorithm.state !== 'active' && { isBlocked: true }),
+    ...((driver.algorithm.state !== 'active' || driver.algorithm.blockingReason !== undefined) && { isBlocked: true }),
     ...(driver.algorithm.blockingReason?.kind === 'diverged' && { hasDiverged: true }),
     syncLatency: durationsOf(driver.syncLatency),
     commitLatency: durationsOf(driver.commitLatency),
