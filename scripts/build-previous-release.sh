@@ -1,20 +1,22 @@
 #!/usr/bin/env bash
-# Builds an earlier release from the git history, for the upgrade tests, and prints the path of the build. The build
-# is kept in node_modules, so only the first call takes time.
-# usage: build-previous-release.sh [VERSION]    (default: the latest)
+# Builds an earlier release or any other commit from the git history, without its tests, and prints the path of the
+# build. The build is kept in node_modules, so only the first call takes time.
+# usage: build-previous-release.sh [VERSION | COMMIT]    (default: the latest release)
 set -euo pipefail
 
+root=$(cd "$(dirname "$0")/.." && pwd)
 case ${1:-0.4.0} in
   0.1.0) commit=c581636920ba093d1e17e7fde6992e6d2e13f9c9 ;;
   0.2.0) commit=e2eb3bbbb29250cda55bf54bb3209818a7d840d2 ;;
   0.3.0) commit=17fc869ce413a69b209663ebde6143b77779235a ;;
   0.4.0) commit=65f0e1814283446115f6ba1935c6685c324caefd ;;
   *)
-    echo "cannot build release '$1': the releases are 0.1.0, 0.2.0, 0.3.0 and 0.4.0" >&2
-    exit 2
+    if ! commit=$(git -C "$root" rev-parse --verify --quiet --end-of-options "$1^{commit}"); then
+      echo "cannot build release '$1': the releases are 0.1.0, 0.2.0, 0.3.0 and 0.4.0, and no commit has that name" >&2
+      exit 2
+    fi
     ;;
 esac
-root=$(cd "$(dirname "$0")/.." && pwd)
 folder=$root/node_modules/.releases/$commit
 
 mkdir -p "$(dirname "$folder")"

@@ -65,6 +65,11 @@ await runNamed(
       file: 'dist/test/support/replication/search/campaign.js',
     },
     {
+      name: 'decisions',
+      what: 'the bytes and decisions of replicas against those of another commit, after a refactoring',
+      file: 'dist/test/support/replication/decisions/campaign.js',
+    },
+    {
       name: 'starts',
       what: 'staggered starts of three real durable replicas, under writes and random pauses of their threads',
       file: 'dist/test/support/replication/starts-campaign.js',
