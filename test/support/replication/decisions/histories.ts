@@ -29,6 +29,7 @@ export async function compareCampaigns(ours: string, theirs: string, seconds: nu
     for (const kind of KINDS) {
       let seed = 0
       let failed = 0
+      const before = decisions
       for (let left = seconds / KINDS.length; left > 0 && difference === undefined; ) {
         seed++
         const [own, other] = (await Promise.all(workers.map(worker => ask(worker, kind, seed)))) as [Answer, Answer]
@@ -38,7 +39,7 @@ export async function compareCampaigns(ours: string, theirs: string, seconds: nu
         const found = differenceOf(own.trace, other.trace)
         if (found !== undefined) difference = `the campaign ${kind}, seed ${seed}\n${found}`
       }
-      progress.push(`${kind} ${seed}${failed > 0 ? ` (${failed} failed on this build)` : ''}`)
+      progress.push(`${kind} ${seed} (${decisions - before} decisions${failed > 0 ? `, ${failed} failed here` : ''})`)
     }
   } finally {
     for (const worker of workers) worker.kill()

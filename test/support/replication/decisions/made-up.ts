@@ -2,7 +2,13 @@
 // it must be able to carry any combination of flags.
 
 import { FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { EntryKind, type LogEntry, ReplicaLog, writeEntry } from '../../../../src/library/replication/consensus/log.js'
+import {
+  EntryKind,
+  type LogEntry,
+  ReplicaLog,
+  stateIdOf,
+  writeEntry,
+} from '../../../../src/library/replication/consensus/log.js'
 import { GroupMessage, MESSAGE_PREFIX } from '../../../../src/library/replication/consensus/messages.js'
 import { NO_REPLICA, type ReplicaId, writeReplicaId } from '../../../../src/library/replication/consensus/replica-id.js'
 import { NO_TERM, type Term, writePoint, writeTerm } from '../../../../src/library/replication/consensus/term.js'
@@ -54,10 +60,14 @@ export const USUAL_LOG = Object.fromEntries(
   Object.entries(LOG_DOMAINS).map(([key, [usual]]) => [key, usual]),
 ) as LogPlan
 
-export function varyLog(plan: LogPlan, draws: Draws): LogPlan {
+/** The fields in which the sides of a partition differ. */
+const OF_BRANCHES = ['era', 'secondTerm', 'secondSeq', 'laterWrites', 'uncommitted']
+
+export function varyLog(plan: LogPlan, draws: Draws, isBranch = false): LogPlan {
   let varied = plan
   for (const [key, values] of Object.entries(LOG_DOMAINS))
-    if (draws.isOdd(key === 'state' ? 3 : 1)) varied = { ...varied, [key]: draws.pick<unknown>(values) }
+    if ((isBranch && OF_BRANCHES.includes(key)) || draws.isOdd(key === 'state' ? 3 : 1))
+      varied = { ...varied, [key]: draws.pick<unknown>(values) }
   return varied
 }
 
@@ -73,20 +83,27 @@ export function logOf(plan: LogPlan): ReplicaLog {
   const { state, level, voters, secondTerm, era } = plan
   const log = new ReplicaLog()
   const directoriesOf = (nodes: readonly number[]): ReplicaId[] => [...new Set(nodes)].map(node => directoryOn(node))
-  const beginning = (id: number, voters: readonly number[]) =>
-    ({ stateId: [state, id], voters, directoryIds: plan.isDurable ? directoriesOf(voters) : [], level }) as const
+  const founder = { ...replicaOn(2), incarnation: state }
+  const beginning = (term: Term, voters: readonly number[]) =>
+    ({
+      stateId: stateIdOf(founder, term),
+      voters,
+      directoryIds: plan.isDurable ? directoriesOf(voters) : [],
+      level,
+    }) as const
   const addTerm = (term: Term, number: number, writes: number): void => {
-    log.append(entryOf(EntryKind.OPEN, term, { number, members: [1, 2, 3].map(replicaOn) }))
+    log.append(entryOf(EntryKind.OPEN, term, { from: founder, number, members: [1, 2, 3].map(replicaOn) }))
     const data = Uint8Array.of(0, plan.payload)
     for (let i = 0; i < writes; i++) log.append(entryOf(EntryKind.COMMAND, term, { number: log.point.length, data }))
   }
-  log.begin(beginning(1, voters))
+  log.begin(beginning(NO_TERM, voters))
   log.features.restoredAt = plan.restoredAt
   addTerm({ ...NO_TERM, era: secondTerm === 'none' ? era : 0, seq: 10 }, 0, plan.writes)
+  const later = { ...NO_TERM, era, seq: plan.secondSeq }
   const mayHaveLost = secondTerm === 'recovery'
   if (mayHaveLost || secondTerm === 'takeover')
-    log.rename({ ...beginning(plan.secondSeq, mayHaveLost ? voters : voters.slice(-1)), mayHaveLost })
-  if (secondTerm !== 'none') addTerm({ ...NO_TERM, era, seq: plan.secondSeq }, Number(mayHaveLost), plan.laterWrites)
+    log.rename({ ...beginning(later, mayHaveLost ? voters : voters.slice(-1)), mayHaveLost })
+  if (secondTerm !== 'none') addTerm(later, Number(mayHaveLost), plan.laterWrites)
   const { term } = log.point
   if (plan.lastEntry === 'announcement')
     log.append(entryOf(EntryKind.ANNOUNCE, term, { number: log.votersAt, voters: [...log.voters, 5] }))

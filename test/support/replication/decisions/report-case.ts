@@ -61,7 +61,8 @@ export function playCase(code: ReplicaCode, { way, seed, rounds }: ReportCase): 
   const level = way.service ? USUAL_LOG.level : 1
   const plan = varyLog({ ...USUAL_LOG, level, isDurable: way.hasDisk }, new Draws(seed, 'common log'))
   const commonLog = logOf(plan)
-  const drawLog = (): ReplicaLog => (seed === 0 ? commonLog : logOf(varyLog(plan, logs)))
+  const hasBranches = logs.chance(0.3)
+  const drawLog = (): ReplicaLog => (seed === 0 ? commonLog : logOf(varyLog(plan, logs, hasBranches)))
   const everyone = [...[1, 2, 3].map(replicaOn), ...presence.vary([], [replicaOn(4)], [{ ...replicaOn(1), pid: 2 }])]
   const witness = !way.service && !way.hasDisk && presence.isOdd(4) ? presence.int(3) : -1
   if (witness >= 0) everyone[witness] = { ...everyone[witness]!, incarnation: FIRST_WITNESS }
@@ -203,7 +204,11 @@ export function playCase(code: ReplicaCode, { way, seed, rounds }: ReportCase): 
     () => timeOut(1),
     () => Array.from({ length: TICKS }, () => replica.confirmationsTimedOut()),
     () => report(anyone(), events.pick([FORCE, FORCE | TAKEOVER, FORCE | TAKEOVER | IN_SYNC])),
-    () => send(anyone(), { type: GroupMessage.DISK, isSick: true }),
+    () => {
+      send(anyone(), { type: GroupMessage.DISK, isSick: true })
+      for (const each of drawHolders(anyone())) peerOf(each).flags |= IN_SYNC
+      report(self, FORCE | TAKEOVER)
+    },
     () => {
       const other = anyone()
       for (const from of drawHolders(anyone())) if (from !== other) send(from, { type: GroupMessage.CONFLICT, other })
@@ -241,7 +246,8 @@ export function playCase(code: ReplicaCode, { way, seed, rounds }: ReportCase): 
     core.ringChanged(ring, [1, 2, 3])
     sendSnapshot(others[0]!, ownLog, drain)
   }
-  elect(presence.isOdd(0.3) ? 'joined' : 'first')
+  const entry = presence.vary('first', 'joined')
+  elect(entry)
   for (const flags of rounds ?? []) {
     const before = opens.length
     ring = { ...ring, round: ring.round + 1 }
@@ -254,9 +260,10 @@ export function playCase(code: ReplicaCode, { way, seed, rounds }: ReportCase): 
   }
   if (rounds !== undefined) return opens
   if (events.chance(0.6)) timeOut(1 + events.int(TIMEOUTS))
-  if (stage.revocations.length > 0) {
+  if (entry === 'joined' || stage.revocations.length > 0) {
     for (const done of stage.revocations.splice(0)) done()
     timeOut(1)
+    if (events.chance(0.3)) report(self, FORCE)
     elect('successor')
   }
   for (let count = events.int(7); count > 0; count--) {

@@ -40,7 +40,7 @@ export function textOf(value: unknown): string {
     if (value.length > SHOWN_BYTES) return `sha1 ${createHash('sha1').update(value).digest('hex')}`
     return Buffer.from(value.buffer, value.byteOffset, value.length).toString('hex')
   }
-  if (value.constructor !== Object) return 'object'
+  if (value.constructor !== Object) return 'nodeId' in value ? `node ${value.nodeId}` : 'object'
   let text = ''
   for (const key of Object.keys(value).sort()) {
     const field = value[key as keyof object]
