@@ -116,7 +116,7 @@ const PURE = [
   /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
   /^library\/membership\/(changes|disks|first-contact|given-addresses|gossip|list-editor|member-checks|messages|node-list|places|retired|retired-hosts|unedited)$/,
-  /^library\/availability\/manager\//,
+  /^library\/availability\/(manager|agent\/state)\//,
   /^library\/replication\/handover$/,
   /^testing\/virtual-clock$/,
   // Membership histories give the event loop a turn, so that the promises of the list editor run.
@@ -337,6 +337,62 @@ describe('the source folders (layers) of src/', () => {
           .map(target => `src/${file}.ts imports ${target}`),
       ])
     assert.deepEqual(found, [])
+  })
+})
+
+describe('the consensus protocol', () => {
+  const CONSENSUS = 'library/replication/consensus/'
+  const code = sourceFiles().map(name => [name, withoutComments(readFileSync(join(SRC, name), 'utf8'))] as const)
+  const filesWith = (pattern: RegExp, within = /^library\/replication\//) =>
+    code.filter(([name, text]) => within.test(name) && pattern.test(text)).map(([name]) => name.replace(CONSENSUS, ''))
+
+  it('gives a log that can be changed only to the kernel, and to code that builds one outside a running replica', () => {
+    assert.deepEqual(filesWith(/\bReplicaLog\b/, /./), [
+      'library/backup/stopped-node.ts',
+      'kernel/kernel.ts',
+      'log.ts',
+      'stored-history.ts',
+      'transfer/transfer-history.ts',
+      'library/replication/majority/restored.ts',
+      'library/replication/storage/saved-log.ts',
+    ])
+    const kernel = code.find(([name]) => name === `${CONSENSUS}kernel/kernel.ts`)![1]
+    assert.match(kernel, /^ {2}get log\(\): ReadonlyLog /m)
+    assert.doesNotMatch(kernel, /^ {2}(set \w|(readonly )?\w+\??(:| =))/m, 'all its fields are private')
+  })
+
+  it('lets only the kernel change the term, the commit index and the log', () => {
+    const running = /^library\/replication\/(consensus|majority)\/(?!log\.ts|restored)/
+    const changesLog = /log\.(begin|inherit|rename|append|commit|skipCommitted|forgetData|terms\.add|features\.raise)\(/
+    // A received log is completed before it is offered to the kernel.
+    assert.deepEqual(filesWith(changesLog, running), ['kernel/kernel.ts', 'transfer/transfer-history.ts'])
+    const changesDisk = /journal\.(resume|promise|append|committed|replace|detach|attach)\(/
+    assert.deepEqual(filesWith(changesDisk), ['kernel/kernel.ts'])
+    assert.deepEqual(filesWith(/type: GroupMessage\.OPEN\b/), ['kernel/opening.ts'])
+    assert.deepEqual(filesWith(/\b(openingOf|roleInTerm|verdictOnOffer)\((?!\s*\w+:)/), ['kernel/kernel.ts'])
+  })
+
+  it('reads the options that select a quorum in one file', () => {
+    assert.deepEqual(filesWith(/\b(followsQuorum|commitsInMemory)\b/, /\/replication\/(consensus|majority)\//), [
+      'context.ts',
+      'quorum/rules.ts',
+    ])
+  })
+
+  it('knows the flags of a status message only where it is encoded and decoded', () => {
+    assert.deepEqual(filesWith(/\b(forcesRecovery|StatusFields)\b/, /\/replication\/(consensus|majority)\//), [
+      'messages.ts',
+      'status/codec.ts',
+      'status/own-status.ts',
+    ])
+  })
+
+  it('has each permitted loss of writes listed in the safety argument', () => {
+    const losses = code.find(([name]) => name === `${CONSENSUS}kernel/losses.ts`)![1]
+    const page = readFileSync(join(SRC, '../docs/internals/safety.md'), 'utf8')
+    const section = page.slice(page.indexOf('## Where the guarantee ends')).split('\n## ')[0]!
+    const namesIn = (text: string, form: RegExp) => [...text.matchAll(form)].map(match => match[1]).sort()
+    assert.deepEqual(namesIn(section, /^\| `([a-z ]+)` \|/gm), namesIn(losses, /\| '([a-z ]+)'/g))
   })
 })
 

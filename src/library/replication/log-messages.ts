@@ -5,6 +5,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { keyOf } from '../core/members.js'
 import type { WriteLoss } from './consensus/context.js'
 import type { ReplicaOutput } from './machine/types.js'
+import { hasStrictInvariants } from './strict-invariants.js'
 
 type ReplicaLogMessages = Required<
   Pick<
@@ -16,6 +17,7 @@ type ReplicaLogMessages = Required<
     | 'diskTroubled'
     | 'droppedBatch'
     | 'differed'
+    | 'assertionFailed'
     | 'conflicted'
     | 'refusedOlder'
     | 'leaderTimedOut'
@@ -48,6 +50,7 @@ export function replicaLogMessages(
   let lastRefused = ''
   /** When the next conflict with each node may be logged. Elections repeat it. */
   const nextConflicts = new Map<number, number>()
+  const violations = new Set<string>()
   let nextDiskWarning = Number.NEGATIVE_INFINITY
   return {
     ignored: ({ nodeId, pid }) =>
@@ -65,6 +68,12 @@ export function replicaLogMessages(
       ),
     droppedBatch: () =>
       warn(`The last batch in ${directory} is unreadable, and is dropped because no other replica '${name}' has it.`),
+    assertionFailed: violation => {
+      const message = `An invariant of the replica '${name}' is violated: ${violation}. This is a bug: please report it.`
+      if (!violations.has(violation)) cluster.context.log('error', message)
+      violations.add(violation)
+      return hasStrictInvariants() ? 'stop' : 'continue'
+    },
     differed: ({ nodeId }) =>
       cluster.context.log(
         'error',

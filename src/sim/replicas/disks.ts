@@ -82,9 +82,9 @@ export class SimDisks {
   }
 
   /** Whether a lost directory has left fewer than a majority of this log's voting directories in use. */
-  areLost({ memory }: ConsensusCore, programs: readonly { readonly directory: SimDirectory | undefined }[]): boolean {
+  areLost({ kernel }: ConsensusCore, programs: readonly { readonly directory: SimDirectory | undefined }[]): boolean {
     if (this.#lossRate === 0) return false
-    const { voters, directoryIds } = memory.log
+    const { voters, directoryIds } = kernel.log
     const isThere = (directoryId: ReplicaId) =>
       programs.some(({ directory }) => directory !== undefined && sameReplica(directory.directoryId, directoryId))
     const counting = directoryIds.filter(directoryId => voters.includes(directoryId.nodeId) && isThere(directoryId))

@@ -86,15 +86,15 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
   }
 
   get stateId(): string {
-    return this.core.memory.log.stateId.join('.')
+    return this.core.kernel.log.stateId.join('.')
   }
 
   get remembers(): boolean {
-    return this.core.memory.remembers
+    return this.core.kernel.remembers
   }
 
   get sawBeginning(): boolean {
-    return this.core.memory.sawBeginning
+    return this.core.kernel.sawBeginning
   }
 
   get keepsState(): boolean {
@@ -103,7 +103,7 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
 
   /** The number of entries applied or, for a witness, known to be committed. */
   get length(): number {
-    return this.keepsState ? this.content.index : this.core.memory.log.committed
+    return this.keepsState ? this.content.index : this.core.kernel.log.committed
   }
 
   submit(words: string): void {

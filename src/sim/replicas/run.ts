@@ -222,7 +222,7 @@ class ReplicaHistory {
       return
     }
     const node = prng.pick(this.#configured)
-    const { voters } = core.memory.log
+    const { voters } = core.kernel.log
     core.changeVoters(voters.includes(node) ? voters.filter(voter => voter !== node) : [...voters, node])
   }
 
@@ -429,16 +429,16 @@ class ReplicaHistory {
     const holders = this.#programs.filter(({ remembers }) => remembers)
     if (this.#disks.kind === 'durable') return holders.some(({ core }) => this.#disks.areLost(core, this.#programs))
     // A forced recovery is also needed if only witnesses, which hold no state, know the latest term.
-    const termOf = ({ core }: CommittingProgram) => core.memory.log.point.term
+    const termOf = ({ core }: CommittingProgram) => core.kernel.log.point.term
     const isLatest = (program: CommittingProgram) =>
       holders.every(other => compareTerms(termOf(program), termOf(other)) >= 0)
     if (holders.length > 0 && !holders.some(program => program.keepsState && isLatest(program))) return true
-    if (holders.some(({ core }) => core.memory.isSure)) return false
+    if (holders.some(({ core }) => core.kernel.remembers && core.certainty.isSureOf(core.kernel.log))) return false
     return holders.some(({ core, stateId }) => {
       const knowing = this.#programs.filter(
         other => other.remembers || (other.sawBeginning && other.stateId === stateId),
       )
-      const { voters, votersMayChange } = core.memory.log
+      const { voters, votersMayChange } = core.kernel.log
       const count = voters.filter(voter => knowing.some(({ nodeId }) => nodeId === voter)).length
       return count < (votersMayChange ? majorityOf(voters) : blockingOf(voters))
     })

@@ -229,7 +229,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'elections ignore the rules for in-memory replicas while the state is being moved to disk',
     'the switch from in-memory to on-disk state reaches only one node',
-    set('both-rules-during-switch', '!input.commitsInMemory'),
+    force('both-rules-during-switch', true),
     89,
   ],
   [
@@ -337,7 +337,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'a replica halts because no other replica has the log of the current term',
     'a node shuts down while a ring change cancels a failover to it',
-    set('term-needs-another-holder', 'this.#term !== undefined && !this.follows'),
+    set('term-needs-another-holder', 'core.hasOpenTerm && !follows'),
   ],
   [
     'writes are discarded without a warning after a split brain',

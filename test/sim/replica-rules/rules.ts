@@ -35,16 +35,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'the log with the most copies wins an election, rather than the latest',
     shown: 'a command commits on three of five nodes, and only one of those three later joins the other two',
-    change: set(
-      'best-log-wins',
-      `statuses.filter(other => sameLog(other.report.point, status.report.point)).length >
-        statuses.filter(other => sameLog(other.report.point, best.report.point)).length`,
-    ),
+    change: set('best-log-wins', 'holdersOfLog(report, reports).length > holdersOfLog(best, reports).length'),
   },
   {
     words: 'replicas vote although they lost their log in a restart',
     shown: 'one replica restarts empty while the only other one with the last command is partitioned',
-    change: set('restarted-replicas-abstain', 'answers'),
+    change: set('restarted-replicas-abstain', 'reports'),
   },
   {
     words: 'every replica that has kept its log assumes that it is up to date',
@@ -95,7 +91,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'a replica discards its log before the state transfer is complete',
     shown: 'a replica dies while it sends its snapshot to the others',
-    change: rewrite('keep-log-during-transfer', '$it this.#context.memory.stayBehind(true)'),
+    change: rewrite('keep-log-during-transfer', '$it this.#context.kernel.stayBehind(true)'),
   },
   {
     words: 'a replica with a stale log casts the vote of its node',
@@ -187,13 +183,13 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     shown: 'a restarted witness node forms a ring with a stale replica',
     change: set(
       'restarted-replicas-abstain',
-      'answers.filter(({ replica, report }) => report.remembers || !keepsState(replica))',
+      'reports.filter(report => remembers(report) || report.replica.incarnation >= 2 ** 31)',
     ),
   },
   {
     words: 'a witness node, which stores no data, creates the initial state',
     shown: 'the witness, which stores no data, has the lowest node id',
-    change: set('founder-holds-state', 'answers'),
+    change: set('founder-holds-state', 'input.reports'),
   },
   {
     words: 'a newly joined replica accepts any term, even an invalid one, that starts at its own log position',
@@ -223,7 +219,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'an election waits for uncommitted entries that only a witness node has seen',
     shown: 'a witness node has seen uncommitted commands',
-    change: set('log-of-latest-term', 'compareLogs(report.point, latest.report.point) === 0'),
+    change: set('log-of-latest-term', '$it && log.point.length === latest.log.point.length'),
   },
   {
     words: 'a witness node stays in a term after all data replicas have left',

@@ -42,7 +42,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'an old cluster without': [['an unused primary wins', set('data-beats-unused-history', 'true')]],
     'before a power cut': [['a power cut resets the age', skip('age-is-stored')]],
     'before those of the winner': [
-      ['a defeated log is chosen', set('primary-chooses-for-all-logs', 'input.statuses')],
+      ['a defeated log is chosen', set('primary-chooses-for-all-logs', 'input.reports')],
       ['a defeated log continues alone', set('defeated-log-waits-for-founders', '[]')],
     ],
     'it would replace': [['a recovery replaces the data of its node', set('recovery-keeps-own-data', 'false')]],

@@ -144,7 +144,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'messages are delivered after a gap in the message sequence numbers': () => {
     const stage = new ReplicaStage(3).submit(1, 'a')
-    const { log } = stage.program(1).core.memory
+    const { log } = stage.program(1).core.kernel
     const { length } = log.point
     stage.reach(3).submit(3, 'lost').reach(1, 2).skip(1, 2).submit(1, 'b')
     stage.reform([1], [2], [3]).settle()
@@ -255,7 +255,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   'a snapshot is sent to replicas with slow disks': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(2, 3).kill(2).kill(3).submit(1, 'b')
     // Without the recent entries, they get a snapshot.
-    stage.program(1).core.memory.recent.clear()
+    stage.program(1).core.cache.recent.clear()
     assert.deepEqual(stage.start(2).start(3).shown, ['1 2 3: a'])
   },
 
@@ -311,7 +311,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     const stage = new ReplicaStage(2, 1, true, true).submit(1, 'a').kill(2).findOldDirectory(2).settle()
     const { core } = stage.listen(2, 1).stop(2, false).program(1)
     stage.until(
-      () => core.memory.log.voters.length === 2,
+      () => core.kernel.log.voters.length === 2,
       () => core.changeVoters([1, 2]),
     )
     // With two voters, a replaced directory could not be agreed on.

@@ -2,10 +2,9 @@
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { ClusterContext } from '../../core/context.js'
+import { hasStrictInvariants } from '../../replication/strict-invariants.js'
 import type { ViolationListener } from '../state/invariants.js'
 
-/** With the value 1, a violation is also an unhandled rejection, which fails a test, a simulation or a process. */
-export const STRICT_VARIABLE = 'COROSYNC_STRICT_INVARIANTS'
 const LOG_INTERVAL_MAX_MS = 60_000
 
 export class ViolationLog {
@@ -19,8 +18,8 @@ export class ViolationLog {
       const message = `An invariant of the service '${service}' is violated: ${violation}. This is a bug: please report it.`
       const now = context.timers.now()
       if (log.ready(now)) log.write(now, message)
-      // An exception would only become the result of the command that is being applied.
-      if (process.env[STRICT_VARIABLE] === '1') Promise.reject(new Error(message))
+      // An exception would only become the result of the command that is being applied. This fails the process.
+      if (hasStrictInvariants()) Promise.reject(new Error(message))
     }
   }
 }

@@ -4,15 +4,20 @@
 
 import type { ReplicaContext } from './context.js'
 import type { Conflict } from './election/conflicts.js'
-import {
-  type ChecksumMessage,
-  type ConflictMessage,
-  GroupMessage,
-  type LogChecksum,
-  type StatusReport,
-} from './messages.js'
+import type { SavedReplica } from './journal.js'
+import type { ReadonlyLog } from './log.js'
+import { type ChecksumMessage, type ConflictMessage, GroupMessage, type LogChecksum } from './messages.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
-import { compareLogs, compareTerms, NO_FINGERPRINT, NO_TERM, sameFingerprint, type Term } from './term.js'
+import { remembers, type StatusReport } from './status/report.js'
+import {
+  compareLogs,
+  compareTerms,
+  type Fingerprint,
+  NO_FINGERPRINT,
+  NO_TERM,
+  sameFingerprint,
+  type Term,
+} from './term.js'
 import { countVoters, majorityOf } from './voters.js'
 
 /** `unknown`: one of the two replicas no longer has the checksum at that index. */
@@ -38,9 +43,49 @@ export class LogComparison {
   #conflicts: readonly Conflict[] = []
   /** The members whose log lacks an entry that this replica has committed. Undefined after a forced recovery. */
   #contradicting: readonly ReplicaId[] | undefined = []
+  #hasDiverged = false
+  #isCompared = true
 
   constructor(context: ReplicaContext) {
     this.#context = context
+  }
+
+  resume({ hasDiverged = false, isUncompared }: SavedReplica): void {
+    this.#hasDiverged = hasDiverged
+    this.#isCompared = !isUncompared
+  }
+
+  /** True from when this replica has stopped because its log differs from a majority's, until it commits again. */
+  get hasDiverged(): boolean {
+    return this.#hasDiverged
+  }
+
+  set hasDiverged(hasDiverged: boolean) {
+    // rule: divergence-outlasts-restart
+    if (hasDiverged !== this.#hasDiverged) this.#context.journal.markDiverged(hasDiverged)
+    this.#hasDiverged = hasDiverged
+  }
+
+  /** False if this log may have committed writes that a majority lacks. It decides only whether files are kept. */
+  get isCompared(): boolean {
+    return this.#isCompared
+  }
+
+  set isCompared(isCompared: boolean) {
+    if (isCompared !== this.#isCompared) this.#context.journal.markCompared(isCompared)
+    this.#isCompared = isCompared
+  }
+
+  /** The checksum of the first `length` entries of this replica's log; undefined if it is no longer known. */
+  checksumAt(length: number): Fingerprint | undefined {
+    const { cache, kernel } = this.#context
+    return kernel.log.checksumAt(length) ?? cache.recent.checksumAt(length)
+  }
+
+  /** True if the other log is known to start with the first `length` entries of this one. */
+  isPrefixOf(other: ReadonlyLog, length: number): boolean {
+    const fingerprint = other.checksumAt(length)
+    return fingerprint !== undefined && this.compare({ length, fingerprint }) === 'equal'
   }
 
   /** The conflicts that members have found in this round. */
@@ -93,28 +138,28 @@ export class LogComparison {
   }
 
   compare({ length, fingerprint }: LogChecksum): ComparisonResult {
-    const { memory } = this.#context
-    if (length > memory.log.point.length) return 'different'
-    const own = memory.checksumAt(length)
+    const { kernel } = this.#context
+    if (length > kernel.log.point.length) return 'different'
+    const own = this.checksumAt(length)
     if (own === undefined || sameFingerprint(fingerprint, NO_FINGERPRINT)) return 'unknown'
     return sameFingerprint(own, fingerprint) ? 'equal' : 'different'
   }
 
   /** Call this after a durable commit. The reports of older releases count toward it, but compare nothing. */
   noteCommit(hasWrites: boolean): void {
-    const { group, memory } = this.#context
-    if (memory.isCompared && (!hasWrites || this.areAllComparing)) return
-    const { voters, openedAt } = memory.log
+    const { group, kernel } = this.#context
+    if (this.isCompared && (!hasWrites || this.areAllComparing)) return
+    const { voters, openedAt } = kernel.log
     const matching = group.stored.filter(({ replica, length }) => length >= openedAt && this.isComparing(replica))
     const nodes = new Set(matching.map(({ replica }) => replica.nodeId))
-    memory.isCompared = countVoters(voters, nodes) >= majorityOf(voters)
+    this.isCompared = countVoters(voters, nodes) >= majorityOf(voters)
   }
 
   /** Sends the checksum of the committed entries. */
   report(term: Term, follows: boolean): void {
-    const { memory, options, send } = this.#context
-    const { stateId, committed: length } = memory.log
-    const committed = { length, fingerprint: memory.checksumAt(length) ?? NO_FINGERPRINT }
+    const { kernel, options, send } = this.#context
+    const { stateId, committed: length } = kernel.log
+    const committed = { length, fingerprint: this.checksumAt(length) ?? NO_FINGERPRINT }
     send({ type: GroupMessage.CHECKSUM, incarnation: options.self.incarnation, term, follows, stateId, committed })
   }
 
@@ -123,20 +168,21 @@ export class LogComparison {
   }
 
   /** Returns true, and tells the group, if this replica's log lacks an entry that the sender has committed. */
-  hearStatus(sender: ReplicaId, report: StatusReport, term: Term): boolean {
-    const { memory, options, send } = this.#context
-    const { log } = memory
+  hearStatus(report: StatusReport, term: Term): boolean {
+    const { kernel, options, send } = this.#context
+    const { log } = kernel
+    const { replica: sender, log: other } = report
     const isOwn = sameReplica(sender, options.self)
     this.isReported ||= isOwn
-    if (report.isCommitted) this.heard(sender).committed = report.point
+    if (other.isCommitted) this.heard(sender).committed = other.point
     const committed = this.#members.find(({ replica }) => sameReplica(replica, sender))?.committed
     if (committed === undefined || committed.length === 0 || isOwn) return false
-    if (!memory.remembers || !report.remembers || !sameFingerprint(report.stateId, log.stateId)) return false
+    if (!kernel.remembers || !remembers(report) || !sameFingerprint(other.stateId, log.stateId)) return false
     const isOwnCommitted = committed.length <= log.committed
     // It is normal for a worse log to lack entries, or to have others that were never committed.
     // rule: better-log-has-committed-entries
-    const mustHaveEntry = isOwnCommitted || compareLogs(log.point, report.point) >= 0
-    const isOfLaterTerm = compareTerms(log.terms.termAt(committed.length) ?? NO_TERM, report.point.term) > 0
+    const mustHaveEntry = isOwnCommitted || compareLogs(log.point, other.point) >= 0
+    const isOfLaterTerm = compareTerms(log.terms.termAt(committed.length) ?? NO_TERM, other.point.term) > 0
     // rule: elections-compare-checksums
     const lacksEntry = this.compare(committed) === 'different' || isOfLaterTerm
     if (!mustHaveEntry || !lacksEntry) return false
@@ -154,11 +200,11 @@ export class LogComparison {
   #add(conflict: Conflict): void {
     if (this.#conflicts.some(known => conflict.every(replica => includes(known, replica)))) return
     this.#conflicts = [...this.#conflicts, conflict]
-    const { memory, options } = this.#context
+    const { options } = this.#context
     const others = conflict.filter(replica => !sameReplica(replica, options.self))
     if (others.length !== 1) return
     // A forced recovery may choose the other log, even after this replica has stopped.
-    memory.isCompared = false
+    this.isCompared = false
     options.output.conflicted?.(others[0]!)
   }
 

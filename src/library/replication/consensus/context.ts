@@ -7,15 +7,20 @@ import type { PrimaryLineage } from './election/primary-lineage.js'
 import type { SilentHolders } from './election/silent-holders.js'
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage, StoredState } from './journal.js'
+import type { Kernel } from './kernel/kernel.js'
 import type { CommittedEntry } from './log.js'
-import type { ReplicaMemory } from './memory.js'
-import type { AnyGroupMessage, StatusReport } from './messages.js'
+import type { AnyGroupMessage } from './messages.js'
 import type { TransferPhase } from './open-term.js'
 import type { PendingCommands } from './pending-commands.js'
+import type { ReplicaQuorum } from './quorum/rules.js'
 import type { ReplicaAddress, ReplicaId } from './replica-id.js'
+import type { Certainty } from './status/certainty.js'
+import type { StatusRequest } from './status/report.js'
 import type { InterruptedTransfer } from './transfer/interrupted-transfer.js'
+import type { EntryCache } from './transfer/recent-entries.js'
 import type { SentTransfers } from './transfer/sent-transfers.js'
 import type { TransferPace } from './transfer/transfer-pace.js'
+import type { UsedState } from './used-state.js'
 
 /** Decodes a snapshot beside the current state, as it arrives. */
 export interface StateReceiver {
@@ -74,6 +79,8 @@ export interface ConsensusOutput {
   halted?(reason: HaltReason): void
   /** An invariant is violated, and nothing is stored, committed or sent any more. By default the error is thrown. */
   violated?(error: Error): void
+  /** An assertion of the kernel has failed, and the replica continues. By default an error is thrown. */
+  assertionFailed?(violation: string): void
 }
 
 /**
@@ -168,7 +175,10 @@ export interface PrimaryView {
   forceRecovery(): void
 }
 
-/** A coordination service has feature levels, and becomes durable when all voters have a directory. */
+/**
+ * A coordination service has feature levels, and becomes durable when all voters have a directory. Only
+ * quorum/rules.ts reads `commitsInMemory` and `followsQuorum`.
+ */
 export interface ServiceOptions {
   /** The highest feature level that this replica supports. */
   readonly level: number
@@ -235,10 +245,16 @@ export interface ConsensusOptions {
   readonly backlogBytes?: number
 }
 
+export type OwnRequest = Partial<Pick<StatusRequest, 'answered' | 'asks' | 'recovery'>>
+
 export interface ReplicaContext {
   readonly options: ConsensusOptions
+  readonly kernel: Kernel
+  readonly rules: ReplicaQuorum
   readonly journal: Journal
-  readonly memory: ReplicaMemory
+  readonly certainty: Certainty
+  readonly cache: EntryCache
+  readonly usedState: UsedState
   readonly group: ReplicaGroup
   readonly pending: PendingCommands
   readonly comparison: LogComparison
@@ -249,6 +265,8 @@ export interface ReplicaContext {
   readonly interrupted: InterruptedTransfer
   readonly pace: TransferPace
   readonly transferPhase: TransferPhase | undefined
+  /** This replica has the whole log of the open term, and appends to it. */
+  readonly follows: boolean
   /** The nodes in the current ring. */
   readonly nodes: readonly number[]
   /** The same with the nodes of excluded replicas, if the ring is a view. */
@@ -283,5 +301,5 @@ export interface ReplicaContext {
   readonly departures: number
   /** Ends the open term, and starts another election on the same ring. */
   electAgain(): void
-  reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'forcesRecovery' | 'isTakeover'>>): void
+  reportStatus(request?: OwnRequest): void
 }

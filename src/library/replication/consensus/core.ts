@@ -3,35 +3,31 @@
 // application's commands. Out: messages to send, committed entries, and snapshot and restore requests. It knows nothing
 // of the application's state machine, clocks or the transport.
 //
-// - Ring change: the log is frozen, and every replica reports what it has (STATUS).
-// - New term: if a log may be chosen, the replica with the best log sends OPEN. The replicas that have that log, the
-//   holders, follow it from there. The lowest holder sends its state to the others (MARKER, CHUNK), which then send
-//   READY and become holders too.
-// - Commands: a safely delivered command is committed while the holders cover a majority of the voters.
+// - Ring change: the log is frozen, and every replica reports what it has (STATUS; status/).
+// - New term: if a log may be chosen (election/, quorum/), the replica with the best log sends OPEN. The replicas that
+//   have that log, the holders, follow it from there. The lowest holder, the leader, sends its state to the others
+//   (MARKER, CHUNK; transfer/), which then send READY and become holders too.
+// - Commands: a safely delivered command is committed when the quorum rules permit it (open-term.ts).
 //
-// A replica that joins later receives the state without interrupting the others. If all holders leave while the ring
-// stays, the remaining replicas choose a log again in a new round. docs/internals/safety.md has the safety argument.
+// This file routes events to the current election or term. Only kernel/ changes the log. A replica that joins later
+// receives the state without interrupting the others. If all holders leave while the ring stays, the remaining replicas
+// choose a log again in a new round. docs/internals/safety.md has the safety argument.
 
 import { atBaseLevel } from './command-parts.js'
 import { LogComparison } from './comparison.js'
-import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
-import { type BlockingReason, nextTerm } from './election/choice.js'
+import type { ConsensusOptions, HaltReason, OwnRequest, ReplicaContext } from './context.js'
 import { Election } from './election/election.js'
-import {
-  awaitsNewDirectories,
-  hasLastNeededDirectory,
-  needsElectionForDirectories,
-} from './election/new-directories.js'
-import { isBackup, isOfLaterEra, isOnePrimary, outlasts, restoredAtOf, winsMerge } from './election/precedence.js'
+import type { BlockingReason } from './election/input.js'
+import { outranksOpenTerm } from './election/late-logs.js'
+import { needsElectionForDirectories } from './election/new-directories.js'
 import { PrimaryLineage } from './election/primary-lineage.js'
 import { SilentHolders } from './election/silent-holders.js'
-import { reportedLevels, reportedLog, statusReports } from './election/status.js'
 import { ElectionTimeout, type LeaderWait } from './election-timeout.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
+import { type HandoverState, handoverOf, hearDeparture } from './handover.js'
 import { Journal, type SavedReplica } from './journal.js'
-import { EntryKind, ReplicaLog } from './log.js'
-import { ReplicaMemory } from './memory.js'
+import { Kernel } from './kernel/kernel.js'
 import {
   type AnyGroupMessage,
   type CatchUpMarker,
@@ -40,39 +36,30 @@ import {
   decodeGroupMessage,
   encodeGroupMessage,
   GroupMessage,
-  type LeaveMessage,
   MarkerFlag,
   type OpenMessage,
   type ResumeMarker,
   type ResumeRequest,
-  type StatusReport,
   type TransferMarker,
 } from './messages.js'
-import { isCompetingTerm, isEarlierTerm, isRivalOpening, mayHaveTwoLogs } from './older-peers.js'
+import { withBaseLevelCopy } from './older/base-level.js'
+import { isCompetingTerm, isEarlierTerm, isRivalOpening, mayHaveTwoLogs } from './older/double-terms.js'
 import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
-import {
-  compareAddresses,
-  keepsState,
-  NO_REPLICA,
-  type ReplicaAddress,
-  type ReplicaId,
-  sameReplica,
-} from './replica-id.js'
+import { hasPendingTakeover } from './quorum/cluster-quorum.js'
+import { ReplicaQuorum } from './quorum/rules.js'
+import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { StalledVoters } from './stalled-voters.js'
-import { decodeHistory } from './stored-history.js'
-import {
-  compareLogs,
-  compareTerms,
-  type Fingerprint,
-  type LogPoint,
-  sameFingerprint,
-  sameLog,
-  type Term,
-} from './term.js'
+import { Certainty } from './status/certainty.js'
+import { statusReportOf } from './status/codec.js'
+import { ownStatus, reportedLevels } from './status/own-status.js'
+import { remembers, type StatusReport } from './status/report.js'
+import { compareTerms, type Term } from './term.js'
 import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
+import { EntryCache } from './transfer/recent-entries.js'
 import { SentTransfers } from './transfer/sent-transfers.js'
 import { TransferPace } from './transfer/transfer-pace.js'
+import { UsedState } from './used-state.js'
 import { isOneStep } from './voters.js'
 
 /**
@@ -86,13 +73,6 @@ import { isOneStep } from './voters.js'
 export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no replica' | 'no majority'
 
 /**
- * Whether this replica can close without loss. `done`: staying longer would not help the group. `busy`: other members
- * are about to receive the state. `last`: this replica has the only copy of commands that were committed in memory,
- * or absent voters need its directory if they return with new ones.
- */
-export type HandoverState = 'done' | 'busy' | 'last'
-
-/**
  * How a replica enters a view: as the first of a Totem ring, as the successor of its last view there, or by joining a
  * view that has started without it.
  */
@@ -100,8 +80,12 @@ export type ViewEntry = 'first' | 'successor' | 'joined'
 
 export class ConsensusCore implements ReplicaContext {
   readonly options: ConsensusOptions
+  readonly kernel: Kernel = new Kernel(this)
+  readonly rules: ReplicaQuorum
   readonly journal: Journal
-  readonly memory: ReplicaMemory
+  readonly certainty = new Certainty()
+  readonly cache = new EntryCache()
+  readonly usedState = new UsedState()
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
   readonly comparison: LogComparison = new LogComparison(this)
@@ -144,7 +128,7 @@ export class ConsensusCore implements ReplicaContext {
     this.interrupted = new InterruptedTransfer(this, this.#electionTimeout)
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
-    this.memory = new ReplicaMemory(this.journal, !options.service?.commitsInMemory)
+    this.rules = new ReplicaQuorum(options, this.kernel)
   }
 
   /**
@@ -152,42 +136,8 @@ export class ConsensusCore implements ReplicaContext {
    * since. Throws a RangeError if the data is inconsistent.
    */
   resume(saved: SavedReplica): void {
-    const { options, memory, journal } = this
-    const { promised, image } = saved
-    const log = image === undefined ? new ReplicaLog() : decodeHistory(image.history)
-    const { output } = options
-    if (image !== undefined) {
-      if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) {
-        this.halt('outdated')
-        return
-      }
-      if (saved.deferred === undefined) {
-        output.levelChanged?.(log.features.levelOf(log.committed))
-        output.restore(image.state, log.committed)
-      } else output.load!(saved.deferred.state)
-    }
-    const committed = memory.resume(log, saved, options.directoryId !== undefined)
-    const lastIndex = saved.entries.at(-1)?.index ?? log.point.length
-    if (!log.isConsistent || lastIndex !== log.point.length) {
-      throw new RangeError('the stored log does not match its length or its commit index')
-    }
-    journal.resume(log, promised)
-    for (const each of committed) {
-      if (log.features.risesAt(each.index)) output.levelChanged?.(log.features.levelOf(each.index))
-      output.committed(each)
-    }
-  }
-
-  /**
-   * Adopts a state from a release without logs. `origin` ranks such states: the later ring wins, then the higher
-   * command count. A state that will be durable is treated like a leftover log on disk, which continues once all nodes
-   * are present.
-   */
-  inherit(stateId: Fingerprint, origin: Omit<LogPoint, 'length'>): void {
-    const { directoryId, voters, service } = this.options
-    const isDurable = directoryId !== undefined && service === undefined
-    this.memory.inherit({ stateId, voters, directoryIds: [] }, { ...origin, length: isDurable ? 1 : 0 }, !isDurable)
-    if (!isDurable) this.journal.replace(this.memory.log)
+    if (this.kernel.resume(saved)) this.comparison.resume(saved)
+    else this.halt('outdated')
   }
 
   /** This replica has the log of the open term, and appends to it. */
@@ -209,7 +159,7 @@ export class ConsensusCore implements ReplicaContext {
    * marker has not reached the core yet.
    */
   snapshotTicksOf(member: ReplicaId, isMarked: boolean): number {
-    const isSlow = this.options.service === undefined && (isMarked || this.#term?.donors.isTakingSnapshot(member))
+    const isSlow = !this.rules.isService && (isMarked || this.#term?.donors.isTakingSnapshot(member))
     return isSlow ? this.#electionTimeout.ticksFor(true) : 0
   }
 
@@ -229,7 +179,7 @@ export class ConsensusCore implements ReplicaContext {
     this.sent.tick()
     this.interrupted.tick(this.isCertain && this.#term !== undefined)
     // A log that commits in memory is written in the background.
-    this.stalled.tick(this.options.service?.commitsInMemory ? [] : this.group.stored, this.memory.log.committed)
+    this.stalled.tick(this.rules.commitsOnDisk ? this.group.stored : [], this.kernel.log.committed)
   }
 
   get #wait(): LeaderWait {
@@ -249,7 +199,7 @@ export class ConsensusCore implements ReplicaContext {
     // The others count this replica as a holder until they read its report, so it also stays in the term until then.
     const next = { ...this.#ring!, round: this.#ring!.round + 1 }
     // rule: holders-leave-term-together
-    for (const report of statusReports(this, next, { inTerm: true })) this.send(report)
+    this.#sendStatus(next, {}, true)
   }
 
   /** Releases the snapshots of transfers. */
@@ -262,7 +212,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Why nothing is committed, as far as this replica can tell: no term is open, or too few voters hold its log. */
   get blockingReason(): BlockingReason | undefined {
     if (this.#election !== undefined) return this.#election.blockingReason
-    const { voters, directoryIds } = this.memory.log
+    const { voters, directoryIds } = this.kernel.log
     const { refusedNodes } = this.comparison
     if (!this.follows) return refusedNodes && { kind: 'diverged', nodes: refusedNodes }
     if (!this.group.isQuorate(voters)) return { kind: 'voters', nodes: this.group.withoutHolder(voters) }
@@ -273,9 +223,8 @@ export class ConsensusCore implements ReplicaContext {
 
   /** True if a term is open, but too few voters have stored its first entry. */
   get awaitsDisks(): boolean {
-    const { voters, directoryIds, isDurable, openedAt } = this.memory.log
-    if (this.options.service?.commitsInMemory) return false
-    return this.follows && isDurable && this.group.storedLength(voters, directoryIds) < openedAt
+    const { voters, directoryIds, openedAt } = this.kernel.log
+    return this.follows && this.rules.waitsForDisks && this.group.storedLength(voters, directoryIds) < openedAt
   }
 
   /** The ring and round of the current election or term. */
@@ -286,7 +235,7 @@ export class ConsensusCore implements ReplicaContext {
   /** The open term, if it has committed its first entry and this replica can commit further ones. */
   get committingTerm(): Term | undefined {
     if (!this.follows || !this.isCertain || this.#isDeparting || this.#isUnfit) return undefined
-    const isHealthy = this.memory.log.isOpenCommitted && !this.awaitsDisks && this.blockingReason === undefined
+    const isHealthy = this.kernel.log.isOpenCommitted && !this.awaitsDisks && this.blockingReason === undefined
     return isHealthy ? this.#term?.id : undefined
   }
 
@@ -300,8 +249,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   get securedLength(): number {
-    const { voters, directoryIds, isDurable, committed } = this.memory.log
-    if (!isDurable || !this.options.service?.commitsInMemory) return committed
+    const { voters, directoryIds, isDurable, committed } = this.kernel.log
+    if (!isDurable || this.rules.waitsForDisks) return committed
     // rule: secure-changes-on-disk
     return Math.min(committed, this.group.storedLength(voters, directoryIds))
   }
@@ -326,13 +275,8 @@ export class ConsensusCore implements ReplicaContext {
     return this.follows && this.#term!.reports.request(length)
   }
 
-  /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
-  get followsQuorum(): boolean {
-    return this.options.service?.followsQuorum === true && hasRule(this.memory.log.features.level, 'clusterQuorum')
-  }
-
   get departures(): number {
-    const { log } = this.memory
+    const { log } = this.kernel
     const { service, self } = this.options
     // rule: absent-owner-keeps-its-commands
     return service?.keepsAbsentOwners?.() && hasRule(log.features.level, 'absentOwners') ? 0 : log.departuresOf(self)
@@ -344,9 +288,7 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   get mayCommit(): boolean {
-    if (this.options.service?.followsQuorum) return this.isQuorate || !this.followsQuorum
-    // The term may have opened at an earlier feature level.
-    return this.isInPrimary !== false && !this.lineage.isDefeated
+    return this.rules.arbiter?.mayCommit(this.kernel.log, this) ?? true
   }
 
   /** Sets whether the current ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
@@ -362,64 +304,13 @@ export class ConsensusCore implements ReplicaContext {
       if (this.follows) this.electAgain()
       else this.reportStatus()
     }
-    if (this.options.service?.primary !== undefined) this.#term?.commit()
+    if (this.rules.hasPrimary) this.#term?.commit()
     this.#election?.review()
     if (this.isCertain) this.#term?.review()
   }
 
   get handover(): HandoverState {
-    const { group, memory, options } = this
-    const { log } = memory
-    if (!memory.remembers || !keepsState(options.self) || this.#isUnfit || this.#isDeparting) return 'done'
-    const others = group.staying.filter(
-      member => compareAddresses(member, options.self) !== 0 && !group.isOutdated(member, log.features.level),
-    )
-    const waitsFor = this.blockingReason?.kind ?? 'answers'
-    const isOnDisks = log.isDurable && (!options.service?.commitsInMemory || memory.hasRestarted)
-    // A replica that is in sync is about to continue, or to learn that its ring is inquorate.
-    const isBrief =
-      waitsFor === 'answers' || (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) || memory.isInSync
-    const isElecting = this.#election !== undefined && isBrief
-    if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
-    const isBecomingHolder = this.follows && !group.isHolder(options.self)
-    const isProgressing = waitsFor === 'answers' || waitsFor === 'disk' || isBecomingHolder
-    // rule: hand-over-to-new-directories
-    if (isProgressing && awaitsNewDirectories(this)) return 'busy'
-    // A term that opens while the ring ends may have no holder at all.
-    const isBehind = !this.follows && (this.isReceiving || others.some(member => group.isHolder(member)))
-    // rule: term-needs-another-holder
-    if (isBehind) return 'done'
-    // rule: hand-over-before-leaving
-    if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
-    // Stay until members that hold the state have also become voters again.
-    // rule: hand-over-the-vote
-    if (
-      this.follows &&
-      isProgressing &&
-      others.some(member => this.awaitsVote(member) && !group.sickDisks.has(member.nodeId))
-    )
-      return 'busy'
-    // rule: last-directory-waits
-    if (hasLastNeededDirectory(this)) return 'last'
-    // A new ring has no quorum decision at first. It may never become quorate, so the wait is brief.
-    // rule: new-directories-wait-for-quorum
-    if (waitsFor === 'quorum' && awaitsNewDirectories(this)) return 'last'
-    const hasCopy = (member: ReplicaAddress): boolean => {
-      if (this.follows)
-        return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
-      const report = group.statusOf(member)?.report
-      return report?.remembers === true && !report.hasRestarted && compareLogs(report.point, log.point) >= 0
-    }
-    return isOnDisks || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
-  }
-
-  /** True if this member is a configured voter that still has to regain its vote after a takeover. */
-  awaitsVote(member: ReplicaAddress): boolean {
-    const { log } = this.memory
-    if (!this.followsQuorum || !this.options.voters.includes(member.nodeId)) return false
-    const directoryId = this.group.statusOf(member)?.report.directoryId ?? NO_REPLICA
-    if (log.isDurable && sameReplica(directoryId, NO_REPLICA)) return false
-    return !log.voters.includes(member.nodeId) || log.votersMayChange || this.securedLength < log.votersAt
+    return this.#isUnfit || this.#isDeparting ? 'done' : handoverOf(this)
   }
 
   /** Announces that this replica is closing. It sends nothing afterwards. */
@@ -442,30 +333,10 @@ export class ConsensusCore implements ReplicaContext {
   #announceDeparture(): void {
     if (this.#ring === undefined) return
     const { incarnation } = this.options.self
-    const { copies, log, remembers } = this.memory
+    const { log, remembers } = this.kernel
+    const { copies } = this.certainty
     const leave = { incarnation, term: this.#ring, isSure: remembers && copies.areAccountedFor, point: log.point }
     this.#control.push(encodeGroupMessage({ type: GroupMessage.LEAVE, ...leave }))
-  }
-
-  #hearDeparture(sender: ReplicaId, { isSure, point }: LeaveMessage): void {
-    const { group, memory } = this
-    group.departs(sender)
-    memory.copies.remove(sender)
-    // A replica that has just received the state cannot know which others have copies, so it relies on the sender.
-    // rule: departure-passes-on-certainty
-    const hasAll = memory.remembers && (this.follows || sameLog(point, memory.log.point))
-    if (!isSure || !hasAll) return
-    if (this.isCertain) {
-      memory.copies.reset(group.staying)
-      return
-    }
-    // The sender may have had a safe delivery of its message, and will not repeat it then.
-    // rule: departure-counts-at-ring-end
-    if (this.survivors !== undefined && (this.follows || !this.hasOpenTerm)) {
-      memory.copies.reset(group.staying)
-      // rule: partitioned-copies-still-count
-      memory.copies.ringEnds(this.survivors)
-    }
   }
 
   // Calls from the application.
@@ -495,18 +366,18 @@ export class ConsensusCore implements ReplicaContext {
    */
   forceRecovery(isTakeover = false): boolean {
     if ((this.blockingReason === undefined && !isTakeover) || !this.isCertain) return false
-    this.reportStatus({ forcesRecovery: true, isTakeover })
+    this.reportStatus({ recovery: isTakeover ? 'takeover' : 'forced' })
     return true
   }
 
   /** Proposes the level of this release in spite of holds, unless that could shut out a replica. */
   finalize(): void {
-    if (this.isCertain) this.#term?.finalize()
+    if (this.isCertain) this.#term?.changes.finalize()
   }
 
   /** Adds or removes one voter. */
   changeVoters(voters: readonly number[]): VoterChangeAnswer {
-    const { log } = this.memory
+    const { log } = this.kernel
     if (this.#term === undefined || !this.follows || !this.isCertain) return 'not now'
     if (log.votersMayChange || log.isBecomingDurable) return 'not now'
     if (this.securedLength < Math.max(log.openedAt, log.votersAt)) return 'not now'
@@ -516,7 +387,7 @@ export class ConsensusCore implements ReplicaContext {
     const added = voters.filter(node => !log.voters.includes(node))
     if (log.isDurable && this.group.withoutStored(added, log.directoryIds).length > 0) return 'not now'
     if (!this.group.isQuorate(voters) || !this.group.hasStateOn(voters)) return 'no majority'
-    this.#term.propose({ kind: EntryKind.ANNOUNCE, number: log.votersAt, voters })
+    this.#term.changes.announceVoters(voters)
     return 'proposed'
   }
 
@@ -551,23 +422,24 @@ export class ConsensusCore implements ReplicaContext {
   #takeCommand(term: Term): AnyGroupMessage | undefined {
     // rule: writers-keep-pace
     if (!this.pace.allowsCommands) return undefined
-    // The voters may still crash and forget the takeover. With a write, a non-voter's copy would then win the merge.
+    const { kernel, rules } = this
+    // 1 takes over, and crashes before it has stored that. Non-voter 3 has stored it, with a write. 1 and 2 continue, 3
+    // returns, and its write would win the merge.
     // rule: commands-wait-for-takeover
-    if (this.#term!.isTakingOver) return undefined
-    // This first start may still fail. With a write, its log would then look like that of another cluster.
+    if (rules.allowsTakeover && hasPendingTakeover(kernel.log)) return undefined
+    // 1 creates a state, stores a command, and exits. The others create another state, and would take the log of 1 for
+    // that of another cluster.
     // rule: commands-wait-for-first-commit
-    if (this.memory.log.isDurable && this.memory.log.committed === 0) return undefined
+    if (kernel.log.isDurable && kernel.log.committed === 0) return undefined
     const command = this.pending.next(this.departures)
     if (command === undefined) return undefined
     const { incarnation } = this.options.self
     const { number, data } = command
     if (data === undefined) return { type: GroupMessage.SYNC, incarnation, term, number }
     // Use the feature level of the current log, because a command may be resent after a new state has started.
-    const { service } = this.options
-    const { features, isDurable } = this.memory.log
-    const isBase = !hasRule(features.level, 'durableState')
-    const bytes = service !== undefined && isBase ? atBaseLevel(data) : data
-    const isRecord = !isBase && isDurable && !service?.commitsInMemory
+    const isBase = !hasRule(kernel.log.features.level, 'durableState')
+    const bytes = rules.isService && isBase ? atBaseLevel(data) : data
+    const isRecord = !isBase && rules.waitsForDisks
     return { type: GroupMessage.COMMAND, incarnation, term, number, isRecord, data: bytes }
   }
 
@@ -596,19 +468,19 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Compacts the stored log by replacing it with an image. */
   renewImage(): void {
-    this.journal.renew(this.memory.log)
+    this.journal.renew(this.kernel.log)
   }
 
   /** The storage has failed. Other replicas must not count this replica's disk until everything is rewritten. */
   storageFailed(): void {
     this.journal.fail()
     // Only a takeover must tell this from a log that is still being written. Both have a stored length of 0.
-    this.group.sickDisks.hasFailed = this.options.service?.followsQuorum === true
+    this.group.sickDisks.hasFailed = this.rules.allowsTakeover
   }
 
   /** Rewrites the whole state after the storage has recovered. */
   rewrite(): void {
-    this.journal.replace(this.memory.log)
+    this.kernel.rewrite()
   }
 
   // Events from the process group.
@@ -627,8 +499,8 @@ export class ConsensusCore implements ReplicaContext {
       this.survivors = undefined
       return
     }
-    for (const member of left) this.memory.copies.remove(member)
-    this.memory.copies.add(this.group.staying)
+    for (const member of left) this.certainty.copies.remove(member)
+    this.certainty.copies.add(this.group.staying)
     this.#election?.membersChanged(left, members.length > before - left.length)
     this.#term?.membersLeft(left)
     this.#lookForHolders()
@@ -645,7 +517,7 @@ export class ConsensusCore implements ReplicaContext {
     // rule: open-needs-whole-view
     this.hasSeenWholeView = entry !== 'joined'
     if (entry !== 'successor') this.silentHolders.reset()
-    this.memory.leaveRing()
+    this.kernel.leaveRing()
     this.nodes = nodes
     this.survivors = nodes
     this.isCertain = true
@@ -653,7 +525,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#mustReportRelease = true
     this.group.ringChanged()
     this.comparison.viewChanged()
-    this.memory.copies.ringStarts(this.group.members)
+    this.certainty.copies.ringStarts(this.group.members)
     this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
     this.isRingEnding = false
     if (won !== undefined) this.#election!.repeat(won)
@@ -669,7 +541,7 @@ export class ConsensusCore implements ReplicaContext {
     this.isRingEnding ||= !isViewOnly
     this.survivors = this.survivors?.filter(node => nodes.includes(node))
     this.#term?.ringEnds()
-    this.memory.ringEnds(nodes, observed)
+    this.certainty.ringEnds(nodes, observed)
     if (!this.isRingEnding) return
     this.sent.close()
     this.interrupted.close()
@@ -715,7 +587,7 @@ export class ConsensusCore implements ReplicaContext {
     this.interrupted.heard(sender)
     this.silentHolders.heard(sender)
     if (message.type === GroupMessage.LEAVE) {
-      this.#hearDeparture(sender, message)
+      hearDeparture(this, sender, message)
       return
     }
     if (
@@ -727,7 +599,8 @@ export class ConsensusCore implements ReplicaContext {
       return
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
-    if (message.type === GroupMessage.STATUS) this.#status(sender, this.lineage.withRoot(sender, message))
+    if (message.type === GroupMessage.STATUS)
+      this.#status(statusReportOf(sender, message.term.round, message, this.lineage.announcedBy(sender)))
     else if (message.type === GroupMessage.HISTORY) this.lineage.hear(sender, message.root)
     else if (message.type === GroupMessage.CHECKSUM) this.#hearChecksum(sender, message)
     else if (message.type === GroupMessage.CONFLICT) this.#hearConflict(sender, message)
@@ -778,7 +651,7 @@ export class ConsensusCore implements ReplicaContext {
     const { self } = this.options
     this.comparison.logReplaced(sender)
     if (this.transferPhase === 'catching up') return
-    if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.memory.stayBehind(true)
+    if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.kernel.stayBehind(true)
   }
 
   #hearOther(term: Term): void {
@@ -793,40 +666,42 @@ export class ConsensusCore implements ReplicaContext {
     this.comparison.reset()
     this.#electionTimeout.roundBegan()
     this.#election = new Election(this, ring)
-    this.memory.expect(nextTerm(ring, [this.memory]))
+    this.kernel.startRound(ring)
     this.reportStatus()
   }
 
-  #status(sender: ReplicaId, report: StatusReport): void {
-    const { round } = report.term
+  #status(report: StatusReport): void {
+    const { replica: sender, log, request } = report
+    const { round, inTerm, hasTransfer, recovery } = request
     // A forced recovery during an open term starts a new round, in which all replicas report again.
-    const next = report.forcesRecovery && report.inTerm ? round + 1 : round
-    this.group.reported({ replica: sender, report })
-    if (!report.hasTransfer) this.sent.withdraw([sender])
+    const next = recovery !== undefined && inTerm ? round + 1 : round
+    this.group.reported(report)
+    if (!hasTransfer) this.sent.withdraw([sender])
     // This report has crossed the marker of its transfer, and would cause a second one.
-    const isOutdated = !report.hasTransfer && sameReplica(sender, this.options.self) && this.#term?.isReceiving
+    const isOutdated = !hasTransfer && sameReplica(sender, this.options.self) && this.#term?.isReceiving
     if (isOutdated && next <= this.#ring!.round && this.isCertain) this.reportStatus()
     this.#reportRelease()
-    if (report.remembers && !report.isUnused && supportsLevel(report.supportedLevel, BASE_LEVEL))
-      this.memory.usedState = report.stateId
+    if (remembers(report) && !log.isUnused && supportsLevel(report.supportedLevel, BASE_LEVEL))
+      this.usedState.reported(log.stateId)
+    // The server of one of two nodes restarts with a new disk. Both would wait until the ring changes.
     // rule: new-directories-restart-election
     const bringsDirectory = this.group.cameLate(sender) && needsElectionForDirectories(this)
-    if (this.follows && this.isCertain && (bringsDirectory || this.#outranksLog(sender, report))) {
+    if (this.follows && this.isCertain && (bringsDirectory || outranksOpenTerm(report, this))) {
       this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
     }
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
-    const isConflict = this.comparison.hearStatus(sender, report, this.#ring!)
-    const isLate = this.group.cameLate(sender) && !report.inTerm && this.follows && this.isCertain
+    const isConflict = this.comparison.hearStatus(report, this.#ring!)
+    const isLate = this.group.cameLate(sender) && !inTerm && this.follows && this.isCertain
     // The new member may complete a majority against this log.
     // rule: late-conflict-restarts-election
-    if (isConflict && isLate && !this.group.isQuorate(this.memory.log.voters)) this.electAgain()
-    if (report.forcesRecovery) this.#election?.forceRecovery(report.isTakeover)
+    if (isConflict && isLate && !this.group.isQuorate(this.kernel.log.voters)) this.electAgain()
+    if (recovery !== undefined) this.#election?.recover(recovery)
     if (this.#term !== undefined) {
-      if (!report.inTerm && this.follows) this.#term.reported(sender)
-      if (this.#term.lacksLog(sender, report)) this.group.needs({ replica: sender, report })
+      if (!inTerm && this.follows) this.#term.reported(sender)
+      if (this.#term.lacksLog(report)) this.group.needs(report)
       this.#term.review()
       this.#lookForHolders()
-    } else if (round === this.#ring!.round && !report.inTerm) this.#election?.hear(sender, report)
+    } else if (round === this.#ring!.round && !inTerm) this.#election?.hear(report)
   }
 
   #reportRelease(): void {
@@ -838,19 +713,6 @@ export class ConsensusCore implements ReplicaContext {
     this.send({ type: GroupMessage.RELEASE, incarnation, term: this.#ring!, version, ...reportedLevels(options) })
   }
 
-  /** True if a joining member has a log that must replace that of the open term. */
-  #outranksLog(sender: ReplicaId, report: StatusReport): boolean {
-    const { log } = this.memory
-    if (!report.remembers) return isBackup(report) && log.isUnused && !report.inTerm
-    if (this.lineage.hasLost(report) && restoredAtOf(report) === log.features.restoredAt) return false
-    const own = reportedLog(log)
-    if (outlasts(report, own) || isOfLaterEra(report, own)) return true
-    const mayMerge = this.followsQuorum || (this.options.service?.primary !== undefined && !isOnePrimary(report, own))
-    const isOtherSide = mayMerge && !sameFingerprint(report.stateId, log.stateId)
-    // rule: late-side-restarts-election
-    return isOtherSide && this.group.cameLate(sender) && !report.inTerm && winsMerge(report, own)
-  }
-
   /** Starts a new round if no member has the state. */
   #lookForHolders(): void {
     if (this.#term?.isAbandoned) this.electAgain()
@@ -858,7 +720,7 @@ export class ConsensusCore implements ReplicaContext {
 
   electAgain(): void {
     // A replica that is about to follow may append to the log until it hears of the new round.
-    this.memory.stayBehind(false)
+    this.kernel.stayBehind(false)
     this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
   }
 
@@ -872,10 +734,10 @@ export class ConsensusCore implements ReplicaContext {
       return
     }
     if (round < current || (round === current && this.#term !== undefined)) return
-    const statuses = this.#election?.statuses ?? []
+    const reports = this.#election?.reports ?? []
     // rule: forced-recovery-replaces-diverged-log
     if (this.#election?.isForced) this.comparison.overrule()
-    this.#enter(message.term).open(sender, message, statuses)
+    this.#enter(message.term).open(sender, message, reports)
   }
 
   #marked(sender: ReplicaId, message: TransferMarker | CatchUpMarker | ResumeMarker): void {
@@ -904,7 +766,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#ring = { ...this.#ring!, round: id.round }
     this.#election = undefined
     this.silentHolders.reset()
-    this.memory.see(id)
+    this.kernel.enter(id)
     this.group.termEnded()
     this.#haveDisksTimedOut = false
     this.#term = new OpenTerm(this, id)
@@ -929,15 +791,17 @@ export class ConsensusCore implements ReplicaContext {
   readonly halt = (reason: HaltReason): void => {
     this.#isUnfit = true
     this.#control.length = 0
-    if (reason === 'diverged' || reason === 'ahead') this.memory.hasDiverged = true
+    if (reason === 'diverged' || reason === 'ahead') this.comparison.hasDiverged = true
     this.options.output.halted?.(reason)
   }
 
-  reportStatus(extra: Parameters<ReplicaContext['reportStatus']>[0] = {}): void {
+  reportStatus(request: OwnRequest = {}): void {
     this.interrupted.request(this.#ring!)
-    if (this.memory.log.tail.length > 0) this.comparison.report(this.#ring!, false)
-    for (const report of statusReports(this, this.#ring!, { ...extra, inTerm: this.#term !== undefined })) {
-      this.send(report)
-    }
+    if (this.kernel.log.tail.length > 0) this.comparison.report(this.#ring!, false)
+    this.#sendStatus(this.#ring!, request)
+  }
+
+  #sendStatus(ring: Term, request: OwnRequest, inTerm = this.#term !== undefined): void {
+    for (const message of withBaseLevelCopy(ownStatus(this, ring, inTerm, request))) this.send(message)
   }
 }

@@ -68,7 +68,7 @@ export class ElectionTimeout {
   /** How long a leader may be silent. A coordination service takes its snapshots in steps. */
   ticksFor(isTakingSnapshot: boolean): number {
     // rule: snapshot-extends-timeout
-    const isSlow = isTakingSnapshot && this.#context.options.service === undefined
+    const isSlow = isTakingSnapshot && !this.#context.rules.isService
     return this.#timeoutTicks * (isSlow ? SNAPSHOT_TIMEOUT_TICKS / ELECTION_TIMEOUT_TICKS : 1)
   }
 
@@ -105,8 +105,8 @@ export class ElectionTimeout {
 
   /** False where an election could do worse than the wait. */
   #mayReplace(leader: ReplicaId, term: Term | undefined): boolean {
-    const { comparison, group, memory, options } = this.#context
-    const { log } = memory
+    const { comparison, group, kernel, options, rules } = this.#context
+    const { log } = kernel
     if (sameReplica(leader, options.self)) return false
     // Releases before 0.4.0 send no heartbeats in a term.
     if (term !== undefined && group.present([leader]).length > 0 && !comparison.isComparing(leader)) return false
@@ -114,10 +114,10 @@ export class ElectionTimeout {
     const voters = log.voters.length > 0 ? log.voters : options.voters
     // rule: replacement-needs-majority
     if (countVoters(voters, new Set([...this.#heard, ...this.#heardBefore])) < majorityOf(voters)) return false
-    if (log.isDurable && !options.service?.commitsInMemory) return true
+    if (rules.waitsForDisks) return true
     // The leader may have the only copy in memory, or a forced recovery that is not committed yet.
     const hasOtherHolder = group.leader !== undefined && !sameReplica(group.leader, leader)
-    const hasCopy = memory.remembers && !memory.hasRestarted && (term ?? log.point.term).era === log.point.term.era
+    const hasCopy = kernel.remembers && !kernel.hasRestarted && (term ?? log.point.term).era === log.point.term.era
     // rule: replacement-needs-copy
     return (hasCopy || hasOtherHolder) && !log.votersMayChange
   }

@@ -2,7 +2,6 @@
 // were present when the term opened; a later member learns the holders from the state transfer. It knows nothing of log
 // contents.
 
-import type { ReplicaStatus } from './election/choice.js'
 import { BASE_LEVEL, supportsLevel } from './feature-rules.js'
 import type { ReleaseMessage } from './messages.js'
 import {
@@ -14,6 +13,7 @@ import {
   sameReplica,
 } from './replica-id.js'
 import { SickDisks } from './sick-disks.js'
+import type { StatusReport } from './status/report.js'
 import { countVoters, majorityOf } from './voters.js'
 
 /** How much of the log a holder has stored on disk. */
@@ -58,11 +58,11 @@ export class ReplicaGroup {
   #stored: readonly StoredLog[] = []
   #lastStoredLength: StoredLengthMemo | undefined
   /** Members that have requested the state since the last transfer to their kind (replica or witness) started. */
-  readonly #awaitingState = new Map<string, ReplicaStatus>()
+  readonly #awaitingState = new Map<string, StatusReport>()
   /** Members whose latest request for the state was refused. */
   readonly #refused = new Set<string>()
   /** The last report of each member. */
-  readonly #statuses = new Map<string, ReplicaStatus>()
+  readonly #reports = new Map<string, StatusReport>()
   readonly #releases = new Map<string, ReleaseMessage>()
   /** Members that have announced their departure on this ring. */
   readonly #departed = new Set<string>()
@@ -111,7 +111,7 @@ export class ReplicaGroup {
     }
     this.#known = this.#known.filter(replica => present.has(addressKey(replica)))
     for (const member of left) {
-      for (const table of [this.#awaitingState, this.#refused, this.#statuses, this.#releases, this.#departed])
+      for (const table of [this.#awaitingState, this.#refused, this.#reports, this.#releases, this.#departed])
         table.delete(addressKey(member))
     }
     this.removeHolders(left)
@@ -134,13 +134,13 @@ export class ReplicaGroup {
     return this.#members.some(member => !full.some(replica => compareAddresses(replica, member) === 0))
   }
 
-  reported(status: ReplicaStatus): void {
-    this.#statuses.set(addressKey(status.replica), status)
+  reported(report: StatusReport): void {
+    this.#reports.set(addressKey(report.replica), report)
   }
 
   /** Returns the member's last status report; undefined if this replica joined after it was sent. */
-  statusOf(member: ReplicaAddress): ReplicaStatus | undefined {
-    return this.#statuses.get(addressKey(member))
+  reportOf(member: ReplicaAddress): StatusReport | undefined {
+    return this.#reports.get(addressKey(member))
   }
 
   reportedRelease(member: ReplicaAddress, release: ReleaseMessage): void {
@@ -153,18 +153,18 @@ export class ReplicaGroup {
   }
 
   /** The reports of the holders, if all members are holders and have reported. */
-  get statusesOfAll(): readonly ReplicaStatus[] | undefined {
-    const statuses = this.#holders.flatMap(holder => {
-      const status = this.statusOf(holder)
-      return status !== undefined && sameReplica(status.replica, holder) ? [status] : []
+  get reportsOfAll(): readonly StatusReport[] | undefined {
+    const reports = this.#holders.flatMap(holder => {
+      const report = this.reportOf(holder)
+      return report !== undefined && sameReplica(report.replica, holder) ? [report] : []
     })
-    return statuses.length === this.#members.length ? statuses : undefined
+    return reports.length === this.#members.length ? reports : undefined
   }
 
   /** True if the member is known not to support that feature level. */
   isOutdated(member: ReplicaAddress, level: number): boolean {
-    const status = this.statusOf(member)
-    return status !== undefined && !supportsLevel(status.report.supportedLevel || BASE_LEVEL, level)
+    const report = this.reportOf(member)
+    return report !== undefined && !supportsLevel(report.supportedLevel || BASE_LEVEL, level)
   }
 
   departs(member: ReplicaAddress): void {
@@ -305,30 +305,30 @@ export class ReplicaGroup {
     return this.#latecomers.has(addressKey(member))
   }
 
-  needs(status: ReplicaStatus): void {
-    this.#awaitingState.set(addressKey(status.replica), status)
-    this.#refused.delete(addressKey(status.replica))
+  needs(report: StatusReport): void {
+    this.#awaitingState.set(addressKey(report.replica), report)
+    this.#refused.delete(addressKey(report.replica))
   }
 
   /** The members that have asked for a new transfer, and support the feature level of the state. */
-  awaitingState(level: number): readonly ReplicaStatus[] {
+  awaitingState(level: number): readonly StatusReport[] {
     return [...this.#awaitingState.values()].filter(
-      ({ replica, report }) =>
-        !this.isOutdated(replica, level) && /* rule: resuming-replica-needs-no-transfer */ !report.hasTransfer,
+      ({ replica, request }) =>
+        !this.isOutdated(replica, level) && /* rule: resuming-replica-needs-no-transfer */ !request.hasTransfer,
     )
   }
 
   /** The members that have asked for the state and do not support its feature level, once for each request. */
-  takeOutdated(level: number): readonly ReplicaStatus[] {
+  takeOutdated(level: number): readonly StatusReport[] {
     const outdated = [...this.#awaitingState].filter(
       ([key, { replica }]) => this.isOutdated(replica, level) && !this.#refused.has(key),
     )
     for (const [key] of outdated) this.#refused.add(key)
-    return outdated.map(([, status]) => status)
+    return outdated.map(([, report]) => report)
   }
 
   /** A transfer has started for the members that match. Returns their requests. */
-  transferBegan(isReceiver: (replica: ReplicaId) => boolean): readonly ReplicaStatus[] {
+  transferBegan(isReceiver: (replica: ReplicaId) => boolean): readonly StatusReport[] {
     const served = [...this.#awaitingState.values()].filter(({ replica }) => isReceiver(replica))
     for (const { replica } of served) this.#awaitingState.delete(addressKey(replica))
     return served

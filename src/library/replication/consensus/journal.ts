@@ -5,7 +5,7 @@
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ConsensusOutput } from './context.js'
 import { InvariantError } from './invariant.js'
-import type { CommittedEntry, LogEntry, ReplicaLog } from './log.js'
+import type { CommittedEntry, LogEntry, ReadonlyLog } from './log.js'
 import type { RecentChecksums } from './recent-checksums.js'
 import { encodeHistory } from './stored-history.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
@@ -146,7 +146,7 @@ export class Journal {
     this.#output.violated(error)
   }
 
-  #continueFrom({ point, committed }: ReplicaLog): void {
+  #continueFrom({ point, committed }: ReadonlyLog): void {
     this.#length = point.length
     this.#term = point.term
     this.#committed = committed
@@ -154,7 +154,7 @@ export class Journal {
   }
 
   /** Starts from a log and a promise that were read from the storage. */
-  resume(log: ReplicaLog, promised: Term): void {
+  resume(log: ReadonlyLog, promised: Term): void {
     this.#storedLength = log.point.length
     this.#promised = promised
     this.#lastPromise = promised
@@ -181,20 +181,20 @@ export class Journal {
   }
 
   /** Continues with another log in memory only, so that its backlog need not queue for the disk. */
-  detach(log: ReplicaLog): void {
+  detach(log: ReadonlyLog): void {
     this.#isDetached = true
     this.replace(log)
   }
 
   /** Stores the log if it is detached. */
-  attach(log: ReplicaLog): void {
+  attach(log: ReadonlyLog): void {
     if (!this.#isDetached) return
     this.#isDetached = false
     this.replace(log)
   }
 
   /** Replaces the stored log. */
-  replace(log: ReplicaLog): void {
+  replace(log: ReadonlyLog): void {
     this.#log++
     // rule: new-log-is-not-stored
     this.#storedLength = 0
@@ -209,11 +209,11 @@ export class Journal {
   }
 
   /** Compacts the stored log by writing a new image. */
-  renew(log: ReplicaLog): void {
+  renew(log: ReadonlyLog): void {
     this.#save(log)
   }
 
-  #save(log: ReplicaLog): void {
+  #save(log: ReadonlyLog): void {
     if (!log.isConsistent) this.#stop(`the uncommitted entries do not end at entry ${log.point.length}`)
     this.#continueFrom(log)
     if (this.#storage === undefined || this.#isDetached) return

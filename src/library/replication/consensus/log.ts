@@ -104,6 +104,22 @@ export interface CommittedEntry {
 export const ENTRY_LEAST_BYTES = 4 + 20 + 12 + 8 + 12
 const SESSION_LEAST_BYTES = 16
 
+/** The methods that change a log. Only the kernel calls them on the log of a running replica. */
+type LogMutator =
+  | 'begin'
+  | 'inherit'
+  | 'rename'
+  | 'append'
+  | 'commit'
+  | 'skipCommitted'
+  | 'forgetData'
+  | 'readExtension'
+type FeatureMutator = 'setRoot' | 'startHistory' | 'raise' | 'read' | 'readEarlier' | 'readHistories'
+
+export interface ReadonlyLog extends Readonly<Omit<ReplicaLog, LogMutator | 'features' | 'checksums'>> {
+  readonly features: Readonly<Omit<LogFeatures, FeatureMutator>>
+}
+
 export class ReplicaLog {
   features = new LogFeatures()
   terms = new TermIndex()
@@ -192,18 +208,18 @@ export class ReplicaLog {
   }
 
   /** Returns the number of this log's committed entries that the other log also contains. */
-  committedIn(other: ReplicaLog): number {
-    return this.terms.commonLength(this.#committed, other.terms, other.#point.length, true)
+  committedIn(other: ReadonlyLog): number {
+    return this.terms.commonLength(this.#committed, other.terms, other.point.length, true)
   }
 
   /**
    * An upper bound of the acknowledged commands that the log of another state lacks. `isFromDisk`: this log may be
    * committed further than it knows.
    */
-  writesMissingIn(other: ReplicaLog, isFromDisk: boolean): number {
+  writesMissingIn(other: ReadonlyLog, isFromDisk: boolean): number {
     const length = isFromDisk ? this.#point.length : this.#committed
     if (compareTerms(this.#written, NO_TERM) === 0) return 0
-    const common = this.terms.commonLength(length, other.terms, other.#point.length, false)
+    const common = this.terms.commonLength(length, other.terms, other.point.length, false)
     const firstMissing = this.terms.termAt(common + 1)
     if (firstMissing !== undefined && compareTerms(firstMissing, this.#written) > 0) return 0
     const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
@@ -221,7 +237,7 @@ export class ReplicaLog {
   }
 
   /** True if this log is fully committed, and the other log has a different checksum at the same index. */
-  differsFrom(other: ReplicaLog): boolean {
+  differsFrom(other: ReadonlyLog): boolean {
     if (this.#tail.length > 0) return false
     const { term, length, fingerprint } = this.#point
     const otherTerm = other.terms.termAt(length)

@@ -3,16 +3,7 @@
 //
 //   +0 'R' 'M' | +2 version | +3 type | +4 incarnation u32 | +8 term (era u32, node u32, ring f64, round u32) | +28
 //
-//   STATUS   33  flags u32 (1 remembers, 2 sure, 4 asks, 8 in term, 16 saw beginning, 32 force, 64 durable, 128 voters
-//                may change), answered u32, state id 8, point 36, seen 20, voters, directories, directory 12,
-//                promised 20
-//                More flags: 256 unused, 512 restarted, 1024 takeover, 2048 becoming durable, 4096 damaged, 8192 in
-//                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
-//                root 8, written 20, unreadable u32, its term 20, its length f64
-//                Flags from the host's marker: 32768 unread state, 65536 was durable
-//                131072: the whole log is committed; 262144: the sender receives or resumes a transfer
-//                Bits 20 to 23 of the flags: the number of levels that a hold keeps back
-//                Without the optional fields, the root is the last of the directories, as a directory of node 0
+//   STATUS   33  see status/codec.ts
 //   OPEN     34  new state u32, state id 8, point 36, voters, directories, holders, members
 //                Optional: level u32, loss u32
 //   COMMAND  35  number f64, bytes
@@ -42,21 +33,10 @@
 import { DIRECT_RECEIPT_TYPE } from '../../../base/wire/cpg-safety-ipc.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { hasRule } from './feature-rules.js'
-import type { LogBound } from './journal.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
-import {
-  type Fingerprint,
-  type LogPoint,
-  NO_FINGERPRINT,
-  NO_TERM,
-  readPoint,
-  readTerm,
-  sameFingerprint,
-  type Term,
-  writePoint,
-  writeTerm,
-} from './term.js'
+import { readStatusFields, type StatusFields, writeStatusFields } from './status/codec.js'
+import { type Fingerprint, type LogPoint, readPoint, readTerm, type Term, writePoint, writeTerm } from './term.js'
 
 /** The magic number and version that start every message. The type follows in the highest byte. */
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
@@ -99,30 +79,6 @@ const RECORD = 44
  */
 export const MarkerFlag = { RESUMED: 2 ** 28, RESUMABLE: 2 ** 29, IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
 
-const StatusFlag = {
-  REMEMBERS: 1,
-  SURE: 2,
-  ASKS: 4,
-  IN_TERM: 8,
-  BEGINNING: 16,
-  FORCES_RECOVERY: 32,
-  DURABLE: 64,
-  CHANGING: 128,
-  UNUSED: 256,
-  RESTARTED: 512,
-  TAKEOVER: 1024,
-  BECOMING_DURABLE: 2048,
-  DAMAGED: 4096,
-  IN_SYNC: 8192,
-  RECOVERING: 16384,
-  UNREAD_STATE: 32768,
-  WAS_DURABLE: 65536,
-  COMMITTED: 131072,
-  HAS_TRANSFER: 262144,
-} as const
-const HELD_SHIFT = 20
-const HELD_MASK = 15
-const LEVEL_SHIFT = 24
 const VERSION_PATTERN = /^[\w.+-]{1,64}$/
 
 interface Header {
@@ -131,80 +87,9 @@ interface Header {
   readonly term: Term
 }
 
-/** A replica's report of its log. The log does not change from this message until the term opens. */
-export interface StatusReport extends Header {
+/** A replica's report of its log. Only status/codec.ts reads its fields. */
+export interface WireStatus extends Header, StatusFields {
   readonly type: typeof GroupMessage.STATUS
-  /** True if the sender has held a state without interruption. */
-  readonly remembers: boolean
-  /** True if the sender saw this state being created, and knows that its node has not held it. */
-  readonly sawBeginning: boolean
-  /** True if nothing can have been committed without the sender since it last followed a log. */
-  readonly sure: boolean
-  /** Asks all members to reply with their status, because the sender wants to create a new state. */
-  readonly asks: boolean
-  /** Requests a forced recovery, which continues with the replicas that are present. */
-  readonly forcesRecovery: boolean
-  /** True if a term is already open, in which case the report requests a state transfer. */
-  readonly inTerm: boolean
-  /** The incarnation of the replica whose request this report answers, or 0. */
-  readonly answered: number
-  readonly stateId: Fingerprint
-  readonly point: LogPoint
-  /** The highest term of which the sender knows. */
-  readonly seen: Term
-  readonly voters: readonly number[]
-  /** True if other replicas may have a later list of voters. */
-  readonly votersMayChange: boolean
-  /** True if the sender's state is durable. */
-  readonly isDurable: boolean
-  /** The voting directories, as recorded in the sender's log. */
-  readonly directoryIds: readonly ReplicaId[]
-  /** The directory in which the sender makes its log durable; NO_REPLICA when it does not. */
-  readonly directoryId: ReplicaId
-  /** The sender has stored a promise to take part in no term before this one. */
-  readonly promised: Term
-  /** The highest feature level that the sender supports; 0 if it predates feature levels. */
-  readonly supportedLevel: number
-  /** By how many levels the sender's hold is below `supportedLevel`. Absent without a hold. */
-  readonly heldBack?: number
-  /** True if the sender's log has no committed command. */
-  readonly isUnused: boolean
-  /** True if the sender's log comes from disk, so it may lack entries that were committed in memory. */
-  readonly hasRestarted: boolean
-  /** With `forcesRecovery`: the sender is in sync and has the cluster's quorum, so nothing is lost. */
-  readonly isTakeover: boolean
-  /** True while the sender's switch from a memory-only state to a durable one is not known to be committed. */
-  readonly isBecomingDurable: boolean
-  /** True if the sender's log continues after a possible loss, and nothing is known to be committed since. */
-  readonly isRecovering: boolean
-  /** True if the sender's directory has replaced a damaged one. */
-  readonly isDamaged: boolean
-  /** True if no minority can have taken over without the sender. Used only with `followsQuorum`. */
-  readonly isInSync: boolean
-  /** These two come from the marker of the sender's host; see `StoredStateFacts`. */
-  readonly hasUnreadState?: boolean
-  readonly wasDurable?: boolean
-  /** True if all of the log is committed. Otherwise a CHECKSUM precedes the report, from version 0.4.0 on. */
-  readonly isCommitted?: boolean
-  /** True if the sender needs no new transfer, because it receives one, or resumes an interrupted one. */
-  readonly hasTransfer?: boolean
-  /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
-  readonly details?: StatusDetails | undefined
-  /** The state's original id, in a report without `details`. Older releases do not send it. */
-  readonly root?: Fingerprint | undefined
-  /** From the HISTORY message that has preceded the report. */
-  readonly historyRoot?: number | undefined
-}
-
-export interface StatusDetails {
-  /** The feature level of the sender's log. */
-  readonly level: number
-  readonly restoredAt: number
-  /** The state's original id, which is kept when the state continues under another id. */
-  readonly root: Fingerprint
-  /** The term of the last command in the log. */
-  readonly written: Term
-  readonly unreadable: LogBound | undefined
 }
 
 /**
@@ -361,7 +246,7 @@ export interface HistoryMessage extends Header {
 }
 
 /** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
-export interface ReleaseMessage extends Header, Required<Pick<StatusReport, 'supportedLevel' | 'heldBack'>> {
+export interface ReleaseMessage extends Header, Pick<StatusFields, 'supportedLevel' | 'heldBack'> {
   readonly type: typeof GroupMessage.RELEASE
   readonly version: string
 }
@@ -378,7 +263,7 @@ export type AnyGroupMessage =
   | DiskMessage
   | HistoryMessage
   | ReleaseMessage
-  | StatusReport
+  | WireStatus
   | OpenMessage
   | SubmittedCommand
   | SubmittedSync
@@ -409,7 +294,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
   writeTerm(fields, message.term)
   switch (message.type) {
     case GroupMessage.STATUS:
-      writeStatus(fields, message)
+      writeStatusFields(fields, message)
       break
     case GroupMessage.OPEN:
       fields.u32(message.isNew ? 1 : 0)
@@ -498,52 +383,6 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
   return fields.finish()
 }
 
-function writeStatus(fields: FieldWriter, status: StatusReport): void {
-  const { remembers, sawBeginning, sure, asks, forcesRecovery, inTerm, isDurable, votersMayChange } = status
-  fields.u32(
-    (remembers ? StatusFlag.REMEMBERS : 0) |
-      (sure ? StatusFlag.SURE : 0) |
-      (asks ? StatusFlag.ASKS : 0) |
-      (forcesRecovery ? StatusFlag.FORCES_RECOVERY : 0) |
-      (inTerm ? StatusFlag.IN_TERM : 0) |
-      (sawBeginning ? StatusFlag.BEGINNING : 0) |
-      (isDurable ? StatusFlag.DURABLE : 0) |
-      (votersMayChange ? StatusFlag.CHANGING : 0) |
-      (status.isUnused ? StatusFlag.UNUSED : 0) |
-      (status.hasRestarted ? StatusFlag.RESTARTED : 0) |
-      (status.isTakeover ? StatusFlag.TAKEOVER : 0) |
-      (status.isRecovering ? StatusFlag.RECOVERING : 0) |
-      (status.isBecomingDurable ? StatusFlag.BECOMING_DURABLE : 0) |
-      (status.isDamaged ? StatusFlag.DAMAGED : 0) |
-      (status.hasUnreadState ? StatusFlag.UNREAD_STATE : 0) |
-      (status.wasDurable ? StatusFlag.WAS_DURABLE : 0) |
-      (status.isCommitted ? StatusFlag.COMMITTED : 0) |
-      (status.hasTransfer ? StatusFlag.HAS_TRANSFER : 0) |
-      (status.isInSync ? StatusFlag.IN_SYNC : 0) |
-      ((status.heldBack ?? 0) << HELD_SHIFT) |
-      (status.supportedLevel << LEVEL_SHIFT),
-  )
-  fields.u32(status.answered)
-  fields.fingerprint(status.stateId)
-  writePoint(fields, status.point)
-  writeTerm(fields, status.seen)
-  fields.list(status.voters, node => fields.u32(node))
-  fields.list([...status.directoryIds, ...rootAsDirectoryId(status)], directoryId =>
-    writeReplicaId(fields, directoryId),
-  )
-  writeReplicaId(fields, status.directoryId)
-  writeTerm(fields, status.promised)
-  if (status.details === undefined) return
-  const { level, restoredAt, root, written, unreadable } = status.details
-  fields.u32(level)
-  fields.u53(restoredAt)
-  fields.fingerprint(root)
-  writeTerm(fields, written)
-  fields.u32(unreadable === undefined ? 0 : 1)
-  writeTerm(fields, unreadable?.term ?? NO_TERM)
-  fields.u53(unreadable?.length ?? 0)
-}
-
 /** Decodes a message, whose data is a view of `bytes`. Returns undefined if the bytes are not a valid message. */
 export function decodeGroupMessage(bytes: Uint8Array): AnyGroupMessage | undefined {
   const fields = new FieldReader(bytes)
@@ -558,7 +397,7 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
   const readReplicas = () => fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
   switch (type) {
     case GroupMessage.STATUS:
-      return readStatus(fields, header)
+      return { type, ...header, ...readStatusFields(fields) }
     case GroupMessage.OPEN: {
       const isNew = fields.u32() !== 0
       const stateId = fields.fingerprint()
@@ -640,68 +479,4 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
 function isEntry(kind: number): kind is EntryMessage['kind'] {
   const { ANNOUNCE, VOTERS, MEMBERS, DIRECTORY, UPGRADE } = EntryKind
   return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === DIRECTORY || kind === UPGRADE
-}
-
-function readStatus(fields: FieldReader, header: Header): StatusReport {
-  const flags = fields.u32()
-  const heldBack = (flags >>> HELD_SHIFT) & HELD_MASK
-  return {
-    type: GroupMessage.STATUS,
-    ...header,
-    remembers: (flags & StatusFlag.REMEMBERS) !== 0,
-    sure: (flags & StatusFlag.SURE) !== 0,
-    asks: (flags & StatusFlag.ASKS) !== 0,
-    forcesRecovery: (flags & StatusFlag.FORCES_RECOVERY) !== 0,
-    inTerm: (flags & StatusFlag.IN_TERM) !== 0,
-    sawBeginning: (flags & StatusFlag.BEGINNING) !== 0,
-    answered: fields.u32(),
-    stateId: fields.fingerprint(),
-    point: readPoint(fields),
-    seen: readTerm(fields),
-    voters: fields.list(4, () => fields.u32()),
-    isDurable: (flags & StatusFlag.DURABLE) !== 0,
-    votersMayChange: (flags & StatusFlag.CHANGING) !== 0,
-    ...readDirectoryIdsAndRoot(fields),
-    directoryId: readReplicaId(fields),
-    promised: readTerm(fields),
-    supportedLevel: flags >>> LEVEL_SHIFT,
-    ...(heldBack > 0 && { heldBack }),
-    ...((flags & StatusFlag.COMMITTED) !== 0 && { isCommitted: true }),
-    ...((flags & StatusFlag.HAS_TRANSFER) !== 0 && { hasTransfer: true }),
-    isUnused: (flags & StatusFlag.UNUSED) !== 0,
-    hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
-    isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,
-    isRecovering: (flags & StatusFlag.RECOVERING) !== 0,
-    isBecomingDurable: (flags & StatusFlag.BECOMING_DURABLE) !== 0,
-    isDamaged: (flags & StatusFlag.DAMAGED) !== 0,
-    hasUnreadState: (flags & StatusFlag.UNREAD_STATE) !== 0,
-    wasDurable: (flags & StatusFlag.WAS_DURABLE) !== 0,
-    isInSync: (flags & StatusFlag.IN_SYNC) !== 0,
-    details: fields.isWhole ? undefined : readDetails(fields),
-  }
-}
-
-/** Older releases drop a report with more fields, but ignore a directory that no replica has. */
-function rootAsDirectoryId({ root = NO_FINGERPRINT }: StatusReport): readonly ReplicaId[] {
-  return sameFingerprint(root, NO_FINGERPRINT) ? [] : [{ nodeId: 0, pid: root[0], incarnation: root[1] }]
-}
-
-function readDirectoryIdsAndRoot(fields: FieldReader): Pick<StatusReport, 'directoryIds' | 'root'> {
-  const directoryIds = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
-  const last = directoryIds.at(-1)
-  return last?.nodeId === 0
-    ? { directoryIds: directoryIds.slice(0, -1), root: [last.pid, last.incarnation] }
-    : { directoryIds }
-}
-
-function readDetails(fields: FieldReader): StatusDetails {
-  const details = {
-    level: fields.u32(),
-    restoredAt: fields.u53(),
-    root: fields.fingerprint(),
-    written: readTerm(fields),
-  }
-  const isUnreadable = fields.u32() !== 0
-  const bound = { term: readTerm(fields), length: fields.u53() }
-  return { ...details, unreadable: isUnreadable ? bound : undefined }
 }

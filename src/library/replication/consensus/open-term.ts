@@ -1,14 +1,14 @@
-// An open term on one replica. If the replica has the log, it appends and commits entries; otherwise it receives the
-// state (donor.ts, receiver.ts). In: the term's messages in order. Out: messages, committed entries.
+// An open term on one replica. In: the term's messages in order. Out: requests to the kernel, messages, and committed
+// entries. A replica that has the log appends and commits; any other receives the state (transfer/).
 
 import type { ReplicaContext } from './context.js'
-import type { ReplicaStatus } from './election/choice.js'
 import { followsInterruptedTakeover } from './election/interrupted-takeover.js'
-import { hasDurableWrites } from './election/status.js'
 import { winsOverUnrelated } from './election/unrelated.js'
 import type { LeaderWait } from './election-timeout.js'
-import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
+import { hasRule } from './feature-rules.js'
+import { admitsLateHolders, changesStateId } from './kernel/opening.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
+import { LogChanges } from './log-changes.js'
 import {
   type CatchUpMarker,
   type ChecksumMessage,
@@ -20,35 +20,26 @@ import {
   MarkerFlag,
   type OpenMessage,
   type ResumeMarker,
-  type StatusReport,
   type StoredMessage,
   type SubmittedCommand,
   type SubmittedSync,
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
+import { refuseOlderReplica } from './older/refusal.js'
 import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { DirectReports } from './reports/direct-reports.js'
 import { LogReports } from './reports/log-reports.js'
-import {
-  areInOrder,
-  compareTerms,
-  type LogPoint,
-  NO_FINGERPRINT,
-  NO_TERM,
-  sameFingerprint,
-  sameLog,
-  type Term,
-} from './term.js'
+import { remembers, type StatusReport } from './status/report.js'
+import { compareTerms, type LogPoint, sameFingerprint, sameLog, type Term } from './term.js'
 import { ActiveDonors } from './transfer/active-donors.js'
 import { Donor } from './transfer/donor.js'
 import { IncomingTransfer } from './transfer/incoming-transfer.js'
 import { type ReceivingTerm, TransferReceiver } from './transfer/receiver.js'
-import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
 
 /** Defaults for the fields that most entries do not use. */
-const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const
+const NOTHING = { data: new Uint8Array(), voters: [], members: [] } as const
 const ENTRIES = {
   [GroupMessage.COMMAND]: { kind: EntryKind.COMMAND, voters: NOTHING.voters, members: NOTHING.members },
   [GroupMessage.SYNC]: { kind: EntryKind.SYNC, voters: NOTHING.voters, members: NOTHING.members },
@@ -61,25 +52,16 @@ export class OpenTerm {
   readonly donors = new ActiveDonors()
   readonly reports: LogReports
   readonly direct: DirectReports
+  readonly changes: LogChanges
   readonly #context: ReplicaContext
   /** The end of the continued log before this term opened. */
   #continued: LogPoint | undefined
-  /** This replica appends to the log of the term, although it may still have a backlog. */
-  #hasLog = false
   #receiver: TransferReceiver | undefined
   readonly #giving: Donor
   /** The holders that OPEN has named, and from which this replica had received nothing because it had just joined. */
   #unheardHolders: readonly ReplicaId[] = []
   /** True once this replica has recorded which members may have the term's committed entries. */
   #hasNotedCopies = false
-  /** Identifies the last upgrade that this replica has proposed. */
-  #upgraded = ''
-  /** The member list that this replica has sent and that is still in flight. */
-  #recorded: readonly ReplicaId[] | undefined
-  /** The index of the voter list whose replacement this replica has proposed. */
-  #replaced = -1
-  /** The index of the directory list to which this replica has proposed a change. */
-  #proposedDirectoriesAt = -1
   /** True if all members reported in the election of this term, and this replica's state did not win over theirs. */
   #hasLostElection = false
 
@@ -88,12 +70,13 @@ export class OpenTerm {
     this.id = id
     this.direct = new DirectReports(context)
     this.reports = new LogReports(context, id, this.direct)
+    this.changes = new LogChanges(context, id)
     this.#giving = new Donor(context, id)
   }
 
   /** This replica has the whole log of the term, and appends to it. */
   get follows(): boolean {
-    return this.#hasLog && this.#receiver === undefined
+    return this.#context.kernel.follows && this.#receiver === undefined
   }
 
   get isReceiving(): boolean {
@@ -116,34 +99,23 @@ export class OpenTerm {
 
   get wait(): LeaderWait {
     const { interrupted } = this.#context
-    const isUnsettled = !this.follows || !this.#isSettled
+    const isUnsettled = !this.follows || !this.changes.areRecorded
     const leader = isUnsettled ? this.#awaitedLeader : undefined
     const isTakingSnapshot = leader !== undefined && this.donors.isTakingSnapshot(leader)
     const hasTransfer = this.donors.first !== undefined || interrupted.transfer !== undefined
     return { leader, isTakingSnapshot, isUnsettled, hasTransfer }
   }
 
-  /** True if all members are holders, and no change is left to record. */
-  get #isSettled(): boolean {
-    const { group, memory } = this.#context
-    const { members, announced } = memory.log
-    const isRecorded = (holder: ReplicaId): boolean => members.some(member => sameReplica(member, holder))
-    const hasAll = group.members.length === members.length && group.holders.filter(isRecorded).length === members.length
-    return hasAll && announced === undefined && this.#newDirectory === undefined
-  }
-
   /** The leader while it has a transfer to start or a change to record, and otherwise a donor. */
   get #awaitedLeader(): ReplicaId | undefined {
-    const { group, interrupted, memory } = this.#context
+    const { group, interrupted, kernel } = this.#context
     if (this.#receiver !== undefined) return this.#receiver.donor
     // It has its own timeout, because it needs no election to choose another donor.
     if (interrupted.transfer !== undefined) return undefined
     if (!this.follows) return group.leader ?? /* rule: silent-member-may-lead */ group.possibleLeader
-    const { members, announced, features } = memory.log
-    const hasChange =
-      announced !== undefined || this.#newDirectory !== undefined || !sameReplicas(members, group.identify(members))
+    const hasChange = this.changes.areDue
     // rule: idle-leader-is-not-awaited
-    return hasChange || group.nextTransfer(features.level) !== undefined ? group.leader : this.donors.first
+    return hasChange || group.nextTransfer(kernel.log.features.level) !== undefined ? group.leader : this.donors.first
   }
 
   tick(): void {
@@ -154,16 +126,16 @@ export class OpenTerm {
 
   /** Handles the checksum of a follower. */
   compare(sender: ReplicaId, { term, stateId, committed }: ChecksumMessage): void {
-    const { comparison, memory } = this.#context
-    if (!this.follows || compareTerms(term, this.id) !== 0 || !sameFingerprint(stateId, memory.log.stateId)) return
+    const { comparison, kernel } = this.#context
+    if (!this.follows || compareTerms(term, this.id) !== 0 || !sameFingerprint(stateId, kernel.log.stateId)) return
     if (comparison.compare(committed) === 'different') this.#differs(sender)
     else if (this.#isUnknownHolder(sender, committed)) this.ready(sender)
   }
 
   /** A donor passes on only the holders that it has heard from. The checksum of a follower identifies the others. */
   #isUnknownHolder(follower: ReplicaId, checksum: LogChecksum): boolean {
-    const { comparison, group, memory } = this.#context
-    if (!this.#hasLog || group.isHolder(follower) || checksum.length < memory.log.openedAt) return false
+    const { comparison, group, kernel } = this.#context
+    if (!kernel.follows || group.isHolder(follower) || checksum.length < kernel.log.openedAt) return false
     // rule: matching-follower-is-holder
     return comparison.compare(checksum) === 'equal'
   }
@@ -202,10 +174,11 @@ export class OpenTerm {
   }
 
   /** True if the replica needs a state transfer. One that has the continued log and saw OPEN follows it without one. */
-  lacksLog(replica: ReplicaId, { inTerm, remembers, point }: StatusReport): boolean {
+  lacksLog(report: StatusReport): boolean {
     const { group } = this.#context
-    const hasLog = remembers && this.#continued !== undefined && sameLog(point, this.#continued)
-    return inTerm || !((hasLog && !group.cameLate(replica)) || group.isHolder(replica))
+    const { replica, log, request } = report
+    const hasLog = remembers(report) && this.#continued !== undefined && sameLog(log.point, this.#continued)
+    return request.inTerm || !((hasLog && !group.cameLate(replica)) || group.isHolder(replica))
   }
 
   /** Counts a named holder, as the other replicas already do, once its report shows that it is still a member. */
@@ -217,78 +190,47 @@ export class OpenTerm {
     if (!this.#context.group.cameLate(sender)) this.ready(sender)
   }
 
-  /** Handles OPEN. `statuses` are the reports from the election, which members will not repeat. */
-  open(sender: ReplicaId, message: OpenMessage, statuses: readonly ReplicaStatus[]): void {
-    const { group, journal, memory, options, isCertain, send } = this.#context
+  /** Handles OPEN. `reports` are those of the election, which members will not repeat. */
+  open(sender: ReplicaId, message: OpenMessage, reports: readonly StatusReport[]): void {
+    const context = this.#context
+    const { certainty, group, kernel, lineage, options, isCertain, send } = context
     const { self } = options
-    const { isNew, stateId, directoryIds, voters } = message
-    const holders = isNew ? [sender] : group.present(message.holders)
+    const holders = message.isNew ? [sender] : group.present(message.holders)
     group.setHolders(holders)
     this.#unheardHolders = message.holders.filter(holder => !holders.includes(holder))
-    const isFull = statuses.length === group.members.length && !this.#hasBusyVoters
-    this.#hasLostElection = isFull && !winsOverSender(self, sender, statuses)
-    // If the state gets a new id, only the named holders start with it, unless it is known to be complete.
-    // rule: late-member-follows-takeover
-    const isComplete = !isNew && !message.mayHaveLost && hasRule(message.level ?? BASE_LEVEL, 'lateMembers')
-    if (voters.length === 0 || isComplete) this.#continued = message.point
-    for (const status of statuses) {
-      const { replica, report } = status
-      if (group.present([replica]).length > 0 && this.lacksLog(replica, report)) group.needs(status)
+    const isFull = reports.length === group.members.length && !this.#hasBusyVoters
+    this.#hasLostElection = isFull && !winsOverSender(self, sender, reports)
+    if (admitsLateHolders(message)) this.#continued = message.point
+    for (const report of reports) {
+      if (group.present([report.replica]).length > 0 && this.lacksLog(report)) group.needs(report)
     }
     const isHolder = holders.some(holder => sameReplica(holder, self))
-    const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
-    const continuesLog = sameLog(memory.log.point, message.point) && areInOrder([memory.log.point.term, this.id])
-    const hasLog = isNew || ((memory.remembers || (isBeginning && isHolder)) && continuesLog)
-    if (isHolder && isBeginning && !this.#fits(directoryIds.length > 0)) return
-    // Create a state only if the other replicas are certain to learn of it. Otherwise its only holder would block the
-    // creation of a later state.
-    // rule: interrupted-takeover-is-followed
-    const mayBegin = isCertain || followsInterruptedTakeover(this.#context, message, statuses)
-    const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (mayBegin || !isBeginning)
-    // This replica has the log too, but reported too late to be named as a holder. It must have been a member: for one
-    // that has just joined, this may not be the first OPEN of the round.
-    // rule: late-follower-was-member
-    const wasThere = message.members.some(member => sameReplica(member, self))
-    const isLate = !isHolder && hasLog && isCertain && wasThere && this.#continued !== undefined
-    const historyRoot = this.#context.lineage.rootOf(sender)
-    if ((isNamed || isLate) && this.#context.lineage.mayStore(historyRoot)) {
-      if (isNew) {
-        memory.found(message)
-        options.output.founded()
-      } else if (isBeginning) memory.continueAs(message)
-      if (isBeginning) journal.replace(memory.log)
-      if (memory.unreadable !== undefined) options.output.droppedBatch?.()
-      const { members, mayHaveLost } = message
-      const opening = {
-        kind: EntryKind.OPEN,
-        term: this.id,
-        from: sender,
-        ...NOTHING,
-        number: mayHaveLost ? 1 : 0,
-        members,
-      }
-      memory.follow(opening, this.#observedNodes)
+    if (isHolder && changesStateId(message, kernel.log) && !this.#fits(message.directoryIds.length > 0)) return
+
+    const historyRoot = lineage.rootOf(sender)
+    const isSafeTakeover = followsInterruptedTakeover(context, message, reports)
+    const role = kernel.open(sender, message, {
+      isHolder,
+      isCertain,
+      isSafeTakeover,
+      mayStore: lineage.mayStore(historyRoot),
+    })
+    if (role === 'holder' || role === 'late holder') {
+      certainty.heldBy(this.#observedNodes)
       this.#begin(historyRoot)
       this.commit()
-      if (isLate) send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
-    } else if (isNew && !isHolder && !this.#mustKeepLog) memory.seeBeginning(message)
-    // Nothing can be committed in a durable term whose majority needs this replica's directory.
+    }
+    if (role === 'late holder') send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
+    // Nothing can be committed in a durable term whose majority needs this replica's directory, so it stays sure. For
+    // example, 1 closes, and the ring changes while 2 takes over beside a non-voter. 1 returns with a new disk.
     // rule: void-term-keeps-certainty
-    const isVoid = !isNew && isHolder && this.#isNeededIn(message)
-    if (!this.follows && !isVoid) memory.stayBehind(group.hasSibling(self))
-    // This replica has given up its log since its report. The others would wait for it to lead, and it is not silent.
+    const isVoid = !message.isNew && isHolder && this.#isNeededIn(message)
+    if (!this.follows && !isVoid) kernel.stayBehind(group.hasSibling(self))
+    // This replica has given up its log since its report, because READY of a second replica on its node has crossed the
+    // election. The others would wait for it to lead, and it is not silent.
     // rule: leader-without-log-resigns
-    if (!hasLog && isCertain && group.speaks(self)) this.#context.electAgain()
+    if (role === 'other log' && isCertain && group.speaks(self)) context.electAgain()
     else this.review()
-  }
-
-  /**
-   * True if the log is durable or restored, and must survive a new state that this replica joined too late to prevent.
-   */
-  get #mustKeepLog(): boolean {
-    const { memory, options } = this.#context
-    if (options.service === undefined) return hasDurableWrites(this.#context.memory)
-    return memory.log.isDurable || memory.log.features.restoredAt > 0
   }
 
   /** The nodes that have every message up to here, and can commit nothing unnoticed while they stay in the ring. */
@@ -298,13 +240,10 @@ export class OpenTerm {
   }
 
   #isNeededIn({ voters, directoryIds }: OpenMessage): boolean {
-    const { self, directoryId, service } = this.#context.options
-    if (
-      !service?.followsQuorum ||
-      directoryId === undefined ||
-      !directoryIds.some(other => sameReplica(other, directoryId))
-    )
-      return false
+    const { options, rules } = this.#context
+    const { self, directoryId } = options
+    if (!rules.allowsTakeover || directoryId === undefined) return false
+    if (!directoryIds.some(other => sameReplica(other, directoryId))) return false
     return voters.includes(self.nodeId) && blockingOf(voters) === 1
   }
 
@@ -317,14 +256,6 @@ export class OpenTerm {
 
   // Appending and committing.
 
-  /** Proposes a log entry other than a command. */
-  propose(entry: Pick<EntryMessage, 'kind'> & Partial<EntryMessage>): void {
-    const { options, send } = this.#context
-    const { number, voters, members } = NOTHING
-    const { incarnation } = options.self
-    send({ type: GroupMessage.ENTRY, incarnation, term: this.id, number, voters, members, ...entry })
-  }
-
   append(from: ReplicaId, message: SubmittedCommand | SubmittedSync | EntryMessage): void {
     const data = message.type === GroupMessage.COMMAND ? message.data : NOTHING.data
     this.#context.pace.commandDelivered(data.length)
@@ -336,77 +267,39 @@ export class OpenTerm {
     // Avoid an object spread: it would cost five times as much as the rest of a command's handling.
     const { number } = message
     const { kind, voters, members } = message.type === GroupMessage.ENTRY ? message : ENTRIES[message.type]
-    const { memory } = this.#context
-    const entry = { kind, term: this.id, from, number, data, voters, members }
-    if (kind === EntryKind.UPGRADE) memory.appendAll([entry])
-    else memory.append(entry)
+    const { kernel, rules } = this.#context
+    kernel.append({ kind, term: this.id, from, number, data, voters, members })
     // Entries of a durable state are committed when they are on disk.
     // rule: record-is-not-safe-yet
-    if (!this.#waitsForDisks) this.commit()
-    if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.#upgrade()
+    if (!rules.waitsForDisks) this.commit()
+    if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.changes.upgrade()
     if (kind !== EntryKind.MEMBERS) return
-    // The appended member list may be stale, if a previous lowest holder proposed it, so check the members again.
-    this.#recorded = undefined
+    this.changes.membersAppended()
     this.review()
   }
 
-  /**
-   * Commits the entries that have reached all nodes of the ring, if the holders form a quorum. A durable state commits
-   * only what a majority has on disk, by the ordered reports or up to `directLength`.
-   */
+  /** Asks the kernel to commit, and applies the result. A majority has stored `directLength` by direct reports. */
   commit(directLength = 0): void {
-    const { group, memory, options, pending, isCertain, mayCommit } = this.#context
-    const { log } = memory
-    if (!this.#hasLog) return
-    // rule: commit-only-safe
-    if (!isCertain) return
-    // rule: commit-needs-majority
-    if (!group.isQuorate(log.voters)) return
-    // rule: commit-needs-cluster-quorum
-    if (!mayCommit) return
-    // rule: takeover-of-locks-waits-for-disk
-    if (this.#isTakeoverUnstored) return
-    // rule: commit-waits-for-disks
-    const length = this.#waitsForDisks ? group.storedLength(log.voters, log.directoryIds) : log.point.length
+    const { certainty, comparison, group, kernel, options, pending, rules } = this.#context
+    const { log } = kernel
     const { writtenAt } = log
-    // Stored lengths come from other members, and may be wrong.
-    this.#apply(log.commit(Math.min(Math.max(length, directLength), log.point.length)))
-    if (this.#waitsForDisks && this.follows) this.#context.comparison.noteCommit(log.writtenAt > writtenAt)
+    const entries = kernel.commit(directLength)
+    if (entries === undefined) return
+    this.#apply(entries)
+    if (rules.waitsForDisks && this.follows) comparison.noteCommit(log.writtenAt > writtenAt)
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
       this.#hasNotedCopies = true
-      memory.copies.reset(group.staying)
-      memory.hasDiverged = false
+      certainty.copies.reset(group.staying)
+      comparison.hasDiverged = false
     }
     for (const number of pending.takeVoid()) options.output.refused(number)
-    if (log.announced !== undefined) this.#replaceVoters()
-  }
-
-  /** True while a durable log has a takeover that is not known to be committed. */
-  get isTakingOver(): boolean {
-    const { memory, options } = this.#context
-    const { isDurable, votersAt, directoryIdsAt, committed } = memory.log
-    // Only a change of the state id sets the voters and the directories in one entry.
-    return votersAt > committed && votersAt === directoryIdsAt && isDurable && options.service?.followsQuorum === true
-  }
-
-  /** Even a state that commits in memory must record a takeover, or a power cut would leave no trace of its commits. */
-  get #isTakeoverUnstored(): boolean {
-    const { group, memory } = this.#context
-    const { voters, votersAt, directoryIds } = memory.log
-    return this.isTakingOver && group.storedLength(voters, directoryIds) < votersAt
-  }
-
-  get #waitsForDisks(): boolean {
-    const { memory, options } = this.#context
-    return memory.log.isDurable && !options.service?.commitsInMemory
+    this.changes.replaceVoters()
   }
 
   #apply(entries: readonly CommittedEntry[]): void {
-    const { journal, memory, options, pending } = this.#context
+    const { kernel, options, pending } = this.#context
     const { output, self } = options
-    const { log } = memory
-    journal.committed(log.committed)
-    if (journal.isStopped) return
+    const { log } = kernel
     for (const committed of entries) {
       const { kind, from, number } = committed.entry
       if (isSubmitted(kind) && sameReplica(from, self)) pending.committed(number)
@@ -420,68 +313,12 @@ export class OpenTerm {
     }
   }
 
-  /**
-   * Proposes a higher feature level or the switch to durable storage. Any holder with all members' reports may do so.
-   */
-  #upgrade(): void {
-    const { group, memory, options } = this.#context
-    const { features, voters, isDurable } = memory.log
-    if (options.service === undefined || !this.follows) return
-    // This runs for every receipt, and the allowed level depends on the free space, which is slow to compute.
-    if (isDurable && !isUpgrade(features.level, options.service.level)) return
-    if (isDurable && !isUpgrade(features.level, allowedLevelOf(options.service))) return
-    const statuses = group.statusesOfAll
-    if (statuses === undefined) return
-    const level = commonLevel(this.#context, voters, statuses)
-    this.#proposeUpgrade(level, isDurable ? [] : durableDirectoryIds(level, voters, statuses))
-  }
-
-  finalize(): void {
-    const { service } = this.#context.options
-    if (service === undefined || !this.follows) return
-    // rule: finalize-spares-older-replicas
-    if (levelLimits(this.#context).some(blocksFinalize)) return
-    this.#proposeUpgrade(service.level, [])
-  }
-
-  #proposeUpgrade(level: number, directoryIds: readonly ReplicaId[]): void {
-    const { memory, securedLength } = this.#context
-    const { features, membersAt, openedAt, votersMayChange } = memory.log
-    if (!isUpgrade(features.level, level) && directoryIds.length === 0) return
-    if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
-    const proposal = `${membersAt} ${level} ${directoryIds.length}`
-    if (this.#upgraded === proposal) return
-    this.#upgraded = proposal
-    this.propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: directoryIds })
-  }
-
-  /**
-   * Once an announced voter list is committed, any later term includes it, and the lowest holder puts it into effect.
-   */
-  #replaceVoters(): void {
-    const { group, memory, options, securedLength } = this.#context
-    const { votersAt, announcedAt } = memory.log
-    if (announcedAt > securedLength || this.#replaced === votersAt || !group.speaks(options.self)) return
-    this.#replaced = votersAt
-    this.propose({ kind: EntryKind.VOTERS, number: votersAt })
-  }
-
-  /** Records membership changes in the log. Only the lowest holder calls this. */
-  #recordMembers(): void {
-    const { group, memory } = this.#context
-    const { members, membersAt } = memory.log
-    const present = group.identify(members)
-    if (sameReplicas(this.#recorded ?? members, present)) return
-    this.#recorded = present
-    this.propose({ kind: EntryKind.MEMBERS, number: membersAt, members: present })
-  }
-
   // Reports of stored log lengths.
 
   stored(sender: ReplicaId, message: StoredMessage): void {
-    const { comparison, group, memory, options } = this.#context
+    const { comparison, group, kernel, options } = this.#context
     const { directoryId, fingerprint, length } = message
-    const { committed } = memory.log
+    const { committed } = kernel.log
     if (sameReplica(sender, options.self)) this.reports.returned(length)
     // The same report has come with a checksum. An older donor has dropped that one, so a receiver needs this copy.
     if (fingerprint === undefined && this.follows && comparison.isComparing(sender)) return
@@ -496,60 +333,33 @@ export class OpenTerm {
     })
     // rule: ordered-and-direct-reports-add-up
     this.#commitDirect()
-    if (memory.log.committed > committed) this.direct.hasCommitted = false
-    this.#recordNewDirectory()
-    this.#upgrade()
+    if (kernel.log.committed > committed) this.direct.hasCommitted = false
+    this.changes.recordNewDirectory()
+    this.changes.upgrade()
     if (isDifferent) this.#differs(sender)
   }
 
   /** Replicas get different direct reports, so these change nothing but the commit index. */
   storedDirect(sender: ReplicaId, message: DirectStoredMessage): void {
-    if (!this.follows || !this.#waitsForDisks || compareTerms(message.term, this.id) !== 0) return
+    if (!this.follows || !this.#context.rules.waitsForDisks || compareTerms(message.term, this.id) !== 0) return
     this.direct.hear(sender, message)
     if (this.#commitDirect()) this.direct.hasCommitted = true
   }
 
   #commitDirect(): boolean {
     const length = this.direct.takeLength()
-    if (length <= this.#context.memory.log.committed) return false
+    if (length <= this.#context.kernel.log.committed) return false
     this.commit(length)
     return true
-  }
-
-  /**
-   * Records a node's new or replaced directory in the log, one change at a time. This includes non-voters, which may
-   * become voters later.
-   */
-  #recordNewDirectory(): void {
-    const { group, memory, options, securedLength } = this.#context
-    const { directoryIdsAt } = memory.log
-    if (!this.follows || !group.speaks(options.self) || this.#proposedDirectoriesAt === directoryIdsAt) return
-    // rule: one-directory-change-at-a-time
-    if (directoryIdsAt > securedLength) return
-    const directoryId = this.#newDirectory
-    if (directoryId === undefined) return
-    this.#proposedDirectoriesAt = directoryIdsAt
-    this.propose({ kind: EntryKind.DIRECTORY, number: directoryIdsAt, members: [directoryId] })
-  }
-
-  get #newDirectory(): ReplicaId | undefined {
-    const { stored } = this.#context.group
-    const { directoryIds } = this.#context.memory.log
-    const directoryIdOf = (nodeId: number) => directoryIds.find(directoryId => directoryId.nodeId === nodeId)
-    const isLost = (directoryId: ReplicaId) => !stored.some(other => sameReplica(other.directoryId, directoryId))
-    // Add missing directories first, because the changes that follow may need their votes.
-    const first = stored.find(({ replica }) => directoryIdOf(replica.nodeId) === undefined)
-    const newcomer = first ?? stored.find(({ replica }) => isLost(directoryIdOf(replica.nodeId)!))
-    return newcomer?.directoryId
   }
 
   // Holders and state transfers.
 
   ready(sender: ReplicaId): void {
-    const { group, memory, options } = this.#context
+    const { certainty, group, options } = this.#context
     const { self } = options
     this.#receiver?.holderAdded(sender)
-    if (sameReplica(sender, self)) memory.heldBy(this.#observedNodes)
+    if (sameReplica(sender, self)) certainty.heldBy(this.#observedNodes)
     this.#changeGroup(() => group.addHolder(sender))
     this.review()
   }
@@ -568,16 +378,16 @@ export class OpenTerm {
 
   /** Call this when members may need the state, or the lowest holder may have changed. */
   review(): void {
-    const { group, memory, options } = this.#context
+    const { group, options } = this.#context
     const isLeader = this.follows && group.speaks(options.self)
     if (isLeader) {
-      if (memory.log.announced !== undefined) this.#replaceVoters()
-      this.#recordMembers()
+      this.changes.replaceVoters()
+      this.changes.recordMembers()
       this.#giving.offerMissed()
     }
     this.#giving.resume(this.follows)
     if (isLeader) this.#giving.offerSnapshot()
-    this.#upgrade()
+    this.changes.upgrade()
   }
 
   marked(sender: ReplicaId, { counter, isForWitnesses }: TransferMarker): void {
@@ -590,9 +400,9 @@ export class OpenTerm {
 
   /** If false, the report of this replica is still in flight, and causes another transfer. */
   get #isCompared(): boolean {
-    const { comparison, memory } = this.#context
+    const { comparison, kernel } = this.#context
     // rule: transfer-follows-comparison
-    return comparison.isReported || !memory.remembers
+    return comparison.isReported || !kernel.remembers
   }
 
   resumeMarked(sender: ReplicaId, marker: ResumeMarker): void {
@@ -604,13 +414,13 @@ export class OpenTerm {
   }
 
   catchUpMarked(sender: ReplicaId, marker: CatchUpMarker): void {
-    const { comparison, group, memory, options } = this.#context
+    const { comparison, group, kernel, options } = this.#context
     const { target, base, counter } = marker
-    const { point } = memory.log
+    const { point } = kernel.log
     group.transferBegan(replica => sameReplica(replica, target))
     this.donors.marked(sender, false)
     if (sameReplica(sender, options.self)) this.#giving.sendMissed(marker)
-    if (!sameReplica(target, options.self) || this.follows || !memory.remembers) return
+    if (!sameReplica(target, options.self) || this.follows || !kernel.remembers) return
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
     if (sameLog(point, base)) this.#expect(sender, counter, true)
     else {
@@ -625,23 +435,23 @@ export class OpenTerm {
    * donor from version 0.4.0 on has compared the committed ones, and has reported any conflict.
    */
   #mayDifferInTailOnly(donor: ReplicaId): boolean {
-    const { comparison, memory, mayHaveGaps } = this.#context
-    const { tail, isOpenCommitted } = memory.log
+    const { comparison, kernel, mayHaveGaps } = this.#context
+    const { tail, isOpenCommitted } = kernel.log
     // rule: only-committed-entries-diverge
     return tail.length > 0 && (mayHaveGaps || !isOpenCommitted || comparison.isComparing(donor))
   }
 
   #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
-    const { interrupted, options } = this.#context
-    if (this.#hasLog || this.isReceiving || interrupted.transfer !== undefined) return
+    const { interrupted, kernel, options } = this.#context
+    if (kernel.follows || this.isReceiving || interrupted.transfer !== undefined) return
     this.#startReceiver(new IncomingTransfer(sender, counter, hasEntries, options.output))
   }
 
   #startReceiver(transfer: IncomingTransfer): void {
-    const { lineage, memory } = this.#context
+    const { lineage, usedState } = this.#context
     const { donor: sender, counter } = transfer
     const historyRoot = lineage.rootOf(sender)
-    if ((counter & MarkerFlag.IN_USE) !== 0) memory.usedState ??= NO_FINGERPRINT
+    if ((counter & MarkerFlag.IN_USE) !== 0) usedState.announced()
     const term: ReceivingTerm = {
       id: this.id,
       historyRoot,
@@ -650,9 +460,8 @@ export class OpenTerm {
       refuseDonor: () => this.#refuseDonor(sender),
       apply: entries => this.#apply(entries),
       begin: () => this.#begin(historyRoot),
-      ended: follows => {
+      ended: () => {
         this.#receiver = undefined
-        this.#hasLog = follows
       },
     }
     // rule: keep-log-during-transfer
@@ -666,17 +475,17 @@ export class OpenTerm {
   readonly #reviewAgain = (): void => this.review()
 
   receive(sender: ReplicaId, chunk: TransferChunk): void {
-    const { memory, pace } = this.#context
-    pace.chunkDelivered(chunk, !hasRule(memory.log.features.level, 'transferProgress'))
+    const { kernel, pace } = this.#context
+    pace.chunkDelivered(chunk, !hasRule(kernel.log.features.level, 'transferProgress'))
     this.donors.chunkDelivered(sender, chunk)
     this.#giving.chunkDelivered(chunk)
     this.#receiver?.receive(sender, chunk)
   }
 
   reportDecoded(): void {
-    const { interrupted, options, isCertain, send } = this.#context
+    const { interrupted, options, rules, isCertain, send } = this.#context
     const transfer = this.#receiver?.transfer ?? interrupted.transfer
-    const progress = isCertain && options.service !== undefined ? transfer?.takeProgress() : undefined
+    const progress = isCertain && rules.isService ? transfer?.takeProgress() : undefined
     if (progress === undefined) return
     send({ type: GroupMessage.DECODED, incarnation: options.self.incarnation, term: this.id, ...progress })
   }
@@ -703,29 +512,27 @@ export class OpenTerm {
   #refuseDonor(donor: ReplicaId): void {
     const context = this.#context
     if (!context.isCertain) return
-    if (context.lineage.rootOf(donor) === undefined) this.#giving.refuse(donor)
+    if (context.lineage.rootOf(donor) === undefined) refuseOlderReplica(context, this.id, donor)
     context.electAgain()
   }
 
   get #hasBusyVoters(): boolean {
-    const { memory, options } = this.#context
+    const { kernel, options } = this.#context
     // rule: halt-waits-for-busy-voters
-    return options.excluded?.().some(node => memory.log.voters.includes(node)) ?? false
+    return options.excluded?.().some(node => kernel.log.voters.includes(node)) ?? false
   }
 
   #begin(historyRoot: number | undefined): void {
-    const { comparison, interrupted, lineage, memory, options, pending } = this.#context
+    const { comparison, interrupted, lineage, kernel, options, pending, usedState } = this.#context
     const { self, output } = options
-    const { log } = memory
-    this.#hasLog = true
+    const { log } = kernel
+    kernel.follow()
     interrupted.close()
     comparison.reset()
-    memory.caughtUp()
     lineage.follow(historyRoot)
-    const wasOtherInUse = memory.usedState !== undefined && !sameFingerprint(memory.usedState, log.stateId)
+    const isEmptied = usedState.isEmptiedBy(log)
     // rule: report-emptied-state
-    if (wasOtherInUse && log.isUnused && compareTerms(log.written, NO_TERM) === 0) output.lost?.({ kind: 'emptied' })
-    memory.usedState = undefined
+    if (isEmptied) output.lost?.({ kind: 'emptied' })
     const tail = new Set<number>()
     for (const { kind, from, number } of log.tail) {
       if (isSubmitted(kind) && sameReplica(from, self)) tail.add(number)
@@ -736,20 +543,16 @@ export class OpenTerm {
 
   /** Refuses a state whose durability differs from this replica's. A coordination service accepts both. */
   #fits(isStateDurable: boolean): boolean {
-    const { options, refuse } = this.#context
-    if (options.service !== undefined || isStateDurable === (options.directoryId !== undefined)) return true
+    const { options, rules, refuse } = this.#context
+    if (rules.isService || isStateDurable === (options.directoryId !== undefined)) return true
     refuse(isStateDurable)
     return false
   }
 }
 
-function winsOverSender(self: ReplicaId, sender: ReplicaId, statuses: readonly ReplicaStatus[]): boolean {
-  const [own, other] = [self, sender].map(id => statuses.find(({ replica }) => sameReplica(replica, id)))
-  return own !== undefined && other !== undefined && winsOverUnrelated(own, other, statuses)
-}
-
-function sameReplicas(a: readonly ReplicaId[], b: readonly ReplicaId[]): boolean {
-  return a.length === b.length && a.every((replica, i) => sameReplica(replica, b[i]!))
+function winsOverSender(self: ReplicaId, sender: ReplicaId, reports: readonly StatusReport[]): boolean {
+  const [own, other] = [self, sender].map(id => reports.find(({ replica }) => sameReplica(replica, id)))
+  return own !== undefined && other !== undefined && winsOverUnrelated(own, other, reports)
 }
 
 function isSubmitted(kind: EntryKindCode): boolean {

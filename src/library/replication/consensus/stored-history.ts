@@ -2,13 +2,17 @@
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { FEATURE_LEVEL, isUnreleasedLevel, supportsLevel } from './feature-rules.js'
-import { ReplicaLog } from './log.js'
+import { type ReadonlyLog, ReplicaLog } from './log.js'
 
-export function encodeHistory(log: ReplicaLog): Uint8Array {
+export function encodeHistory(log: ReadonlyLog): Uint8Array {
   const fields = new FieldWriter()
   log.write(fields)
   log.writeExtension(fields)
   return fields.finish()
+}
+
+export function writeEmptyLog(fields: FieldWriter): void {
+  new ReplicaLog().write(fields)
 }
 
 /** Throws a RangeError if the history is malformed. */

@@ -43,6 +43,16 @@ export function areInOrder(terms: readonly Term[]): boolean {
   return terms.every((term, i) => i === 0 || compareTerms(terms[i - 1]!, term) <= 0)
 }
 
+/** The term of a round on this ring. It is above all terms that these replicas have seen. */
+export function nextTerm(ring: Term, replicas: readonly { readonly seen: Term }[]): Term {
+  let era = 0
+  for (const { seen } of replicas) era = Math.max(era, seen.era)
+  // After all ring id files are lost, old logs would otherwise win over new ones.
+  // rule: new-era-when-rings-restart
+  for (const { seen } of replicas) if (compareTerms({ ...ring, era }, seen) <= 0) return { ...ring, era: era + 1 }
+  return { ...ring, era }
+}
+
 export function writeTerm(fields: FieldWriter, term: Term): void {
   fields.u32(term.era)
   fields.u32(term.nodeId)

@@ -2,9 +2,9 @@
 // reported. Out: the level and the directories that count, or what is missing for them.
 
 import type { ReplicaContext, ServiceOptions } from './context.js'
-import type { ReplicaStatus } from './election/choice.js'
 import { BASE_LEVEL, hasRule, isUpgrade, V0_1_LEVEL } from './feature-rules.js'
-import { NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import type { ReplicaAddress, ReplicaId } from './replica-id.js'
+import { hasDirectory, type StatusReport } from './status/report.js'
 
 /**
  * A node that keeps the log from rising above `level`.
@@ -25,17 +25,17 @@ export function allowedLevelOf(service: ServiceOptions | undefined): number {
   return service === undefined ? BASE_LEVEL : Math.min(service.level, service.maxLevel?.() ?? service.level)
 }
 
-/** The level to which a log may rise by itself, or at which a new one starts. `statuses` are those of all members. */
+/** The level to which a log may rise by itself, or at which a new one starts. `reports` are those of all members. */
 export function commonLevel(
   context: ReplicaContext,
   voters: readonly number[],
-  statuses: readonly ReplicaStatus[],
+  reports: readonly StatusReport[],
   isNew = false,
 ): number {
-  const { options, memory } = context
-  const ofMembers = statuses.map(({ report }) => {
+  const { options, kernel } = context
+  const ofMembers = reports.map(report => {
     // rule: any-member-holds-level
-    const heldBack = report.heldBack ?? 0
+    const heldBack = report.heldBack
     return (report.supportedLevel || BASE_LEVEL) - heldBack
   })
   const level = Math.min(allowedLevelOf(options.service), ...ofMembers)
@@ -47,17 +47,17 @@ export function commonLevel(
   }
   // rule: upgrade-needs-all-voters
   const absent = absentVoters(context, voters)
-  return Math.max(memory.log.features.level, Math.min(level, ...absent.map(limit => limit.level)))
+  return Math.max(kernel.log.features.level, Math.min(level, ...absent.map(limit => limit.level)))
 }
 
 /** Everything that keeps the log of an open term below the level of this release. */
 export function levelLimits(context: ReplicaContext): readonly LevelLimit[] {
-  const { group, memory, options } = context
+  const { group, kernel, options } = context
   const supported = options.service?.level ?? BASE_LEVEL
   const limits: readonly LevelLimit[] = [
     ...group.members.flatMap(member => limitsOfMember(context, member)),
     { nodeId: options.self.nodeId, level: allowedLevelOf(options.service), cause: 'held' },
-    ...absentVoters(context, memory.log.voters),
+    ...absentVoters(context, kernel.log.voters),
   ]
   return limits.filter(({ level }) => isUpgrade(level, supported))
 }
@@ -70,24 +70,24 @@ export function blocksFinalize({ cause }: LevelLimit): boolean {
 function limitsOfMember({ group }: ReplicaContext, member: ReplicaAddress): readonly LevelLimit[] {
   const { nodeId, pid } = member
   if (!group.isHolder(member)) return [{ nodeId, level: BASE_LEVEL, cause: 'behind' }]
-  const { supportedLevel = 0, heldBack = 0 } = group.statusOf(member)?.report ?? group.releaseOf(member) ?? {}
+  const { supportedLevel = 0, heldBack = 0 } = group.reportOf(member) ?? group.releaseOf(member) ?? {}
   const older: LevelLimit = { nodeId, pid, level: supportedLevel || BASE_LEVEL, cause: 'older' }
   return heldBack === 0 ? [older] : [older, { nodeId, level: supportedLevel - heldBack, cause: 'held' }]
 }
 
 /** The limits of the voters without a member. */
 function absentVoters(context: ReplicaContext, voters: readonly number[]): readonly LevelLimit[] {
-  const { memory, options, nodes } = context
+  const { kernel, options, nodes, rules } = context
   const { service } = options
   // A takeover removes a voter only until it returns, perhaps with its old release.
   // rule: takeover-keeps-level
-  const mayReturn = service?.followsQuorum === true && hasRule(memory.log.features.level, 'clusterQuorum')
+  const mayReturn = rules.allowsTakeoverAt(kernel.log.features.level)
   return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
     if (options.excluded?.().includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
     if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
     // The server of a recorded directory may be older than its daemon, or hold the level.
     // rule: stopped-voter-keeps-level
-    if (nodesWithoutDirectory([nodeId], memory.log.directoryIds).length === 0)
+    if (nodesWithoutDirectory([nodeId], kernel.log.directoryIds).length === 0)
       return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
     const host = service?.hosts?.areKnown ? service.hosts.of(nodeId) : undefined
     // rule: daemon-stands-in-for-replica
@@ -101,11 +101,9 @@ function withoutMember({ group }: ReplicaContext, nodes: readonly number[]): rea
 }
 
 /** Returns the directory ids in the status reports, at most one per node. */
-export function directoryIdsOf(statuses: readonly ReplicaStatus[]): readonly ReplicaId[] {
+export function directoryIdsOf(reports: readonly StatusReport[]): readonly ReplicaId[] {
   const directoryIds = new Map<number, ReplicaId>()
-  for (const { replica, report } of statuses) {
-    if (!sameReplica(report.directoryId, NO_REPLICA)) directoryIds.set(replica.nodeId, report.directoryId)
-  }
+  for (const { replica, directoryId } of reports.filter(hasDirectory)) directoryIds.set(replica.nodeId, directoryId)
   return [...directoryIds.values()]
 }
 
@@ -117,8 +115,8 @@ export function nodesWithoutDirectory(nodes: readonly number[], directoryIds: re
 export function durableDirectoryIds(
   level: number,
   voters: readonly number[],
-  statuses: readonly ReplicaStatus[],
+  reports: readonly StatusReport[],
 ): readonly ReplicaId[] {
-  const directoryIds = directoryIdsOf(statuses)
+  const directoryIds = directoryIdsOf(reports)
   return hasRule(level, 'durableState') && nodesWithoutDirectory(voters, directoryIds).length === 0 ? directoryIds : []
 }

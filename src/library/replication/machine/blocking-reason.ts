@@ -2,7 +2,7 @@
 
 import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { nodesInWords } from '../../core/members.js'
-import type { BlockingReason } from '../consensus/election/choice.js'
+import type { BlockingReason } from '../consensus/election/input.js'
 
 export interface ReplicaObstacle {
   /**

@@ -6,7 +6,7 @@ import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import type { Bytes } from '../../core/validation/arguments.js'
 import type { PrimaryView, WriteLoss } from '../consensus/context.js'
-import type { HandoverState } from '../consensus/core.js'
+import type { HandoverState } from '../consensus/handover.js'
 import type { LogContents } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import type { TransferPhase } from '../consensus/open-term.js'
@@ -123,6 +123,8 @@ export interface ReplicaOutput {
   lost?(loss: WriteLoss): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
+  /** An assertion of the kernel has failed. The replica stops unless this returns 'continue'. */
+  assertionFailed?(violation: string): 'continue' | 'stop'
   /** The log of this member differs from the local one. An election follows. */
   differed?(member: Member): void
   /** This member or the local replica has committed an entry that the other lacks. */

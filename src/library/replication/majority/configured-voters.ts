@@ -31,7 +31,7 @@ export class ConfiguredVoters {
   /** Call this after each event of the core, and periodically, because the configuration may have changed. */
   review(): void {
     const core = this.#core
-    const { log } = core.memory
+    const { log } = core.kernel
     const { voters, votersAt, point } = log
     const { holders } = core.group
     const lists = this.#wanted()

@@ -5,8 +5,6 @@
 import type { PrimaryView, ServiceOptions } from '../consensus/context.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { needsElectionForMoves } from '../consensus/election/moved-directories.js'
-import { hasRule } from '../consensus/feature-rules.js'
-import type { ReplicaMemory } from '../consensus/memory.js'
 import {
   compareAddresses,
   NO_REPLICA,
@@ -21,19 +19,6 @@ import { saltedDirectoryId } from '../primary/identities.js'
 export function votingIdOf(stored: ReplicaId, service: ServiceOptions | undefined): ReplicaId {
   const identity = service?.primaryLabel?.identity
   return identity === undefined ? stored : saltedDirectoryId(stored, identity)
-}
-
-/** A log follows the cluster's quorum only until it reaches the level that has a primary component. */
-export function withPrimary(service: ServiceOptions, memoryOf: () => ReplicaMemory): ServiceOptions {
-  if (service.primary === undefined) return service
-  return {
-    ...service,
-    get followsQuorum(): boolean {
-      const { remembers, log } = memoryOf()
-      // rule: primary-allows-no-takeover
-      return remembers && !hasRule(log.features.level, 'primaryComponent')
-    },
-  }
 }
 
 export class PrimaryVoters {
@@ -52,7 +37,7 @@ export class PrimaryVoters {
   /** True while a replica that closes must stay, because its vote is being passed on. */
   get isChanging(): boolean {
     const core = this.#core
-    const { log } = core.memory
+    const { log } = core.kernel
     if (!core.follows || core.blockingReason !== undefined || !this.#canCommit(log.voters)) return false
     return (
       this.#primary.isChanging ||
@@ -65,7 +50,7 @@ export class PrimaryVoters {
 
   review(): void {
     const core = this.#core
-    const { voters, votersAt } = core.memory.log
+    const { voters, votersAt } = core.kernel.log
     const { members } = this.#primary
     const { holders } = core.group
     if (this.#done.members === members && this.#done.voters === voters && this.#done.holders === holders) return
@@ -90,19 +75,19 @@ export class PrimaryVoters {
 
   /** The members that cannot get a vote yet. */
   get #unready(): readonly number[] {
-    const { group, memory } = this.#core
-    const { voters, directoryIds, isDurable } = memory.log
+    const { group, kernel } = this.#core
+    const { voters, directoryIds, isDurable } = kernel.log
     const added = this.#wanted.filter(node => !voters.includes(node))
     return isDurable ? group.withoutStored(added, directoryIds) : group.withoutHolder(added)
   }
 
   /** The nodes with a replica that can vote. A server follows the log of its agent without a directory. */
   get #able(): ReadonlySet<number> {
-    const { group, memory } = this.#core
+    const { group, kernel } = this.#core
     const hasDirectory = (member: ReplicaAddress): boolean =>
       group.stored.some(({ replica }) => compareAddresses(replica, member) === 0) ||
-      !sameReplica(group.statusOf(member)?.report.directoryId ?? NO_REPLICA, NO_REPLICA)
-    const able = group.staying.filter(member => !memory.log.isDurable || hasDirectory(member))
+      !sameReplica(group.reportOf(member)?.directoryId ?? NO_REPLICA, NO_REPLICA)
+    const able = group.staying.filter(member => !kernel.log.isDurable || hasDirectory(member))
     return new Set(able.map(({ nodeId }) => nodeId))
   }
 
@@ -112,8 +97,8 @@ export class PrimaryVoters {
 
   /** A voter's new directory counts only once the log has recorded it, which needs a majority without that voter. */
   #canStore(voters: readonly number[]): boolean {
-    const { group, memory } = this.#core
-    const lacking = memory.log.isDurable ? group.withoutStored(voters, memory.log.directoryIds) : []
+    const { group, kernel } = this.#core
+    const lacking = kernel.log.isDurable ? group.withoutStored(voters, kernel.log.directoryIds) : []
     return voters.length - lacking.length >= majorityOf(voters)
   }
 
@@ -123,8 +108,8 @@ export class PrimaryVoters {
 
   /** Adds votes first, and removes those of absent nodes before the others. */
   get #steps(): readonly (readonly number[])[] {
-    const { group, memory } = this.#core
-    const { voters } = memory.log
+    const { group, kernel } = this.#core
+    const { voters } = kernel.log
     const unready = this.#unready
     const target = votesOf(this.#wanted.filter(node => !unready.includes(node)))
     const isProposed = this.#primary.takesPart(group.holders[0]?.nodeId ?? 0)

@@ -8,6 +8,7 @@
 
 import type { ConsensusCore } from '../consensus/core.js'
 import { hasRule } from '../consensus/feature-rules.js'
+import { assures } from '../consensus/status/report.js'
 import type { Term } from '../consensus/term.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
 import type { QuorateRing } from '../machine/types.js'
@@ -59,13 +60,13 @@ export class QuorumFollower {
 
   get quorateRing(): QuorateRing | undefined {
     if (this.#ringSeq === undefined || !this.#core.isQuorate) return undefined
-    return { seq: this.#ringSeq, nodes: this.#ringNodes, isInSync: this.#core.memory.isInSync }
+    return { seq: this.#ringSeq, nodes: this.#ringNodes, isInSync: this.#core.certainty.isInSync }
   }
 
   /** Commits are blocked for now, but this replica expects to continue. */
   get isDeciding(): boolean {
     if (this.#check !== undefined) return true
-    if (!this.#core.memory.isInSync) return false
+    if (!this.#core.certainty.isInSync) return false
     // A minority may turn out to be inquorate, so it waits only one timeout for the decision before lock holders are
     // affected.
     return this.#decision === undefined ? !this.#isLate || this.#hasMajority : this.#needsTakeover
@@ -78,19 +79,19 @@ export class QuorumFollower {
 
   /** To be called before the core learns of the ring. */
   ringChanged(seq: number, nodes: readonly number[]): void {
-    const { voters } = this.#core.memory.log
+    const { voters } = this.#core.kernel.log
     // A voter that has been in a separate ring may have taken over there.
     // rule: returning-voter-ends-sync
-    if (nodes.some(node => this.#away.has(node) && voters.includes(node))) this.#core.memory.isInSync = false
+    if (nodes.some(node => this.#away.has(node) && voters.includes(node))) this.#core.certainty.isInSync = false
     this.#away.clear()
     this.#isLate = false
     // If no quorum decision arrived for the previous ring, the other partition may have had the quorum.
     // rule: undecided-ring-ends-sync
-    if (this.#decision === undefined) this.#core.memory.isInSync = false
+    if (this.#decision === undefined) this.#core.certainty.isInSync = false
     this.#ringSeq = seq
     this.#ringNodes = nodes
     // rule: lost-quorum-ends-sync
-    if (this.#decision?.wasInquorate) this.#core.memory.isInSync = false
+    if (this.#decision?.wasInquorate) this.#core.certainty.isInSync = false
     this.#block()
     this.#applyDecision()
   }
@@ -134,7 +135,7 @@ export class QuorumFollower {
 
   #unblock(): void {
     this.#core.setQuorate(true)
-    if (this.#core.memory.isInSync) this.#reportAgain()
+    if (this.#core.certainty.isInSync) this.#reportAgain()
   }
 
   #notePauses(): void {
@@ -147,8 +148,8 @@ export class QuorumFollower {
   }
 
   #endSync(): void {
-    if (!this.#core.memory.isInSync) return
-    this.#core.memory.isInSync = false
+    if (!this.#core.certainty.isInSync) return
+    this.#core.certainty.isInSync = false
     this.#reportAgain()
   }
 
@@ -162,18 +163,19 @@ export class QuorumFollower {
   review(isExcluded: boolean): void {
     this.#notePauses()
     const core = this.#core
-    const { log } = core.memory
+    const { log } = core.kernel
     const { self } = core.options
     // This replica does not follow a takeover term that opens while the ring ends. If it is the only holder, nothing
     // can be committed in that term, so it is still in sync.
     const isVoid = !core.isCertain && core.group.holders.length === 1 && core.group.isHolder(self)
     const isBehind = core.hasOpenTerm && !core.follows && !isVoid
-    const mayTakeOver = core.options.service?.followsQuorum && log.voters.includes(self.nodeId)
+    const mayTakeOver = core.rules.allowsTakeover && log.voters.includes(self.nodeId)
     // A takeover after the other side has left would replace its state in the merge.
     // rule: divergence-ends-sync
     const hasDiverged = core.blockingReason?.kind === 'diverged'
-    if (isExcluded || isBehind || hasDiverged || !mayTakeOver) this.#core.memory.isInSync = false
-    else if (core.isCertain && core.follows && core.followsQuorum && core.blockingReason === undefined) {
+    const needsSync = core.rules.allowsTakeoverAt(log.features.level)
+    if (isExcluded || isBehind || hasDiverged || !mayTakeOver) this.#core.certainty.isInSync = false
+    else if (core.isCertain && core.follows && needsSync && core.blockingReason === undefined) {
       // Events from before a pause may still be queued, so only a later entry shows that this replica is up to date.
       // rule: sync-needs-entry-after-pause
       const isCurrent = !core.pending.has(this.#syncAfterPause)
@@ -181,12 +183,13 @@ export class QuorumFollower {
       // That also needs their disks: a node that restarts with its earlier record continues alone again.
       // rule: sync-needs-stored-vote
       const isVoteStored = core.securedLength >= log.votersAt
-      core.memory.isInSync ||=
+      core.certainty.isInSync ||=
         isCurrent && isVoteStored && log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
     }
-    if (!this.#core.memory.isInSync || !this.#needsTakeover || this.#requested === core.round) return
+    if (!this.#core.certainty.isInSync || !this.#needsTakeover || this.#requested === core.round) return
     // The election may need no takeover once it has the report that this replica is in sync.
-    if (!core.follows && !core.group.statusOf(self)?.report.isInSync) return
+    const report = core.group.reportOf(self)
+    if (!core.follows && (report === undefined || !assures(report, 'isInSync'))) return
     if (core.forceRecovery(true)) this.#requested = core.round
   }
 
@@ -211,8 +214,8 @@ export class QuorumFollower {
 
   /** True if a majority needs a sick disk, and waits for a write that this replica's disk has completed. */
   get #waitsForSickDisks(): boolean {
-    const { group, memory, journal, options, follows, blockingReason, awaitsDisks } = this.#core
-    const { voters, directoryIds, isDurable, features, openedAt, committed } = memory.log
+    const { group, kernel, journal, options, rules, follows, blockingReason, awaitsDisks } = this.#core
+    const { voters, directoryIds, isDurable, features, openedAt, committed } = kernel.log
     const { sickDisks } = group
     const { nodeId } = options.self
     if (!voters.some(voter => sickDisks.has(voter)) || !isDurable || !hasRule(features.level, 'sickDiskTakeover'))
@@ -222,15 +225,15 @@ export class QuorumFollower {
     if (countVoters(voters, new Set(healthy)) >= majorityOf(voters)) return false
     if (!follows) return blockingReason?.kind === 'disk' && !blockingReason.nodes.includes(nodeId)
     // Ordered reports lag behind a commit by direct ones. A report that is withdrawn after a disk error does not lag.
-    const mayLag = !options.service?.commitsInMemory && /* rule: withdrawn-report-allows-takeover */ !awaitsDisks
+    const mayLag = rules.waitsForDisks && /* rule: withdrawn-report-allows-takeover */ !awaitsDisks
     // rule: committed-write-needs-no-takeover
     if (mayLag && journal.storedLength <= committed) return false
     return journal.storedLength >= openedAt && journal.storedLength > group.storedLength(voters, directoryIds)
   }
 
   get #hasMajority(): boolean {
-    const { memory, group } = this.#core
-    const { voters } = memory.log
+    const { kernel, group } = this.#core
+    const { voters } = kernel.log
     return countVoters(voters, new Set(group.members.map(({ nodeId }) => nodeId))) >= majorityOf(voters)
   }
 }

@@ -60,14 +60,14 @@ export class ReadBarriers {
   /** Call `review` afterwards. */
   returned(number: number): void {
     const barrier = this.#barriers[number - (this.#barriers[0]?.number ?? 0)]
-    if (barrier !== undefined) barrier.length = this.#core.memory.log.point.length
+    if (barrier !== undefined) barrier.length = this.#core.kernel.log.point.length
   }
 
   /** Runs after every event of the group. */
   review(): void {
     if (this.isEmpty) return
     if (this.#core.committingTerm !== this.#term) this.moveToLog()
-    while (!this.isEmpty && this.#barriers[0]!.length <= this.#core.memory.log.committed) {
+    while (!this.isEmpty && this.#barriers[0]!.length <= this.#core.kernel.log.committed) {
       for (const read of this.#barriers.shift()!.reads) this.#owner.completed(read)
     }
   }

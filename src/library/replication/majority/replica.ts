@@ -21,9 +21,12 @@ import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nod
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
 import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteLoss } from '../consensus/context.js'
-import { ConsensusCore, type HandoverState } from '../consensus/core.js'
+import { ConsensusCore } from '../consensus/core.js'
+import type { HandoverState } from '../consensus/handover.js'
+import { InvariantError } from '../consensus/invariant.js'
 import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
+import { inheritState } from '../consensus/older/inherited-state.js'
 import { lacksPosition, positionOf } from '../consensus/positions.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
@@ -44,7 +47,7 @@ import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
 import { haltError } from './halt-errors.js'
-import { PrimaryVoters, votingIdOf, withPrimary } from './primary-voters.js'
+import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
 import { nodesReaching, replicaHealth } from './status.js'
@@ -171,7 +174,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       },
       output: this,
       stepBytes: options.stepBytes,
-      service: service && withPrimary(service, () => this.#core.memory),
+      service,
       excluded: () => this.#excluded,
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
@@ -193,8 +196,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       () => options.configuration?.(),
       options.changing?.confirmsVoters,
     )
+    const { needsClusterQuorum } = this.#core.rules
     this.#primaryVoters = service?.primary && new PrimaryVoters(this.#core, service.primary)
-    this.#quorumFollower = service?.followsQuorum ? new QuorumFollower(this.#core, () => this.#review()) : undefined
+    this.#quorumFollower = needsClusterQuorum ? new QuorumFollower(this.#core, () => this.#review()) : undefined
     this.#machine = new MachineQueue(
       options.machine,
       this.#self,
@@ -211,7 +215,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
         this.#diskFailure = error
         output.diskTroubled?.(error ?? stall)
       },
-      stallMs: service?.followsQuorum ? FOLLOWER_STALL_MS : undefined,
+      stallMs: needsClusterQuorum ? FOLLOWER_STALL_MS : undefined,
       diskStalled: error => {
         stall = error
         this.#core.group.sickDisks.isStalled = error !== undefined
@@ -223,7 +227,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const found = directory?.takeFound()
     if (found !== undefined) this.#core.resume(found.saved)
     if (inherited === undefined) return
-    this.#core.inherit(inherited.stateId, inherited.origin)
+    inheritState(this.#core, inherited.stateId, inherited.origin)
     this.#core.membershipChanged(inherited.members)
     this.#state = 'active'
   }
@@ -233,27 +237,26 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { configured, configuration, changing } = this.#options
     const founders = this.primary?.founders ?? []
     // The founders must store a new state, so that they can tell whether there is one.
-    if (founders.length > 0 && !this.#core.memory.remembers) return { nodes: [], voters: founders }
+    if (founders.length > 0 && !this.#core.kernel.remembers) return { nodes: [], voters: founders }
     const lists = configuration?.()
     if (lists === undefined || lists.voters.length === 0) return { nodes: configured, voters: configured }
     // rule: new-state-needs-leaving-voters
-    if (changing === undefined || this.#core.memory.remembers) return lists
+    if (changing === undefined || this.#core.kernel.remembers) return lists
     return { ...lists, voters: [...new Set([...lists.voters, ...changing.leavingVoters()])].sort((a, b) => a - b) }
   }
 
   get primary(): MajorityControl['primary'] {
-    const { service } = this.#core.options
-    return service?.followsQuorum ? undefined : service?.primary
+    return this.#core.rules.primary
   }
 
   get contents(): MajorityControl['contents'] {
-    const { lineage, memory } = this.#core
-    return lineage.isForeign ? undefined : memory.log.contents
+    const { lineage, kernel } = this.#core
+    return lineage.isForeign ? undefined : kernel.log.contents
   }
 
   /** This replica has no state, and has not seen one start. */
   get isBlank(): boolean {
-    return sameFingerprint(this.#core.memory.log.stateId, NO_FINGERPRINT)
+    return sameFingerprint(this.#core.kernel.log.stateId, NO_FINGERPRINT)
   }
 
   get state(): ReplicaState {
@@ -298,7 +301,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { blockingReason } = this.#core
     if (blockingReason === undefined) return undefined
     const { configuration, recoveryHint } = this.#options
-    const { followsQuorum, memory } = this.#core
+    const { certainty, kernel, rules } = this.#core
     return toBlockingReason(blockingReason, {
       recoveryHint,
       reword: this.#options.reword,
@@ -308,14 +311,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       replicas: this.#replicas.map(({ nodeId }) => nodeId),
       excluded: this.#excluded,
       isConfigurable: this.isBlank && configuration?.() !== undefined && this.primary === undefined,
-      isRestored: memory.log.features.restoredAt > 0 && memory.log.voters.length === 0,
+      isRestored: kernel.log.features.restoredAt > 0 && kernel.log.voters.length === 0,
       hasPrimary: this.primary !== undefined,
       hasMovedDisk: this.primary?.hasMovedDisk,
       outrankedBy: this.primary?.outrankedBy,
       outranked: this.primary?.outranked,
       isDefeated: this.#core.lineage.isDefeated,
       withOtherFolder: this.primary?.withOtherFolder,
-      isOutOfSync: followsQuorum && !memory.isInSync,
+      isOutOfSync: rules.allowsTakeoverAt(kernel.log.features.level) && !certainty.isInSync,
     })
   }
 
@@ -328,7 +331,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get voters(): readonly number[] {
-    return this.#core.memory.log.voters
+    return this.#core.kernel.log.voters
   }
 
   // Lifecycle.
@@ -352,15 +355,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get position(): string {
-    return positionOf(this.#core.memory.log)
+    return positionOf(this.#core.kernel.log)
   }
 
   lacksPosition(position: string): boolean {
-    return lacksPosition(this.#core.memory.log, position)
+    return lacksPosition(this.#core.kernel.log, position)
   }
 
   get histories(): readonly Fingerprint[] {
-    return this.#core.memory.log.features.histories
+    return this.#core.kernel.log.features.histories
   }
 
   get holderNodes(): readonly number[] {
@@ -426,9 +429,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   watchStored(): () => boolean | undefined {
     const core = this.#core
-    const { stateId, committed } = core.memory.log
+    const { stateId, committed } = core.kernel.log
     return () => {
-      const { log } = core.memory
+      const { log } = core.kernel
       if (this.#isClosed || !log.isDurable || !sameFingerprint(log.stateId, stateId)) return false
       if (core.follows && core.securedLength >= Math.max(committed, log.features.durableAt)) return true
       // rule: flush-requests-reports
@@ -468,7 +471,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get logProgress(): MajorityControl['logProgress'] {
-    const { point, committed } = this.#core.memory.log
+    const { point, committed } = this.#core.kernel.log
     return { length: point.length, committed }
   }
 
@@ -522,7 +525,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   #noQuorum(reason = this.#missing): NoQuorumError {
-    const { voters } = this.#core.memory.log
+    const { voters } = this.#core.kernel.log
     const needed = majorityOf(voters.length > 0 ? voters : this.#lists.voters)
     return new NoQuorumError(this.#core.nodes.length, needed, reason)
   }
@@ -646,8 +649,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
    * starts that write before it applies the earlier entry. A longer queue would exceed a time slice.
    */
   #deferReview(): boolean {
-    const { output, service } = this.#options
-    if (output.afterWriteStarted === undefined || service?.commitsInMemory) return false
+    const { output } = this.#options
+    if (output.afterWriteStarted === undefined || !this.#core.rules.commitsOnDisk) return false
     if (this.#state !== 'active' || this.#hasWaitingCalls || this.#machine.queued > 1) return false
     if (!this.#isReviewDeferred) output.afterWriteStarted(this.#deferredReview)
     this.#isReviewDeferred = true
@@ -795,6 +798,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.failed(error)
   }
 
+  assertionFailed(violation: string): void {
+    const { output } = this.#options
+    if (output.assertionFailed?.(violation) !== 'continue') output.failed(new InvariantError(violation))
+  }
+
   // Results of the state machine.
 
   get #machineOwner(): MachineOwner<Result> {
@@ -870,11 +878,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   #watchReports(): void {
     const { output } = this.#options
-    const { awaitedLength, hasCommittedDirectly, memory } = this.#core
+    const { awaitedLength, hasCommittedDirectly, kernel } = this.#core
     const timer = awaitedLength > 0 ? 'reportTimer' : 'commitTimer'
     const length = awaitedLength || this.#core.uncommittedLength
     if (this.#awaitedLength > 0) {
-      const isCommitted = memory.log.committed >= this.#awaitedLength
+      const isCommitted = kernel.log.committed >= this.#awaitedLength
       if (!isCommitted && length > 0 && timer === this.#timer) return
       output[this.#timer]?.stop(isCommitted && (hasCommittedDirectly || this.#timer === 'commitTimer'))
     }
@@ -885,13 +893,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   readonly #reportsTimedOut = (): void => {
     // rule: lost-report-is-requested
-    this.#requestReports(this.#core.memory.log.point.length)
+    this.#requestReports(this.#core.kernel.log.point.length)
   }
 
   #currentState(): ReplicaState {
     if (this.#isClosed) return 'closed'
     if (!this.#hasRing) return 'joining'
-    const { follows, blockingReason, memory } = this.#core
+    const { follows, blockingReason, kernel } = this.#core
     if (this.#isGettingState) return 'waiting'
     // A takeover is hidden from the application, as an election is.
     if (this.#state === 'active' && this.#quorumFollower?.isDeciding) return 'active'
@@ -909,6 +917,6 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const isHolder = this.#state === 'active' || this.#state === 'readonly'
     // An election takes milliseconds, and is hidden from the application.
     if (blockingReason === undefined || blockingReason.kind === 'answers') return isHolder ? this.#state : 'electing'
-    return memory.remembers ? 'readonly' : 'waiting'
+    return kernel.remembers ? 'readonly' : 'waiting'
   }
 }

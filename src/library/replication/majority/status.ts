@@ -2,15 +2,15 @@
 
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import { hasDurableWrites } from '../consensus/election/status.js'
 import { RULE_LEVELS } from '../consensus/feature-rules.js'
+import { awaitsVote } from '../consensus/handover.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
 import type { RecordedDirectories, ReplicaHealth } from '../machine/types.js'
 
 export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
-  const { group, memory, options } = core
-  const { log } = memory
+  const { group, kernel, options } = core
+  const { log } = kernel
   const { self, directoryId } = options
   const isHolder = isActive && core.follows && core.blockingReason === undefined && group.isHolder(self)
   const mustStore = log.isDurable && directoryId !== undefined && log.voters.includes(self.nodeId)
@@ -18,24 +18,25 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
   const isDurable = log.isDurable && !log.isBecomingDurable
   // A takeover has removed the voters that were absent.
   const allVoters = [...new Set([...log.voters, ...options.voters])]
-  const voters = log.voters.length > 0 && !core.followsQuorum ? [...new Set(log.voters)] : allVoters
+  const voters =
+    log.voters.length > 0 && !core.rules.allowsTakeoverAt(log.features.level) ? [...new Set(log.voters)] : allVoters
   return {
-    isReady: isHolder && isStored && log.isOpenCommitted && /* rule: ready-with-vote */ !core.awaitsVote(self),
+    isReady: isHolder && isStored && log.isOpenCommitted && /* rule: ready-with-vote */ !awaitsVote(core, self),
     isDurable,
     featureLevel: log.features.levelOf(log.committed),
-    stateId: memory.remembers ? log.stateId.join('.') : undefined,
+    stateId: kernel.remembers ? log.stateId.join('.') : undefined,
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
     missingVoters: log.isDurable ? group.withoutStored(voters, log.directoryIds) : group.withoutHolder(voters),
     stalledVoters: voters.filter(voter => core.stalled.has(voter)),
     settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
-    hasDurableWrites: hasDurableWrites(memory),
+    hasDurableWrites: kernel.hasDurableWrites,
     era: log.point.term.era,
     directories: recordedDirectories(core),
   }
 }
 
-function recordedDirectories({ memory: { log }, options }: ConsensusCore): RecordedDirectories | undefined {
+function recordedDirectories({ kernel: { log }, options }: ConsensusCore): RecordedDirectories | undefined {
   if (options.directoryId === undefined || !log.isDurable) return undefined
   const { root, restoredAt } = log.features
   return {
@@ -47,8 +48,8 @@ function recordedDirectories({ memory: { log }, options }: ConsensusCore): Recor
   }
 }
 
-export function nodesReaching({ group, memory, comparison }: ConsensusCore, length: number): readonly number[] {
-  const { isDurable, voters, directoryIds } = memory.log
+export function nodesReaching({ group, kernel, comparison }: ConsensusCore, length: number): readonly number[] {
+  const { isDurable, voters, directoryIds } = kernel.log
   if (isDurable) return voters.filter(voter => group.storedLength([voter], directoryIds) >= length)
   // Releases before 0.4.0 report nothing about a log in memory, so being a holder is all the evidence that they give.
   const reaches = (holder: ReplicaId): boolean =>
@@ -56,20 +57,20 @@ export function nodesReaching({ group, memory, comparison }: ConsensusCore, leng
   return group.holders.filter(reaches).map(({ nodeId }) => nodeId)
 }
 
-function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): string {
-  if (options.directoryId === undefined && memory.log.voters.includes(options.self.nodeId)) {
+function memoryOnlyReason({ group, kernel, options, follows }: ConsensusCore): string {
+  if (options.directoryId === undefined && kernel.log.voters.includes(options.self.nodeId)) {
     return `node ${options.self.nodeId} has no directory`
   }
   if (!follows) return 'this node does not have the state yet'
   const older = group.members.find(member => group.isOutdated(member, RULE_LEVELS.durableState))
   if (older !== undefined) return `process ${older.pid} on node ${older.nodeId} runs an older release`
-  const { voters } = memory.log
+  const { voters } = kernel.log
   const absent = group.withoutHolder(voters)
   if (absent.length > 0) return `all voters must hold the state once, and it is missing on ${nodesInWords(absent)}`
-  const statuses = group.statusesOfAll
+  const reports = group.reportsOfAll
   // A replica that has joined a running ring does not know the reports of the others.
-  if (statuses === undefined) return 'a voter has no directory, or a replica runs an older release'
-  const withoutDirectories = nodesWithoutDirectory(voters, directoryIdsOf(statuses))
+  if (reports === undefined) return 'a voter has no directory, or a replica runs an older release'
+  const withoutDirectories = nodesWithoutDirectory(voters, directoryIdsOf(reports))
   return withoutDirectories.length > 0
     ? `there is no directory on ${nodesInWords(withoutDirectories)}`
     : 'the switch to disk storage is in progress'

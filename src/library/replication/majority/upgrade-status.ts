@@ -14,7 +14,7 @@ const FINALIZE_HINT = 'finalize the upgrade (corosync-services --finalize-upgrad
 
 export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
   if (!core.follows) return undefined
-  const { log } = core.memory
+  const { log } = core.kernel
   const supportedLevel = core.options.service?.level ?? BASE_LEVEL
   const state = { featureLevel: log.features.levelOf(log.committed), supportedLevel, nodes: nodeVersions(core) }
   const limits = isUpgrade(log.features.level, supportedLevel) ? levelLimits(core) : []
@@ -26,8 +26,8 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
   return { ...state, blockedReason: `${describe(limits)}; to switch, ${FINALIZE_HINT}` }
 }
 
-export function versionOfMember({ group, memory }: ConsensusCore, member: ReplicaAddress): string {
-  const level = group.statusOf(member)?.report.supportedLevel ?? memory.log.features.level
+export function versionOfMember({ group, kernel }: ConsensusCore, member: ReplicaAddress): string {
+  const level = group.reportOf(member)?.supportedLevel ?? kernel.log.features.level
   return group.releaseOf(member)?.version ?? (hasRule(level, 'reportedVersion') ? UNKNOWN_VERSION : UNREPORTED_VERSION)
 }
 

@@ -54,7 +54,7 @@ export class VoterChanges {
 
   #getOn({ nodeId, isVoter }: VoterWish): 'wait' | 'done' | Error {
     const core = this.#core
-    const { log } = core.memory
+    const { log } = core.kernel
     // Wait while another list may be in effect on other replicas, or may be about to take effect.
     if (!core.follows || core.blockingReason !== undefined || log.votersMayChange) return 'wait'
     const { voters, votersAt, point } = log

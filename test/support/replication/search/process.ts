@@ -13,6 +13,7 @@ import type { ReplicaCode } from './code.js'
 import type { Fact } from './facts.js'
 import { hashObject } from './hash.js'
 import { type Input, type Message, messageOf, termText, typeOf } from './inputs.js'
+import { kernelOf, observeEntries } from './kernel-access.js'
 import { isAgreed, isWitness, type Mode, votersOf } from './modes.js'
 
 /** The place of a replica in the cluster. It is the same for all processes that run there one after the other. */
@@ -175,17 +176,16 @@ export class ReplicaProcess {
   #observeLog(): void {
     const replica = this.#replica
     const core = this.#core
-    const { memory } = core
+    const kernel = kernelOf(core)
     // A C daemon does not report a gap at the end of a ring, and nothing is committed after one.
     const isBeforeGap = () => core.isCertain || !this.#isAgreed
-    const append = memory.append.bind(memory)
-    const [committed, follow] = [replica.committed.bind(replica), memory.follow.bind(memory)]
+    const committed = replica.committed.bind(replica)
     replica.committed = each => {
       const { kind, term, from, number } = each.entry
-      const position = `entry ${each.index} of state ${memory.log.stateId[0]}`
+      const position = `entry ${each.index} of state ${kernel.log.stateId[0]}`
       const entry = `kind ${kind}, number ${number} of ${from.incarnation}, term ${termText(term)}`
       this.#facts.push({ kind: 'committed', position, entry })
-      const { log } = memory
+      const { log } = kernel
       if (core.follows && each.index === log.committed) {
         const needsDisks = log.isDurable && !this.#slot.mode.service?.commitsInMemory
         const decision = { state: log.stateId[0], term: log.point.term, voters: log.voters, needsDisks }
@@ -193,19 +193,18 @@ export class ReplicaProcess {
       }
       committed(each)
     }
-    memory.append = entry => {
-      append(entry)
-      const { term, length, fingerprint } = memory.log.point
+    const appended = () => {
+      const { term, length, fingerprint } = kernel.log.point
       const position = `entry ${length} of term ${termText(term)}`
       if (isBeforeGap()) this.#facts.push({ kind: 'appended', position, entry: `checksum ${fingerprint[0]}` })
     }
-    memory.follow = (opening, nodes) => {
-      const { length, fingerprint } = memory.log.point
+    observeEntries(core, appended, opening => {
+      const { length, fingerprint } = kernel.log.point
       const { from, term } = opening
       const entry = `era ${term.era}, opened by ${from.incarnation} after entry ${length}, checksum ${fingerprint[0]}`
       if (isBeforeGap())
         this.#facts.push({ kind: 'opened', position: `round ${termText({ ...term, era: 0 }).slice(2)}`, entry })
-      const { stateId, voters, votersAt, isDurable, point } = memory.log
+      const { stateId, voters, votersAt, isDurable, point } = kernel.log
       this.#facts.push({
         kind: 'elected',
         state: stateId[0],
@@ -216,8 +215,7 @@ export class ReplicaProcess {
         nodes: opening.members.map(({ nodeId }) => nodeId),
         keepsVoters: length > 0 && votersAt <= length,
       })
-      follow(opening, nodes)
-    }
+    })
   }
 
   /** Handles an input. With `sends`, it then takes all messages from the replica. */
@@ -357,7 +355,7 @@ export class ReplicaProcess {
     const isClean = this.#disk !== undefined && (this.#hasFailed || (this.#isDeparting && this.#replica.hasDeparted))
     if (isClean) this.#disk.write(Number.POSITIVE_INFINITY)
     this.#disk?.close()
-    const committed = isClean ? this.#core.memory.log.committed : 0
+    const committed = isClean ? kernelOf(this.#core).log.committed : 0
     return {
       starts: this.#starts,
       disk: this.#disk && structuredClone({ ...this.#disk }),
@@ -375,7 +373,7 @@ export class ReplicaProcess {
 
   get summary(): Summary {
     const replica = this.#replica
-    const { log, remembers } = this.#core.memory
+    const { log, remembers } = kernelOf(this.#core)
     const { isReady, isDurable, missingVoters } = replica.status
     const disk = this.#disk
     const waitsFor = this.#core.blockingReason?.kind

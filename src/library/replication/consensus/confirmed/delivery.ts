@@ -233,7 +233,7 @@ export class ConfirmedDelivery {
     const view = this.#view
     if (!view?.isOwn) {
       // rule: excluded-replica-abstains
-      if (this.#mayMakeSiblingHolder(bytes)) this.#core.memory.stayBehind(true)
+      if (this.#mayMakeSiblingHolder(bytes)) this.#core.kernel.stayBehind(true)
       // rule: excluded-receiver-keeps-chunks
       this.#core.overhear(from, bytes)
       return
@@ -438,7 +438,7 @@ export class ConfirmedDelivery {
   #forget(): void {
     this.#core.uncertain([this.#self.nodeId])
     this.#flush()
-    this.#core.memory.stayBehind(true)
+    this.#core.kernel.stayBehind(true)
   }
 
   /**

@@ -2,54 +2,31 @@
 // status reports. Out: the same reports, in which the logs of a defeated history count as empty.
 
 import type { PrimaryView } from '../context.js'
-import { BASE_LEVEL, hasRule } from '../feature-rules.js'
-import type { StatusReport } from '../messages.js'
-import { NO_FINGERPRINT, NO_TERM, sameFingerprint } from '../term.js'
-import type { ChoiceInput } from './choice.js'
-import { restoredAtOf } from './precedence.js'
-import { areUnrelated, mayHaveWrites } from './unrelated.js'
+import { defeatsOlderLog } from '../older/unlabelled-logs.js'
+import { type ReportedLog, type StatusReport, superseded } from '../status/report.js'
+import { type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint } from '../term.js'
 
-type Statuses = ChoiceInput['statuses']
-export type LabelledLog = Pick<StatusReport, 'stateId' | 'isUnused' | 'details' | 'root' | 'historyRoot'>
-
-const EMPTY: Partial<StatusReport> = {
-  remembers: false,
-  sure: false,
-  point: { term: NO_TERM, length: 0, fingerprint: NO_FINGERPRINT },
-}
-
-/**
- * True if `b` was founded separately under release 0.3.0, and has lost against the upgraded log `a`. That release
- * stores no labels, so `b` has none, or has received the winner's at its upgrade.
- */
-export function defeatsOlderLog(primary: PrimaryView, a: LabelledLog, b: LabelledLog): boolean {
-  const hasLabel = ({ details }: LabelledLog): boolean => hasRule(details?.level ?? BASE_LEVEL, 'historyLabels')
-  if (!hasLabel(a) || hasLabel(b) || !areUnrelated(a, b) || restoredAtOf(a) !== restoredAtOf(b)) return false
-  // rule: upgraded-log-defeats-older-one
-  return primary.outranksOlderRelease && primary.relationTo(a.historyRoot ?? 0) === 'own' && mayHaveWrites(a)
-}
+const EMPTY: LogPoint = { term: NO_TERM, length: 0, fingerprint: NO_FINGERPRINT }
 
 /** Returns its argument if no log is defeated. */
-export function withoutDefeated(statuses: Statuses, primary: PrimaryView): Statuses {
-  const reports = [...statuses.values()].map(({ report }) => report)
-  const logs = reports.filter(({ point }) => point.length > 0)
+export function withoutDefeated(reports: readonly StatusReport[], primary: PrimaryView): readonly StatusReport[] {
+  const logs = reports.map(({ log }) => log).filter(({ point }) => point.length > 0)
   // A restored backup has rules of its own.
-  if (new Set(logs.map(restoredAtOf)).size > 1) return statuses
-  const relationOf = ({ historyRoot }: StatusReport): string => primary.relationTo(historyRoot ?? 0)
-  const own = logs.filter(report => relationOf(report) === 'own')
+  if (new Set(logs.map(({ restoredAt }) => restoredAt)).size > 1) return reports
+  const relationOf = ({ historyRoot }: ReportedLog): string => primary.relationTo(historyRoot ?? 0)
+  const own = logs.filter(log => relationOf(log) === 'own')
   // A replica may have crashed after it received the winner's log, and before it stored the label.
   const defeated = logs.filter(
-    report => relationOf(report) === 'defeated' && !own.some(({ stateId }) => sameFingerprint(stateId, report.stateId)),
+    log => relationOf(log) === 'defeated' && !own.some(({ stateId }) => sameFingerprint(stateId, log.stateId)),
   )
-  const older = logs.filter(report => own.some(winner => defeatsOlderLog(primary, winner, report)))
-  if (defeated.length + older.length === 0) return statuses
+  const older = logs.filter(log => own.some(winner => defeatsOlderLog(primary, winner, log)))
+  if (defeated.length + older.length === 0) return reports
   // A replica of release 0.3.0 must find the same winner, from what a defeated replica reports to it.
-  const isShared = older.length === 0 && reports.some(({ historyRoot }) => historyRoot === undefined)
-  const change = isShared ? { isUnused: true } : EMPTY
-  return new Map(
-    [...statuses].map(([key, status]) => [
-      key,
-      [...defeated, ...older].includes(status.report) ? { ...status, report: { ...status.report, ...change } } : status,
-    ]),
-  )
+  const isShared = older.length === 0 && reports.some(({ log }) => log.historyRoot === undefined)
+  return reports.map(report => {
+    const { log } = report
+    if (!defeated.includes(log) && !older.includes(log)) return report
+    if (isShared) return { ...report, log: { ...log, isUnused: true } }
+    return { ...superseded(report, { isSure: false }), log: { ...log, point: EMPTY } }
+  })
 }

@@ -1,42 +1,75 @@
-// Finds the voters that may have a stored state which no replica has read. Such a voter is unknown, not empty, so no
-// state starts without it. In: the reports of the replicas and of the hosts. Out: the reason for blocking, if any.
+// Chooses a leftover log or an empty state, if no replica remembers one. No majority can overlap with a state that is
+// unknown, so this waits for every node that may have one. Only a forced recovery or a takeover skips those waits.
 
-import { directoryIdsOf, nodesWithoutDirectory } from '../upgrade.js'
-import type { BlockingReason, ChoiceInput, ReplicaStatus } from './choice.js'
+import { keepsState } from '../replica-id.js'
+import { hasDirectory, isBackup, type StatusReport, standsAs } from '../status/report.js'
+import { majorityOf } from '../voters.js'
+import {
+  busyNonVoters,
+  type Choice,
+  type ChoiceInput,
+  holdersOfLog,
+  type NoChoice,
+  reportingNodes,
+  votersWithout,
+  waitForSilent,
+  waitOn,
+  withBestLog,
+} from './input.js'
+import { unreadStorage } from './unread-directories.js'
 
-/** `isEmpty` is true for a new state, and false for a restored backup or a leftover log. */
-export function unreadStorage(
-  { configured, nodes, voters, hosts }: ChoiceInput,
-  answers: readonly ReplicaStatus[],
-  isEmpty: boolean,
-): BlockingReason | undefined {
-  // Without a nodelist, the voters are only the nodes that run a replica now, so any node of the ring may have voted.
-  const candidates = configured.length === 0 ? nodes : voters
-  const withoutDirectory = nodesWithoutDirectory(candidates, directoryIdsOf(answers))
-  // rule: founding-waits-for-host-reports
-  if (hosts?.areKnown === false && withoutDirectory.length > 0) return { kind: 'answers', nodes: withoutDirectory }
-  // Every voter of a durable state has had a directory. This covers daemons that report nothing, such as C corosync.
-  const wasDurable = configured.length > 0 && answers.some(({ report }) => report.wasDurable)
-  const isUnread = (node: number): boolean => {
-    const warning = answers.filter(({ replica, report }) => replica.nodeId === node && report.hasUnreadState)
-    // rule: other-directory-blocks-new-state
-    if (!withoutDirectory.includes(node)) return isEmpty && directoryIdsOf(warning).length > 0
-    // rule: client-reports-marker
-    if (warning.length > 0) return true
-    const host = hosts?.of(node)
-    // rule: durable-cluster-needs-unreported-hosts
-    if (host === undefined) return wasDurable
-    // rule: marked-host-is-unknown
-    return host.hasStoredState
-  }
-  const unread = candidates.filter(isUnread)
-  return unread.length === 0 ? undefined : { kind: 'unread', nodes: unread }
+export function chooseWithoutMemory(input: ChoiceInput): Choice {
+  if (input.silent.length > 0) return waitForSilent(input)
+  const full = input.reports.filter(({ replica }) => keepsState(replica))
+  const restoredAt = Math.max(0, ...full.map(({ log }) => log.restoredAt))
+  const leftovers = full.filter(({ log }) => log.point.length > 0 && log.restoredAt === restoredAt)
+  const best = withBestLog(leftovers)
+  const wait =
+    input.recovery === undefined ? (waitForUnknownState(best, input) ?? waitForFounders(best, input)) : undefined
+  if (wait !== undefined) return wait
+  if (best !== undefined) return { kind: 'leftover', best, holders: holdersOfLog(best, leftovers) }
+  // If the witness on the lowest node created the state, all replicas would wait for a state that it does not have.
+  // rule: founder-holds-state
+  const [founder] = full
+  return founder === undefined ? waitOn('voters', input.voters) : { kind: 'new', best: founder }
 }
 
-/** The voters without a replica that has their directory. An empty one does not count while another has a state. */
-export function withoutReadDirectory(voters: readonly number[], answers: readonly ReplicaStatus[]): readonly number[] {
-  return nodesWithoutDirectory(
-    voters,
-    directoryIdsOf(answers.filter(({ report }) => !report.hasUnreadState || report.point.length > 0)),
-  )
+/** Waits while a state may exist that no report shows. */
+function waitForUnknownState(leftover: StatusReport | undefined, input: ChoiceInput): NoChoice | undefined {
+  const { reports, nodes, configured, voters, isOverdue } = input
+  // 2 and 3 restart empty while 1 is partitioned with the state. The state may also have moved to other voters since
+  // its start, so all nodes count.
+  const missing = configured.filter(node => !nodes.includes(node))
+  // rule: new-state-needs-all-nodes
+  if (missing.length > 0) return waitOn('nodes', missing)
+
+  // The only voter has a damaged file, and would start empty. A majority of intact directories shows that there was no
+  // state.
+  const damaged = reports.filter(report => standsAs(report, 'damaged'))
+  const intact = reports.filter(report => hasDirectory(report) && !damaged.includes(report))
+  const mayHaveLost = voters.length - votersWithout(voters, intact).length < majorityOf(voters)
+  // rule: damaged-directory-blocks-new-state
+  if (damaged.length > 0 && mayHaveLost) return waitOn('replaced', reportingNodes(damaged))
+
+  const unread = unreadStorage(input, leftover === undefined)
+  return unread && waitOn(isOverdue ? unread.kind : 'answers', unread.nodes)
+}
+
+/** Waits for the replicas that should see the state start. */
+function waitForFounders(leftover: StatusReport | undefined, input: ChoiceInput): NoChoice | undefined {
+  const isRestored = leftover !== undefined && isBackup(leftover.log)
+  const voters = leftover === undefined || isRestored ? input.voters : leftover.log.voters
+  const absent = votersWithout(voters, input.reports)
+  // A replica that misses the start cannot prove later that it never held the state. 1 creates a state alone, sends it
+  // to 2, and restarts. The replicas on 3, 4 and 5 are new, and all would wait although nothing was committed.
+  // rule: new-state-needs-voters
+  if (absent.length > 0) {
+    if (!input.isOverdue) return waitOn('answers', absent)
+    // The backup may have been restored on the absent voters too.
+    if (voters.length - absent.length < majorityOf(voters) || isRestored) return waitOn('voters', absent)
+    if (input.waitsForVoters) return waitOn('answers', absent)
+  }
+  // A restored backup would replace a non-voter's state anyway.
+  const busy = isRestored ? [] : busyNonVoters(input, voters)
+  return busy.length > 0 ? waitOn('answers', busy) : undefined
 }

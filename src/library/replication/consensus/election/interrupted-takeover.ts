@@ -8,15 +8,14 @@ import type { ReplicaContext } from '../context.js'
 import { hasRule } from '../feature-rules.js'
 import type { OpenMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress } from '../replica-id.js'
-import type { ReplicaStatus } from './choice.js'
-import { isVoter } from './precedence.js'
+import { isVoter, type StatusReport } from '../status/report.js'
 
 export function followsInterruptedTakeover(
-  { group, memory: { log }, options, survivors }: ReplicaContext,
+  { group, kernel: { log }, rules, survivors }: ReplicaContext,
   { isNew, mayHaveLost, voters, holders }: OpenMessage,
-  statuses: readonly ReplicaStatus[],
+  reports: readonly StatusReport[],
 ): boolean {
-  if (!options.service?.followsQuorum || !hasRule(log.features.level, 'interruptedTakeovers') || isNew || mayHaveLost)
+  if (!rules.allowsTakeover || !hasRule(log.features.level, 'interruptedTakeovers') || isNew || mayHaveLost)
     return false
   const voter = holders.find(({ nodeId }) => voters.includes(nodeId))?.nodeId
   // A takeover with one holder is simply repeated.
@@ -25,8 +24,8 @@ export function followsInterruptedTakeover(
   if (!survivors?.includes(voter)) return false
   const mayBeInSync = (member: ReplicaAddress): boolean => {
     if (holders.some(holder => compareAddresses(holder, member) === 0)) return log.voters.includes(member.nodeId)
-    const status = statuses.find(({ replica }) => compareAddresses(replica, member) === 0)
-    return status === undefined || isVoter(status)
+    const report = reports.find(({ replica }) => compareAddresses(replica, member) === 0)
+    return report === undefined || isVoter(report)
   }
   // rule: interrupted-takeover-has-no-rival
   return !group.members.some(member => member.nodeId !== voter && mayBeInSync(member))

@@ -22,11 +22,11 @@ function isRecorded(directoryIds: readonly ReplicaId[], directoryId: ReplicaId |
   return directoryId !== undefined && directoryIds.some(other => sameReplica(other, directoryId))
 }
 
-function directoryOf({ group, memory }: ReplicaContext, member: ReplicaAddress): keyof OtherDirectories | undefined {
+function directoryOf({ group, kernel }: ReplicaContext, member: ReplicaAddress): keyof OtherDirectories | undefined {
   const stored = group.stored.find(({ replica }) => compareAddresses(replica, member) === 0)
-  const directoryId = stored?.directoryId ?? group.statusOf(member)?.report.directoryId ?? NO_REPLICA
+  const directoryId = stored?.directoryId ?? group.reportOf(member)?.directoryId ?? NO_REPLICA
   if (sameReplica(directoryId, NO_REPLICA)) return undefined
-  const { directoryIds, directoryIdsAt, committed } = memory.log
+  const { directoryIds, directoryIdsAt, committed } = kernel.log
   if (!isRecorded(directoryIds, directoryId)) return 'unrecorded'
   // rule: new-directory-is-committed
   const isChanging = directoryIdsAt > committed
@@ -36,7 +36,7 @@ function directoryOf({ group, memory }: ReplicaContext, member: ReplicaAddress):
 /** Undefined unless this replica has the recorded directory of a voter. */
 function otherDirectories(context: ReplicaContext): OtherDirectories | undefined {
   const { self, directoryId } = context.options
-  const { isDurable, voters, directoryIds } = context.memory.log
+  const { isDurable, voters, directoryIds } = context.kernel.log
   if (!isDurable || !voters.includes(self.nodeId) || !isRecorded(directoryIds, directoryId)) return undefined
   const counts = { recorded: 0, unrecorded: 0, writing: 0 }
   const { staying } = context.group
@@ -53,19 +53,19 @@ function otherDirectories(context: ReplicaContext): OtherDirectories | undefined
 export function awaitsNewDirectories(context: ReplicaContext): boolean {
   const others = otherDirectories(context)
   if (others === undefined) return false
-  return others.unrecorded + others.writing > 0 && others.recorded < majorityOf(context.memory.log.voters)
+  return others.unrecorded + others.writing > 0 && others.recorded < majorityOf(context.kernel.log.voters)
 }
 
 /** True if new directories of the absent voters can be recorded with this replica, but not without it. */
 export function hasLastNeededDirectory(context: ReplicaContext): boolean {
   const others = otherDirectories(context)
-  return others !== undefined && others.recorded + others.writing === blockingOf(context.memory.log.voters) - 1
+  return others !== undefined && others.recorded + others.writing === blockingOf(context.kernel.log.voters) - 1
 }
 
 /** True if all voters are present, and so many have new directories that only an election can record them. */
 export function needsElectionForDirectories(context: ReplicaContext): boolean {
   const others = otherDirectories(context)
-  const { voters } = context.memory.log
+  const { voters } = context.kernel.log
   return (
     others !== undefined &&
     2 * others.unrecorded === voters.length &&

@@ -2,13 +2,14 @@
 // announcements of the members, and the decision of this node. Out: announcements, and whether a log has lost a merge.
 // Without a primary component, it does nothing.
 
-import type { PrimaryView, ReplicaContext } from '../context.js'
-import type { ReplicaLog } from '../log.js'
-import { type AnyGroupMessage, GroupMessage, type HistoryMessage, type StatusReport } from '../messages.js'
+import type { ReplicaContext } from '../context.js'
+import type { ReadonlyLog } from '../log.js'
+import { type AnyGroupMessage, GroupMessage, type HistoryMessage } from '../messages.js'
+import { defeatsOlderLog } from '../older/unlabelled-logs.js'
 import { addressKey, type ReplicaAddress } from '../replica-id.js'
+import { reportedLog } from '../status/codec.js'
+import type { ReportedLog } from '../status/report.js'
 import { sameFingerprint } from '../term.js'
-import { defeatsOlderLog, type LabelledLog } from './defeated-logs.js'
-import { reportedLog } from './status.js'
 
 /** Announced for a log whose history is unknown. */
 const NO_ROOT = 0
@@ -25,29 +26,23 @@ export class PrimaryLineage {
     this.#root = context.options.service?.primaryLabel?.root
   }
 
-  /** Undefined below the feature level that has a primary component. */
-  get #primary(): PrimaryView | undefined {
-    const { service } = this.#context.options
-    return service?.primary === undefined || service.followsQuorum ? undefined : service.primary
-  }
-
   #isOfLoser(root: number | undefined): boolean {
-    return root !== undefined && this.#primary?.relationTo(root) === 'defeated'
+    return root !== undefined && this.#context.rules.primary?.relationTo(root) === 'defeated'
   }
 
-  get #ownLog(): LabelledLog {
-    return { ...reportedLog(this.#context.memory.log), historyRoot: this.#root }
+  get #ownLog(): ReportedLog {
+    return { ...reportedLog(this.#context.kernel.log), historyRoot: this.#root }
   }
 
-  hasLost(other: LabelledLog): boolean {
-    const primary = this.#primary
+  hasLost(other: ReportedLog): boolean {
+    const { primary } = this.#context.rules
     return (
       this.#isOfLoser(other.historyRoot) || (primary !== undefined && defeatsOlderLog(primary, this.#ownLog, other))
     )
   }
 
   get isDefeated(): boolean {
-    return this.#isOfLoser(this.#root) && this.#context.memory.log.point.length > 0
+    return this.#isOfLoser(this.#root) && this.#context.kernel.log.point.length > 0
   }
 
   /** The log is of another history than the node's record, as after a crash in a merge. */
@@ -85,9 +80,9 @@ export class PrimaryLineage {
     return this.#announced.get(addressKey(member)) || undefined
   }
 
-  withRoot(sender: ReplicaAddress, report: StatusReport): StatusReport {
-    const historyRoot = this.#announced.get(addressKey(sender))
-    return historyRoot === undefined ? report : { ...report, historyRoot }
+  /** Unlike `rootOf`, this is 0 for a member that has announced an unknown history. */
+  announcedBy(member: ReplicaAddress): number | undefined {
+    return this.#announced.get(addressKey(member))
   }
 
   /** This replica has the log of a term. Release 0.3.0 announces no root for its terms. */
@@ -101,8 +96,8 @@ export class PrimaryLineage {
 
   /** The label follows the log to the disk, or a crash would leave a defeated log with the root of the winner. */
   stored(): void {
-    const { journal, memory, options } = this.#context
-    if (!this.#isUnstored || journal.storedLength < memory.log.openedAt) return
+    const { journal, kernel, options } = this.#context
+    if (!this.#isUnstored || journal.storedLength < kernel.log.openedAt) return
     this.#isUnstored = false
     if (this.#root !== undefined) options.service?.primaryLabel?.storeRoot(this.#root)
   }
@@ -110,16 +105,16 @@ export class PrimaryLineage {
   /** If false, the replica asks for that log again after a timeout. */
   mayStore(root: number | undefined): boolean {
     // rule: decision-precedes-other-log
-    return this.#primary?.mayStoreLogOf(root) ?? true
+    return this.#context.rules.primary?.mayStoreLogOf(root) ?? true
   }
 
   /**
    * Whether this replica replaces its log with a received one. Undefined if the primary component does not decide.
    * With `refuse`, the donor does not know that it has lost.
    */
-  mergeWith(given: ReplicaLog, root: number | undefined): 'keep' | 'refuse' | 'yield' | undefined {
-    const primary = this.#primary
-    const { log, remembers } = this.#context.memory
+  mergeWith(given: ReadonlyLog, root: number | undefined): 'keep' | 'refuse' | 'yield' | undefined {
+    const { primary } = this.#context.rules
+    const { log, remembers } = this.#context.kernel
     if (!this.mayStore(root)) return 'keep'
     if (primary === undefined || !remembers || sameFingerprint(log.stateId, given.stateId)) return undefined
     // The replica asks again after a timeout, when its node has usually heard of the other history.

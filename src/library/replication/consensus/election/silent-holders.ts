@@ -1,9 +1,11 @@
 // Ends the wait of a lock recovery for replicas that run, but do not report. They may hold locks that the recovery
-// forgets, so their leases are revoked first. In: the replicas that an election waits for, and the senders of messages.
-// Out: the replicas that may be treated as partitioned.
+// forgets, so their leases are revoked first. In: the input of an election that waits, and the senders of messages.
+// Out: the choice without those replicas.
 
 import type { ReplicaContext } from '../context.js'
 import { compareAddresses, type ReplicaAddress } from '../replica-id.js'
+import { chooseLog } from './choice.js'
+import type { Choice, ChoiceInput } from './input.js'
 
 interface Revocation {
   readonly replica: ReplicaAddress
@@ -19,8 +21,36 @@ export class SilentHolders {
     this.#context = context
   }
 
+  /**
+   * The recovery of locks that this replica would open if the busy replicas were partitioned. Undefined until their
+   * leases are revoked.
+   */
+  chooseWithout(input: ChoiceInput): Choice | undefined {
+    const { self, service } = this.#context.options
+    const { reports, busy, isOverdue } = input
+    // rule: silent-holders-are-revoked
+    if (service?.revokeLeases === undefined || !isOverdue) return undefined
+    if (busy.length === 0) return undefined
+    const voters = [...input.voters, ...reports.flatMap(({ log }) => log.voters)]
+    // A voter may be the only one that remembers the locks. For example, 3 restarts while the application on 2 is
+    // blocked, and 1 is partitioned for a moment. No majority has crashed, so all holders must keep their locks.
+    // rule: silent-voter-is-awaited
+    if (busy.some(({ nodeId }) => voters.includes(nodeId))) return undefined
+    const isPresent = (node: number): boolean => !busy.some(({ nodeId }) => nodeId === node)
+    const choice = chooseLog({
+      ...input,
+      silent: input.silent.filter(member => !busy.some(each => compareAddresses(each, member) === 0)),
+      busy: [],
+      nodes: input.nodes.filter(isPresent),
+      excluded: input.excluded.filter(isPresent),
+    })
+    if (choice.kind === 'none' || compareAddresses(choice.best.replica, self) !== 0) return undefined
+    const mayLoseLocks = choice.kind !== 'log' || choice.loss !== undefined
+    return mayLoseLocks && this.#revoke(busy) ? choice : undefined
+  }
+
   /** Starts to revoke the leases of these replicas. Returns true if that is done for all of them. */
-  revoke(replicas: readonly ReplicaAddress[]): boolean {
+  #revoke(replicas: readonly ReplicaAddress[]): boolean {
     for (const replica of replicas) {
       if (this.#find(replica) !== undefined) continue
       const revocation: Revocation = { replica, isDone: false, cancel: () => {} }

@@ -1,16 +1,13 @@
-// Ranks states that were created independently, as when two clusters meet by mistake. In: the replicas' status reports.
-// Out: the state that continues. Terms play no part: they are not comparable between clusters, and differ from service
-// to service.
+// Ranks states that were created independently, as when two clusters meet by mistake. In: the status reports. Out: the
+// state that continues. Terms play no part: they are not comparable between clusters, and differ from service to
+// service. Otherwise a stray node 1 with a later term would stop the working cluster of 2, 3 and 4.
 
-import type { StatusReport } from '../messages.js'
 import { sameReplica } from '../replica-id.js'
-import { compareLogs, compareTerms, type Fingerprint, NO_FINGERPRINT, NO_TERM, sameFingerprint } from '../term.js'
+import { isDurableLog, mayHaveWrites, type ReportedLog, remembers, type StatusReport } from '../status/report.js'
+import { compareLogs, NO_FINGERPRINT, sameFingerprint } from '../term.js'
 import { majorityOf } from '../voters.js'
-import type { ReplicaStatus } from './choice.js'
 
-type Identified = Pick<StatusReport, 'stateId' | 'details' | 'root'>
-
-interface Standing {
+interface Rank {
   /** The voters that are present with their recorded directory. */
   readonly directories: number
   readonly hasMajority: boolean
@@ -18,56 +15,29 @@ interface Standing {
   readonly lowestNode: number
 }
 
-/** True if a log may contain writes. Uncommitted and unreadable entries count: a stored commit index may be stale. */
-export function mayHaveWrites({ isUnused, details }: Pick<StatusReport, 'isUnused' | 'details'>): boolean {
-  return !isUnused || details?.unreadable !== undefined || compareTerms(details?.written ?? NO_TERM, NO_TERM) !== 0
-}
-
-function rootOf({ details, root }: Identified): Fingerprint {
-  return details?.root ?? root ?? NO_FINGERPRINT
-}
-
 /** True if two logs are known to have no common origin. Logs of older releases do not name theirs. */
-export function areUnrelated(a: Identified, b: Identified): boolean {
-  const roots = [rootOf(a), rootOf(b)] as const
-  if (roots.some(root => sameFingerprint(root, NO_FINGERPRINT))) return false
-  return !sameFingerprint(a.stateId, b.stateId) && !sameFingerprint(...roots)
+export function areUnrelated(a: ReportedLog, b: ReportedLog): boolean {
+  if (sameFingerprint(a.root, NO_FINGERPRINT) || sameFingerprint(b.root, NO_FINGERPRINT)) return false
+  return !sameFingerprint(a.stateId, b.stateId) && !sameFingerprint(a.root, b.root)
 }
 
 /**
  * True if this replica's directory votes for the durable log `best`. It does not if a later state in memory uses it,
  * which started because the first start of `best` had reached too few disks.
  */
-export function votesFor(report: StatusReport, best: StatusReport): boolean {
+export function votesFor({ log, directoryId }: StatusReport, best: ReportedLog): boolean {
   // rule: reused-directory-abstains
-  const isReused = !report.isDurable && report.point.term.era > best.point.term.era && areUnrelated(report, best)
-  return !isReused && best.directoryIds.some(directoryId => sameReplica(directoryId, report.directoryId))
-}
-
-function standingOf(status: ReplicaStatus, answers: readonly ReplicaStatus[]): Standing {
-  const possible = answers.filter(({ report }) => !report.remembers || !areUnrelated(report, status.report))
-  const holders = possible.filter(({ report }) => report.remembers)
-  const best = holders.reduce((a, b) => (compareLogs(b.report.point, a.report.point) > 0 ? b : a), status)
-  const { voters, directoryIds } = best.report
-  const directories = directoryIds.filter(
-    directoryId =>
-      voters.includes(directoryId.nodeId) &&
-      possible.some(({ report }) => sameReplica(report.directoryId, directoryId) && votesFor(report, best.report)),
-  ).length
-  return {
-    directories,
-    hasMajority: directories >= majorityOf(voters),
-    isUsed: holders.some(({ report }) => mayHaveWrites(report)),
-    lowestNode: Math.min(...holders.map(({ replica }) => replica.nodeId)),
-  }
+  const isReused = !isDurableLog(log) && log.point.term.era > best.point.term.era && areUnrelated(log, best)
+  return !isReused && best.directoryIds.some(recorded => sameReplica(recorded, directoryId))
 }
 
 /** True if the state of `a` is durable, and wins over the unrelated state of `b`. Both replicas remember theirs. */
-export function winsOverUnrelated(a: ReplicaStatus, b: ReplicaStatus, answers: readonly ReplicaStatus[]): boolean {
-  if (!a.report.isDurable || !areUnrelated(a.report, b.report)) return false
-  const [first, second] = [standingOf(a, answers), standingOf(b, answers)]
+export function winsOverUnrelated(a: StatusReport, b: StatusReport, reports: readonly StatusReport[]): boolean {
+  if (!isDurableLog(a.log) || !areUnrelated(a.log, b.log)) return false
+  const [first, second] = [rankOf(a, reports), rankOf(b, reports)]
+  // A stray node without a directory has had a forced recovery. Its later era must not stop all other nodes.
   // rule: working-cluster-outlasts-memory
-  if (!b.report.isDurable) return first.hasMajority
+  if (!isDurableLog(b.log)) return first.hasMajority
   // rule: working-cluster-wins
   if (first.hasMajority !== second.hasMajority) return first.hasMajority
   // rule: larger-cluster-wins
@@ -75,4 +45,21 @@ export function winsOverUnrelated(a: ReplicaStatus, b: ReplicaStatus, answers: r
   // rule: used-cluster-wins
   if (first.isUsed !== second.isUsed) return first.isUsed
   return first.lowestNode < second.lowestNode
+}
+
+function rankOf(own: StatusReport, reports: readonly StatusReport[]): Rank {
+  const possible = reports.filter(report => !remembers(report) || !areUnrelated(report.log, own.log))
+  const holders = possible.filter(remembers)
+  const { log } = holders.reduce((a, b) => (compareLogs(b.log.point, a.log.point) > 0 ? b : a), own)
+  const directories = log.directoryIds.filter(
+    recorded =>
+      log.voters.includes(recorded.nodeId) &&
+      possible.some(report => sameReplica(report.directoryId, recorded) && votesFor(report, log)),
+  ).length
+  return {
+    directories,
+    hasMajority: directories >= majorityOf(log.voters),
+    isUsed: holders.some(holder => mayHaveWrites(holder.log)),
+    lowestNode: Math.min(...holders.map(({ replica }) => replica.nodeId)),
+  }
 }

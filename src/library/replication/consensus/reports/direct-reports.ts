@@ -25,24 +25,24 @@ export class DirectReports {
 
   /** The index of the last entry that changes more than the state machine. */
   get changedAt(): number {
-    const { openedAt, announcedAt, votersAt, directoryIdsAt, membersAt, features } = this.#context.memory.log
+    const { openedAt, announcedAt, votersAt, directoryIdsAt, membersAt, features } = this.#context.kernel.log
     return Math.max(openedAt, announcedAt, votersAt, directoryIdsAt, membersAt, features.levelAt)
   }
 
   /** True while nothing but commands depends on the reports of a term that this replica follows. */
   get isSteady(): boolean {
     const context = this.#context
-    const { group, memory } = context
-    if (!context.isCertain || !context.mayCommit || !memory.log.isDurable) return false
+    const { group, kernel } = context
+    if (!context.isCertain || !context.mayCommit || !kernel.log.isDurable) return false
     // rule: steady-needs-all-holders
     if (group.holders.length !== group.members.length) return false
     // rule: steady-needs-secured-changes
-    return memory.log.announced === undefined && context.securedLength >= this.changedAt
+    return kernel.log.announced === undefined && context.securedLength >= this.changedAt
   }
 
   /** The length that should be committed soon, unless a direct report is lost; 0 if there is none. */
   get awaitedLength(): number {
-    const { committed, point } = this.#context.memory.log
+    const { committed, point } = this.#context.kernel.log
     // A replica may get no direct report at all: its own disk may be missing, slow or broken.
     // rule: new-entry-awaits-reports
     let length = this.hasCommitted ? point.length : 0
@@ -52,9 +52,9 @@ export class DirectReports {
 
   /** The length whose commit may depend on direct reports, whether or not any are expected; 0 if there is none. */
   get uncommittedLength(): number {
-    const { memory, options, usesDirectReports } = this.#context
-    const { committed, point } = memory.log
-    if (!usesDirectReports || options.service?.commitsInMemory || point.length <= committed) return 0
+    const { kernel, rules, usesDirectReports } = this.#context
+    const { committed, point } = kernel.log
+    if (!usesDirectReports || !rules.waitsForDisks || point.length <= committed) return 0
     // rule: every-entry-has-a-timeout
     return this.isSteady ? point.length : 0
   }
@@ -75,8 +75,8 @@ export class DirectReports {
    */
   takeLength(): number {
     if (this.#reports.length === 0) return 0
-    const { group, memory } = this.#context
-    const { committed, voters, directoryIds } = memory.log
+    const { group, kernel } = this.#context
+    const { committed, voters, directoryIds } = kernel.log
     this.#reports = this.#reports.filter(({ length }) => length > committed)
     // rule: direct-report-needs-steady-term
     if (!this.isSteady) return 0

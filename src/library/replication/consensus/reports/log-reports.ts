@@ -29,21 +29,21 @@ export class LogReports {
 
   /** Once a second: orders the report that was put off, or else sends a checksum that no report has covered. */
   tick(): void {
-    const { comparison, journal, memory } = this.#context
+    const { comparison, journal, kernel } = this.#context
     if (journal.storedLength > this.#orderedLength && this.#mayPutOff(journal.storedLength)) {
       // rule: tick-orders-reports
       this.orderUpTo(journal.storedLength)
       return
     }
     // rule: followers-send-checksums
-    if (memory.log.committed <= this.#comparedLength) return
-    this.#comparedLength = memory.log.committed
+    if (kernel.log.committed <= this.#comparedLength) return
+    this.#comparedLength = kernel.log.committed
     comparison.report(this.#term, true)
   }
 
   /** This replica orders its reports until they cover that length. */
   orderUpTo(length: number): void {
-    this.#dueLength = Math.max(this.#dueLength, Math.min(length, this.#context.memory.log.point.length))
+    this.#dueLength = Math.max(this.#dueLength, Math.min(length, this.#context.kernel.log.point.length))
   }
 
   /** Asks all followers to do so. Returns true if that needs a message. */
@@ -73,15 +73,15 @@ export class LogReports {
 
   /** Each report is repeated without its checksum while a member may run an older release. */
   takeStored(mustOrder = false): StoredMessage | DirectStoredMessage | undefined {
-    const { comparison, journal, memory, options, mayCommit } = this.#context
-    const { directoryId, self, service } = options
-    if (directoryId === undefined || !memory.log.isDurable) return undefined
+    const { comparison, journal, kernel, options, rules, mayCommit } = this.#context
+    const { directoryId, self } = options
+    if (directoryId === undefined || !kernel.log.isDurable) return undefined
     // The others may commit on this report and close, so this replica must be able to commit the same entries.
     // rule: stored-report-needs-quorum
     if (!mayCommit) return undefined
     const { incarnation } = self
     const term = this.#term
-    const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
+    const length = journal.storedLength < kernel.log.openedAt ? 0 : journal.storedLength
     if (length === this.#orderedLength) {
       if (length === this.#plainLength || comparison.areAllComparing) return undefined
       this.#plainLength = length
@@ -90,9 +90,9 @@ export class LogReports {
     const mayPutOff = !mustOrder && this.#mayPutOff(length)
     // Even when an ordered report is due, the direct one comes first: it shows the others that none was lost.
     // rule: memory-commits-need-no-direct-report
-    const isDirect = mayPutOff && length > this.#sentLength && !service?.commitsInMemory
+    const isDirect = mayPutOff && length > this.#sentLength && rules.waitsForDisks
     if (mayPutOff && !isDirect && this.#orderedLength >= this.#dueLength) return undefined
-    const fingerprint = memory.checksumAt(length) ?? NO_FINGERPRINT
+    const fingerprint = comparison.checksumAt(length) ?? NO_FINGERPRINT
     this.#sentLength = length
     if (isDirect) return { type: GroupMessage.DIRECT_STORED, incarnation, term, directoryId, fingerprint, length }
     this.#orderedLength = length
@@ -119,9 +119,9 @@ export class LogReports {
   /** A report that cannot be compared counts only if it commits nothing, or comes from an older release. */
   check({ fingerprint, length }: StoredMessage): 'counts' | 'ignored' | 'different' {
     if (fingerprint === undefined) return 'counts'
-    const { comparison, memory } = this.#context
+    const { comparison, kernel } = this.#context
     const result = comparison.compare({ length, fingerprint })
     if (result === 'different') return result
-    return result === 'equal' || length <= memory.log.committed ? 'counts' : 'ignored'
+    return result === 'equal' || length <= kernel.log.committed ? 'counts' : 'ignored'
   }
 }

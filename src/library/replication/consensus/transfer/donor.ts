@@ -2,12 +2,9 @@
 // entries that a member has missed, or a refusal for a member of an older release. open-term.ts receives them.
 // It also resumes the transfers of earlier terms (sent-transfers.ts).
 
-import { FieldWriter } from '../../../codecs/fields.js'
 import { type SnapshotView, STEP_BYTES } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
-import type { ReplicaStatus } from '../election/choice.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
-import { ReplicaLog } from '../log.js'
 import {
   type CatchUpMarker,
   type DecodedMessage,
@@ -16,7 +13,9 @@ import {
   type ResumeMarker,
   type TransferChunk,
 } from '../messages.js'
+import { refuseOlderReplica } from '../older/refusal.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
+import { remembers, type StatusReport } from '../status/report.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
 import { ChunkWindow } from './chunk-window.js'
 import type { SentTransfer } from './sent-transfers.js'
@@ -126,12 +125,12 @@ export class Donor {
 
   /** A slow receiver delays its transfer, unless writers, another member or the safety of the state wait for that. */
   #awaitsReceiver({ sentBytes }: OutgoingState): boolean {
-    const { group, memory, pace } = this.#context
+    const { group, kernel, pace } = this.#context
     const progress = this.#transfer?.progress
     if (progress === undefined || sentBytes - progress.offset < UNDECODED_BYTES_MAX) return false
     // rule: slow-receiver-spares-writers
     if (pace.needsChunks) return false
-    const { features, isDurable, voters } = memory.log
+    const { features, isDurable, voters } = kernel.log
     if (progress.silentTicks >= RECEIVER_TIMEOUT_TICKS || group.nextTransfer(features.level) !== undefined) return false
     // Without disks, a receiver counts as a copy from its last chunk on, even if it has not decoded it.
     return isDurable || (group.holders.length > 1 && group.isQuorate(voters))
@@ -175,33 +174,33 @@ export class Donor {
 
   /** Returns the counter for the marker. */
   #announce(flags: number): number {
-    const { comparison, memory, sent } = this.#context
+    const { comparison, kernel, sent } = this.#context
     this.#isAnnouncing = true
     // This shows the receivers that their committed entries are compared.
     comparison.report(this.#term, true)
-    return sent.nextNumber() | flags | (memory.log.isUnused ? 0 : MarkerFlag.IN_USE)
+    return sent.nextNumber() | flags | (kernel.log.isUnused ? 0 : MarkerFlag.IN_USE)
   }
 
   /** Announces missed entries, which are few, and which a majority may wait for. Only the lowest holder calls this. */
   offerMissed(): void {
-    const { group, memory, send } = this.#context
-    if (this.#isGiving || group.nextTransfer(memory.log.features.level) === undefined) return
-    for (const status of group.awaitingState(memory.log.features.level)) {
-      const base = this.#baseOf(status)
-      if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
-      this.#offered.push(status.replica)
+    const { group, kernel, send } = this.#context
+    if (this.#isGiving || group.nextTransfer(kernel.log.features.level) === undefined) return
+    for (const report of group.awaitingState(kernel.log.features.level)) {
+      const base = this.#baseOf(report)
+      if (base === undefined || this.#offered.some(replica => sameReplica(replica, report.replica))) continue
+      this.#offered.push(report.replica)
       const counter = this.#announce(MarkerFlag.RESUMABLE)
-      send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: status.replica, base })
+      send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: report.replica, base })
       return
     }
   }
 
   /** Announces the next snapshot, if one is needed. Only the lowest holder calls this. */
   offerSnapshot(): void {
-    const { group, memory, send } = this.#context
-    const { level } = memory.log.features
+    const { group, kernel, send } = this.#context
+    const { level } = kernel.log.features
     // rule: refuse-older-replicas
-    for (const { replica } of group.takeOutdated(level)) this.refuse(replica)
+    for (const { replica } of group.takeOutdated(level)) refuseOlderReplica(this.#context, this.#term, replica)
     const nextTransfer = group.nextTransfer(level)
     if (this.#isGiving || nextTransfer === undefined) return
     const isForWitnesses = nextTransfer === 'witnesses'
@@ -210,44 +209,27 @@ export class Donor {
   }
 
   /** Returns the position in this log at which the member's log ends, if all later entries are still in memory. */
-  #baseOf({ report }: ReplicaStatus): CatchUpMarker['base'] | undefined {
-    const { log, recent } = this.#context.memory
-    const { term, length } = report.point
-    if (!report.supportedLevel || !report.remembers || !sameFingerprint(report.stateId, log.stateId)) return undefined
-    const fingerprint = recent.checksumAt(length)
+  #baseOf(report: StatusReport): CatchUpMarker['base'] | undefined {
+    const { log } = this.#context.kernel
+    const { term, length } = report.log.point
+    if (!report.supportedLevel || !remembers(report) || !sameFingerprint(report.log.stateId, log.stateId))
+      return undefined
+    const fingerprint = this.#context.cache.recent.checksumAt(length)
     const ownTerm = log.terms.termAt(length)
     const isPrefix = ownTerm !== undefined && compareTerms(ownTerm, term) === 0
     return fingerprint !== undefined && isPrefix ? { term, length, fingerprint } : undefined
   }
 
-  /** A replica that predates feature levels understands no refusal, so it gets a snapshot that it cannot restore. */
-  refuse(replica: ReplicaId): void {
-    const { memory, options, send } = this.#context
-    const { log } = memory
-    const counter = MarkerFlag.REFUSAL + log.features.level
-    const fields = new FieldWriter()
-    // Send an empty log, not this state's id: a replica that has held this state would keep its copy and skip the
-    // snapshot.
-    new ReplicaLog().write(fields)
-    // Two empty lists: the holders of the log, and their stored lengths.
-    fields.u32(0)
-    fields.u32(0)
-    const refusal = new OutgoingState(counter, fields.finish(), options.service?.refusal ?? NO_BYTES)
-    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: false })
-    send({ type: GroupMessage.CHUNK, ...this.#header, counter, ...refusal.take(DEFAULT_CHUNK_BYTES) })
-    options.output.refusedOlder?.(replica)
-  }
-
   /** Starts a snapshot once this replica's MARKER is delivered. */
-  sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly ReplicaStatus[]): void {
-    const { group, memory, options, sent, send } = this.#context
-    const level = Math.min(...receivers.map(({ report }) => report.supportedLevel))
-    const isForOlder = !hasRule(memory.log.features.level, 'reportedLevel') && !supportsLevel(level, BASE_LEVEL)
+  sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly StatusReport[]): void {
+    const { certainty, group, kernel, options, sent, send } = this.#context
+    const level = Math.min(...receivers.map(({ supportedLevel }) => supportedLevel))
+    const isForOlder = !hasRule(kernel.log.features.level, 'reportedLevel') && !supportsLevel(level, BASE_LEVEL)
     const transfer = sent.begin(counter)
     transfer.progress = hasRule(level, 'transferProgress') ? { offset: 0, silentTicks: 0 } : undefined
     this.#send(transfer)
-    memory.give()
-    const history = encodeTransferHistory(memory.log, group, isForOlder)
+    certainty.isOnlyCopy = false
+    const history = encodeTransferHistory(kernel.log, group, isForOlder)
     if (isForWitnesses) {
       sent.start(transfer, new OutgoingState(counter, history, NO_BYTES))
       return
@@ -269,7 +251,7 @@ export class Donor {
 
   /** Starts sending the missed entries once this replica's CATCH_UP is delivered. */
   sendMissed({ counter, base }: CatchUpMarker): void {
-    this.#sendEntries(counter, this.#context.memory.recent.after(base.length), 0)
+    this.#sendEntries(counter, this.#context.cache.recent.after(base.length), 0)
   }
 
   /** The same for its RESUME. */
@@ -279,9 +261,9 @@ export class Donor {
 
   /** If the entries were dropped meanwhile, the receiver gets none, and asks again. */
   #sendEntries(counter: number, entries: SnapshotView, previous: number): void {
-    const { group, memory, sent } = this.#context
+    const { group, kernel, sent } = this.#context
     const transfer = sent.begin(counter)
-    sent.start(transfer, new OutgoingState(counter, encodeMissed(memory.log, group, entries), NO_BYTES))
+    sent.start(transfer, new OutgoingState(counter, encodeMissed(kernel.log, group, entries), NO_BYTES))
     this.#send(transfer, previous)
   }
 
@@ -291,8 +273,8 @@ export class Donor {
   takeChunk(onDone: () => void): TransferChunk | undefined {
     const outgoing = this.#outgoing
     if (outgoing === undefined || this.#isEncoding) return undefined
-    const { group, memory, pace } = this.#context
-    if (!this.#window!.admits(pace.needsChunks || !group.isQuorate(memory.log.voters))) return undefined
+    const { group, kernel, pace } = this.#context
+    if (!this.#window!.admits(pace.needsChunks || !group.isQuorate(kernel.log.voters))) return undefined
     // rule: donor-waits-for-decoder
     if (this.#awaitsReceiver(outgoing)) return undefined
     this.step()

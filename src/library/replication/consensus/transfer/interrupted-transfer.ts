@@ -31,9 +31,9 @@ export class InterruptedTransfer {
 
   /** Takes ownership of the transfer, and closes it if it cannot be resumed. */
   keep(transfer: IncomingTransfer): void {
-    const { group, isRingEnding, memory } = this.#context
+    const { group, isRingEnding, kernel } = this.#context
     this.#transfer = transfer
-    this.#point = memory.log.point
+    this.#point = kernel.log.point
     this.#silentTicks = this.#timeout.silentTicksOf(transfer.donor)
     this.#ticksWithoutTerm = 0
     // The replica that has asked for the election may be one tick ahead.
@@ -73,7 +73,7 @@ export class InterruptedTransfer {
   resume(sender: ReplicaId, previous: number, counter: number): IncomingTransfer | undefined {
     const transfer = this.#transfer
     if (transfer === undefined || !transfer.isPart(sender, previous)) return undefined
-    const { log, remembers } = this.#context.memory
+    const { log, remembers } = this.#context.kernel
     const hasBase = transfer.hasSnapshot || (remembers && log.point === this.#point)
     if (counter === 0 || !hasBase || !transfer.continueWith(counter)) {
       this.#askAgain()

@@ -5,11 +5,7 @@
 
 import { Fifo } from '../../../../base/fifo.js'
 import type { HaltReason, ReplicaContext } from '../context.js'
-import { isDispensable, isOfLaterEra, isOnePrimary, outlasts, restoredAtOf, winsMerge } from '../election/precedence.js'
-import { hasDurableWrites, reportedLog } from '../election/status.js'
-import { areUnrelated } from '../election/unrelated.js'
-import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
-import type { CommittedEntry, ReplicaLog } from '../log.js'
+import type { CommittedEntry, ReadonlyLog } from '../log.js'
 import { GroupMessage, type TransferChunk } from '../messages.js'
 import {
   compareAddresses,
@@ -19,7 +15,7 @@ import {
   type ReplicaId,
   sameReplica,
 } from '../replica-id.js'
-import { areInOrder, sameFingerprint, type Term } from '../term.js'
+import type { Term } from '../term.js'
 import { countVoters, majorityOf } from '../voters.js'
 import type { IncomingTransfer, ReceivedSnapshot } from './incoming-transfer.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
@@ -38,8 +34,8 @@ export interface ReceivingTerm {
   apply(entries: readonly CommittedEntry[]): void
   /** The replica has the log up to the marker. */
   begin(): void
-  /** The receiver is done. With `follows`, the replica has the whole log. */
-  ended(follows: boolean): void
+  /** The receiver is done. */
+  ended(): void
 }
 
 export class TransferReceiver {
@@ -110,7 +106,7 @@ export class TransferReceiver {
     else if (received.snapshot === undefined) this.#start(received.missed, this.#appendMissed(received.missed))
     else {
       const { snapshot, missed } = received
-      const given = this.#takeOver(snapshot, missed)
+      const given = this.#install(snapshot, missed)
       if (given === undefined) this.close()
       else this.#start(given, this.#replayBacklog(given, missed?.committed))
     }
@@ -137,7 +133,7 @@ export class TransferReceiver {
     const { interrupted, isRingEnding } = this.#context
     this.#isInterrupted = true
     if (!this.#isComplete) {
-      this.#term.ended(false)
+      this.#term.ended()
       interrupted.keep(this.transfer)
       return
     }
@@ -154,8 +150,8 @@ export class TransferReceiver {
    * must not remain a mere prefix. Only an application's state in memory can have witnesses.
    */
   get #needsWholeLog(): boolean {
-    const { group, memory, options } = this.#context
-    if (options.service !== undefined || memory.log.isDurable) return false
+    const { group, kernel, rules } = this.#context
+    if (rules.isService || kernel.log.isDurable) return false
     // A member may become a holder with the last messages of the ring.
     return this.#hadWitness || group.mayHaveWitness
   }
@@ -166,14 +162,15 @@ export class TransferReceiver {
   }
 
   #end(follows: boolean): void {
-    const { journal, memory, options, send } = this.#context
+    const { kernel, options, send } = this.#context
     // The dropped entries may have been committed with the vote of this node.
     // rule: partial-log-beside-sibling-abstains
-    if (!follows && this.isCatchingUp && this.#hadSibling) memory.stayBehind(true)
+    if (!follows && this.isCatchingUp && this.#hadSibling) kernel.stayBehind(true)
     this.#catchUp = undefined
     this.transfer.close()
-    this.#term.ended(follows)
-    journal.attach(memory.log)
+    this.#term.ended()
+    if (!follows) kernel.stopFollowing()
+    kernel.storeReplacedLog()
     // READY would only make another replica on this node give up its log.
     // rule: ended-term-gets-no-holder
     if (this.#isInterrupted) return
@@ -186,26 +183,22 @@ export class TransferReceiver {
   }
 
   *#appendMissed(missed: MissedEntries): Generator<number, boolean> {
-    const { memory } = this.#context
-    const { log } = memory
+    const { kernel } = this.#context
     const { entries, length, committed } = missed
-    const terms = [log.point.term, entries[0]?.term ?? [], entries.at(-1)?.term ?? [], this.#term.id].flat()
-    if (log.point.length + entries.length !== length || !areInOrder(terms)) return false
-    memory.stayBehind(false)
+    if (!kernel.isContinuedBy(entries, length)) return false
+    kernel.stayBehind(false)
     for (const entry of entries) {
       yield entry.data.length
-      const index = log.point.length + 1
-      memory.appendAll([entry])
-      if (log.point.length !== index) return false
-      this.#term.apply(log.commit(Math.min(committed, index)))
+      if (!kernel.appendMissed(entry)) return false
+      this.#term.apply(kernel.learnCommit(Math.min(committed, kernel.log.point.length)))
     }
     return yield* this.#replayBacklog(missed)
   }
 
   /** `committed` is the donor's commit index at the marker, if the received state is older than that. */
   *#replayBacklog({ holders, stored }: Holders, committed?: number): Generator<number, boolean> {
-    const { group, memory } = this.#context
-    if (committed !== undefined) this.#term.apply(memory.log.commit(committed))
+    const { group, kernel } = this.#context
+    if (committed !== undefined) this.#term.apply(kernel.learnCommit(committed))
     group.setHolders(holders)
     group.setStored(stored)
     this.#term.begin()
@@ -216,164 +209,45 @@ export class TransferReceiver {
     return true
   }
 
-  #takeOver({ history, state }: ReceivedSnapshot, missed: MissedEntries | undefined): Holders | undefined {
-    const { journal, lineage, memory, options, halt } = this.#context
+  /** Returns the holders of the received log if it has replaced that of this replica. */
+  #install({ history, state }: ReceivedSnapshot, missed: MissedEntries | undefined): Holders | undefined {
+    const context = this.#context
     const given = decodeTransferHistory(history, missed)
     if (given === undefined || !this.#term.fits(given.log.isDurable)) return undefined
-    const { log } = given
-    if (!areInOrder([log.point.term, this.#term.id])) return undefined
-    const own = memory.log
-    // Keep the local log if it outranks the received one. This replica's next status report then triggers a new
-    // election.
-    const logs = [reportedLog(own), reportedLog(log)] as const
-    const merge = lineage.mergeWith(log, this.#term.historyRoot)
-    if (merge === 'refuse') this.#term.refuseDonor()
-    if (merge === 'keep' || merge === 'refuse') return undefined
-    if (merge !== 'yield' && memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
-    const reason = this.#haltReason(log, given.holders)
-    if (reason !== undefined) {
-      if (reason === 'diverged' || reason === 'ahead') this.#refuseDiverged(reason, log, given.holders)
-      else if (reason !== 'other cluster') halt(reason)
-      else if (!this.#awaitsVotersAgainst(log)) this.#term.refuseOtherCluster()
-      return undefined
-    }
-    // rule: longer-history-is-kept
-    if (merge !== 'yield' && this.#winsMerge(log)) {
-      if (this.#context.isCertain) this.#context.electAgain()
-      return undefined
-    }
-    // This replica asks for the state again after a timeout.
-    if (own.isDurable && memory.remembers && this.#isOfOtherCluster(log) && options.service?.mayBeOfOtherCluster?.()) {
-      return undefined
-    }
-    const isSameState = sameFingerprint(own.stateId, log.stateId)
-    const entries = isSameState
-      ? 0
-      : own.writesMissingIn(log, /* rule: report-tail-from-disk */ this.#mustReportTail(log))
-    // rule: report-discarded-writes
-    if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
-    this.#keepFiles(log, entries > 0)
-    // A takeover changes the state id, and its holder may not know of the last commits yet.
-    const checksum = own.committed > log.committed ? memory.checksumAt(own.committed) : undefined
-    const isContinued = !isSameState && checksum !== undefined && log.reopensAfter(own.committed, checksum)
-    const isWitness = !keepsState(options.self)
-    if (isWitness) log.forgetData()
-    memory.adopt(log)
-    // Committed entries are the same in all logs, so the state machine is never rolled back.
-    // rule: state-never-goes-back
-    const isAhead = own.committed > 0 && own.committed >= log.committed
-    if (isAhead && (isSameState || /* rule: takeover-keeps-applied-entries */ isContinued))
-      log.skipCommitted(own.committed)
-    else if (!isWitness) {
-      options.output.levelChanged?.(log.features.levelOf(log.committed))
-      state.install(log.committed)
-    }
-    journal.detach(log)
-    return given
+    const { log, holders } = given
+    const verdict = context.kernel.replaceLog({ log, holders, historyRoot: this.#term.historyRoot }, state)
+    if (verdict.kind === 'replace') return given
+    if (verdict.kind === 'refuse donor') this.#term.refuseDonor()
+    if (verdict.kind === 'elect again' && context.isCertain) context.electAgain()
+    if (verdict.kind === 'conflict') this.#refuse(verdict.reason, log, holders)
+    return undefined
   }
 
-  /** Keeps the files that the given log replaces, if they may be the only copy of an acknowledged write. */
-  #keepFiles(log: ReplicaLog, hasDiscarded: boolean): void {
-    const { journal, memory, options } = this.#context
-    // Such a state ends with the processes that own it, and loses entries in ordinary restarts.
-    if (options.service?.commitsInMemory) return
-    const length = memory.mayHaveAcknowledgedTail ? memory.log.point.length : memory.log.committed
-    if (hasDiscarded) journal.keepReplaced('discarded')
-    else if (!memory.isCompared && hasDurableWrites(memory) && !this.#isKnownPrefixOf(log, length))
-      journal.keepReplaced('uncompared')
+  #refuse(reason: HaltReason, log: ReadonlyLog, holders: readonly ReplicaId[]): void {
+    if (reason === 'diverged' || reason === 'ahead') this.#refuseDiverged(reason, log, holders)
+    else if (reason !== 'other cluster') this.#context.halt(reason)
+    else if (!this.#awaitsVotersAgainst(log)) this.#term.refuseOtherCluster()
   }
 
   /**
-   * True if entries beyond the commit index count as lost writes. A non-voter may have entries that no voter has
-   * stored, so in a merge it leaves them to the voters, whose disks have every acknowledged write.
+   * Stops only before a majority. Otherwise this log may be the one that continues, and the replica asks again. For
+   * example, 2 runs release 0.3.0 and opens a term alone. If 1 and 3 stopped, they would stay out after its upgrade.
    */
-  #mustReportTail(log: ReplicaLog): boolean {
-    const { memory, options } = this.#context
-    const isMerge = options.service?.followsQuorum && sameFingerprint(memory.log.features.root, log.features.root)
-    // rule: only-voters-report-tail
-    if (isMerge && !memory.log.voters.includes(options.self.nodeId)) return false
-    return memory.mayHaveAcknowledgedTail
-  }
-
-  /** Returns the reason why this replica must not replace its log with the given one, if there is any. */
-  #haltReason(log: ReplicaLog, holders: readonly ReplicaId[]): HaltReason | undefined {
-    const { comparison, memory, options } = this.#context
-    const own = memory.log
-    if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return 'outdated'
-    const byRestore = own.features.restoredAt - log.features.restoredAt
-    // rule: keep-restored-directory
-    if (byRestore > 0) return 'restored'
-    // rule: refuse-old-cluster
-    if (byRestore < 0 && hasDurableWrites(this.#context.memory)) return 'old cluster'
-    // rule: refuse-other-cluster
-    if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
-    // rule: conflict-stops-transfer
-    const isContradicted = comparison.isContradictedBy(holders) || (memory.hasDiverged && !this.#isKnownPrefixOf(log))
-    if (!sameFingerprint(own.stateId, log.stateId)) return isContradicted ? 'diverged' : undefined
-    const common = Math.min(own.committedIn(log), log.point.length)
-    const reason = common < own.writtenAt ? 'ahead' : 'diverged'
-    // rule: stop-when-diverged
-    return common < own.committed || own.differsFrom(log) || isContradicted ? reason : undefined
-  }
-
-  #isKnownPrefixOf(log: ReplicaLog, length = this.#context.memory.log.committed): boolean {
-    const { comparison } = this.#context
-    const fingerprint = log.checksumAt(length)
-    return fingerprint !== undefined && comparison.compare({ length, fingerprint }) === 'equal'
-  }
-
-  /** Stops only before a majority. Otherwise this log may be the one that continues, and the replica asks again. */
-  #refuseDiverged(reason: HaltReason, { voters }: ReplicaLog, holders: readonly ReplicaId[]): void {
-    const { comparison, memory, options, halt } = this.#context
+  #refuseDiverged(reason: HaltReason, { voters }: ReadonlyLog, holders: readonly ReplicaId[]): void {
+    const { comparison, options, halt } = this.#context
     const nodes = new Set(holders.map(({ nodeId }) => nodeId))
-    if (memory.hasDiverged || countVoters(voters, nodes) >= majorityOf(voters)) halt(reason)
+    if (comparison.hasDiverged || countVoters(voters, nodes) >= majorityOf(voters)) halt(reason)
     else comparison.refusedNodes = [...nodes.add(options.self.nodeId)].sort((a, b) => a - b)
   }
 
   /**
-   * True if an unrelated log records this replica's directory too, as after an interrupted first start, and voters are
-   * absent. Its election has then counted that directory, so it does not show which state has the majority.
+   * True if an unrelated log records this replica's directory too, and voters are absent. For example, a first start
+   * reaches only the disk of 1. Then 2 and 3 create a state, and write. When 2 meets 1 in a partition, the election
+   * counts the directory of 2 for either state, so it does not show which has the majority.
    */
-  #awaitsVotersAgainst(log: ReplicaLog): boolean {
-    const { group, memory, options } = this.#context
+  #awaitsVotersAgainst(log: ReadonlyLog): boolean {
+    const { group, kernel, options } = this.#context
     if (!log.directoryIds.some(id => sameReplica(id, options.directoryId ?? NO_REPLICA))) return false
-    return memory.log.voters.some(voter => !group.members.some(({ nodeId }) => nodeId === voter))
-  }
-
-  /** True if the given log has won a merge only because its election has missed this one. */
-  #winsMerge(log: ReplicaLog): boolean {
-    const { memory } = this.#context
-    const [own, given] = [reportedLog(memory.log), reportedLog(log)]
-    // These rules come first in an election, which would choose the given log again.
-    const isOutranked = outlasts(given, own) || restoredAtOf(given) > restoredAtOf(own)
-    const hasWrites = hasDurableWrites(memory) || (memory.remembers && !own.isUnused)
-    const isRival = areUnrelated(own, given) || /* rule: late-writer-keeps-its-log */ this.#isOfOtherSide(log)
-    return this.#mayMerge && hasWrites && !isOutranked && isRival && winsMerge(own, given)
-  }
-
-  /** True if the given log is another branch of this state, and an election would decide by their last writes. */
-  #isOfOtherSide(log: ReplicaLog): boolean {
-    const { memory, options } = this.#context
-    const own = memory.log
-    if (!hasRule(own.features.level, 'lateWriters') || sameFingerprint(own.stateId, log.stateId)) return false
-    if (options.service?.primary !== undefined && isOnePrimary(reportedLog(own), reportedLog(log))) return false
-    return own.isDurable || !isDispensable(own, options.self.nodeId)
-  }
-
-  /** True if nodes may found states independently, so that two of them are no mistake. */
-  get #mayMerge(): boolean {
-    const { service } = this.#context.options
-    return service?.followsQuorum === true || service?.primary !== undefined
-  }
-
-  #isOfOtherCluster(log: ReplicaLog): boolean {
-    const { memory, options } = this.#context
-    const { service, self } = options
-    const { voters } = memory.log
-    if (this.#mayMerge || !areUnrelated(reportedLog(memory.log), reportedLog(log))) return false
-    // A non-voter has only a copy, and follows its voters if they have all started again with new directories.
-    // rule: directory-of-non-voter-yields
-    const yields = service !== undefined && !voters.includes(self.nodeId) && voters.every(id => log.voters.includes(id))
-    return !yields
+    return kernel.log.voters.some(voter => !group.members.some(({ nodeId }) => nodeId === voter))
   }
 }

@@ -3,7 +3,7 @@
 
 import type { SnapshotView } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
-import type { ReplicaLog } from '../log.js'
+import type { ReadonlyLog } from '../log.js'
 import { MarkerFlag } from '../messages.js'
 import { addressKey, type ReplicaAddress } from '../replica-id.js'
 import { type Fingerprint, sameFingerprint } from '../term.js'
@@ -28,12 +28,12 @@ export class SentTransfer {
   progress: DecodeProgress | undefined
   /** The ticks since it was last being sent, or was requested. */
   idleTicks = 0
-  readonly #log: ReplicaLog
+  readonly #log: ReadonlyLog
   readonly #stateId: Fingerprint
   #outgoing: OutgoingState | undefined
   #isOpen = true
 
-  constructor(counter: number, log: ReplicaLog) {
+  constructor(counter: number, log: ReadonlyLog) {
     this.counter = counter
     this.length = log.point.length
     this.#log = log
@@ -51,7 +51,7 @@ export class SentTransfer {
   }
 
   /** A log only grows, until it is replaced or gets another state id. */
-  isPrefixOf(log: ReplicaLog): boolean {
+  isPrefixOf(log: ReadonlyLog): boolean {
     return log === this.#log && sameFingerprint(log.stateId, this.#stateId)
   }
 
@@ -92,18 +92,18 @@ export class SentTransfers {
 
   /** Call this when a marker of this replica is delivered. The entries that follow it are retained. */
   begin(counter: number): SentTransfer {
-    const { memory, isRingEnding } = this.#context
-    const transfer = new SentTransfer(counter, memory.log)
-    this.#keep(each => each.isPrefixOf(memory.log))
+    const { cache, kernel, isRingEnding } = this.#context
+    const transfer = new SentTransfer(counter, kernel.log)
+    this.#keep(each => each.isPrefixOf(kernel.log))
     this.#transfers = [...this.#transfers, transfer]
-    memory.retained ??= new RecentEntries(this.#limitOf(0))
+    cache.retained ??= new RecentEntries(this.#limitOf(0))
     if (isRingEnding) this.close()
     return transfer
   }
 
   /** A large transfer may retain as many entries as its receiver may buffer. */
   start(transfer: SentTransfer, outgoing: OutgoingState): void {
-    const { retained } = this.#context.memory
+    const { retained } = this.#context.cache
     transfer.start(outgoing)
     if (retained !== undefined) retained.limitBytes = Math.max(retained.limitBytes, this.#limitOf(outgoing.total))
   }
@@ -114,7 +114,8 @@ export class SentTransfers {
 
   /** Undefined unless this replica still has the transfer, and all entries since its marker. */
   resumable(counter: number): SentTransfer | undefined {
-    const { log, retained } = this.#context.memory
+    const { log } = this.#context.kernel
+    const { retained } = this.#context.cache
     const transfer = this.#transfers.find(each => each.counter === counter)
     if (transfer === undefined || !transfer.isPrefixOf(log)) return undefined
     const hasEntries = transfer.length === log.point.length || retained?.checksumAt(transfer.length) !== undefined
@@ -123,7 +124,8 @@ export class SentTransfers {
 
   /** The encoded entries since the marker of that transfer; none if it is not resumable. */
   entriesAfter(counter: number): SnapshotView {
-    const { log, retained = new RecentEntries() } = this.#context.memory
+    const { log } = this.#context.kernel
+    const { retained = new RecentEntries() } = this.#context.cache
     return retained.after(this.resumable(counter)?.length ?? log.point.length)
   }
 
@@ -170,6 +172,6 @@ export class SentTransfers {
     const kept = this.#transfers.filter(isKept)
     for (const transfer of this.#transfers) if (!kept.includes(transfer)) transfer.close()
     this.#transfers = kept
-    if (kept.length === 0) this.#context.memory.retained = undefined
+    if (kept.length === 0) this.#context.cache.retained = undefined
   }
 }

@@ -5,7 +5,7 @@ import { FieldReader, FieldWriter } from '../../../codecs/fields.js'
 import type { SnapshotInput } from '../../../codecs/snapshot-input.js'
 import { type SnapshotView, viewOf } from '../../../codecs/snapshot-view.js'
 import type { ReplicaGroup, StoredLog } from '../group.js'
-import { type LogEntry, ReplicaLog, readEntry } from '../log.js'
+import { type LogEntry, type ReadonlyLog, ReplicaLog, readEntry } from '../log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from '../replica-id.js'
 import { compareTerms, NO_TERM } from '../term.js'
 
@@ -41,7 +41,7 @@ function readHolders(fields: FieldReader): Holders {
 }
 
 /** Encodes a log and its holders. `isForOlder` omits the extension, for replicas that predate feature levels. */
-export function encodeTransferHistory(log: ReplicaLog, group: ReplicaGroup, isForOlder: boolean): Uint8Array {
+export function encodeTransferHistory(log: ReadonlyLog, group: ReplicaGroup, isForOlder: boolean): Uint8Array {
   const fields = new FieldWriter()
   log.write(fields)
   writeHolders(fields, group)
@@ -69,7 +69,7 @@ export function decodeTransferHistory(
 }
 
 /** `entries` is an encoded list. */
-export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: SnapshotView): SnapshotView {
+export function encodeMissed(log: ReadonlyLog, group: ReplicaGroup, entries: SnapshotView): SnapshotView {
   const fields = new FieldWriter()
   fields.u53(log.point.length)
   fields.u53(log.committed)

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { STRICT_VARIABLE } from '../../../../../src/library/coordination/common/violation-log.js'
 import { ClientFeed } from '../../../../../src/library/coordination/compat/client-feed.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
@@ -10,6 +9,7 @@ import { acquireCommand, LockTable } from '../../../../../src/library/coordinati
 import { Invariants } from '../../../../../src/library/coordination/state/invariants.js'
 import { SessionTable } from '../../../../../src/library/coordination/state/sessions.js'
 import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import { STRICT_VARIABLE } from '../../../../../src/library/replication/strict-invariants.js'
 import { lockLckCommand, openLckCommand } from '../../../../../src/library/saforum/lck/commands.js'
 import { LckTable } from '../../../../../src/library/saforum/lck/state.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'

@@ -52,9 +52,9 @@ describe('a consensus replica', () => {
 
   it('does not mistake a completed disk write of its old log for a write of its new log', () => {
     const { core } = new ReplicaStage(3, 3, true, true).program(1)
-    const { journal, memory } = core
+    const { journal, kernel } = core
     const { storedLength } = journal
-    assert.equal(storedLength, memory.log.point.length)
+    assert.equal(storedLength, kernel.log.point.length)
     core.rewrite()
     core.stored(1, storedLength)
     assert.equal(journal.storedLength, 0)

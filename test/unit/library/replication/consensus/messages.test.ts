@@ -44,6 +44,8 @@ const SAMPLES: readonly AnyGroupMessage[] = [
     isInSync: false,
     hasUnreadState: true,
     wasDurable: false,
+    isCommitted: false,
+    hasTransfer: true,
     details: undefined,
   },
   {

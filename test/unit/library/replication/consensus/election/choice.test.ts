@@ -1,24 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import {
-  chooseLog,
-  nextTerm,
-  type ReplicaStatus,
-} from '../../../../../../src/library/replication/consensus/election/choice.js'
-import { GroupMessage } from '../../../../../../src/library/replication/consensus/messages.js'
-import {
-  addressKey,
-  FIRST_WITNESS,
-  NO_REPLICA,
-} from '../../../../../../src/library/replication/consensus/replica-id.js'
-import { NO_TERM } from '../../../../../../src/library/replication/consensus/term.js'
+import type { ConsensusOptions, ServiceOptions } from '../../../../../../src/library/replication/consensus/context.js'
+import { chooseLog } from '../../../../../../src/library/replication/consensus/election/choice.js'
+import type { ChoiceInput } from '../../../../../../src/library/replication/consensus/election/input.js'
+import { ReplicaLog } from '../../../../../../src/library/replication/consensus/log.js'
+import { ReplicaQuorum } from '../../../../../../src/library/replication/consensus/quorum/rules.js'
+import { FIRST_WITNESS, NO_REPLICA } from '../../../../../../src/library/replication/consensus/replica-id.js'
+import { reportedLog } from '../../../../../../src/library/replication/consensus/status/codec.js'
+import type { StatusReport } from '../../../../../../src/library/replication/consensus/status/report.js'
+import { NO_TERM, nextTerm } from '../../../../../../src/library/replication/consensus/term.js'
 
 const STATE = [7, 7] as const
 
 interface Row {
   /** Ring of the last term, and length of the log. */
   readonly log?: readonly [number, number]
-  readonly remembers?: boolean
   readonly sawBeginning?: boolean
   readonly sure?: boolean
   readonly stateId?: readonly [number, number]
@@ -27,41 +23,35 @@ interface Row {
   readonly isWitness?: boolean
 }
 
-function status(nodeId: number, row: Row): ReplicaStatus {
+function status(nodeId: number, row: Row): StatusReport {
   const [seq, length] = row.log ?? [0, 0]
   const term = { ...NO_TERM, seq, nodeId: 1 }
-  const stateId = row.stateId ?? STATE
+  const { stateId = STATE, voters = [1, 2, 3], votersMayChange = false, sure = false } = row
+  const point = { term, length, fingerprint: [seq, length + 100 * stateId[0]] as const }
+  const withoutLog = row.sawBeginning ? 'newcomer' : 'without memory'
   return {
     replica: { nodeId, pid: 1, incarnation: 100 + nodeId + (row.isWitness ? FIRST_WITNESS : 0) },
-    report: {
-      type: GroupMessage.STATUS,
-      incarnation: 100 + nodeId,
-      term: NO_TERM,
-      remembers: row.remembers ?? row.log !== undefined,
-      sawBeginning: row.sawBeginning ?? false,
-      sure: row.sure ?? false,
-      asks: false,
-      forcesRecovery: false,
-      inTerm: false,
-      answered: 0,
-      stateId,
-      point: { term, length, fingerprint: [seq, length + 100 * stateId[0]] },
-      seen: term,
-      voters: row.voters ?? [1, 2, 3],
-      votersMayChange: row.votersMayChange ?? false,
-      supportedLevel: 1,
-      isUnused: false,
-      hasRestarted: false,
-      isTakeover: false,
-      isBecomingDurable: false,
-      isRecovering: false,
-      isDamaged: false,
-      isInSync: false,
-      isDurable: false,
-      directoryIds: [],
-      directoryId: NO_REPLICA,
-      promised: NO_TERM,
-    },
+    standing: row.log === undefined ? { kind: withoutLog } : { kind: 'continuous', isSure: sure, isInSync: false },
+    log: { ...reportedLog(new ReplicaLog()), stateId, point, voters, votersMayChange, isUnused: false },
+    seen: term,
+    directoryId: NO_REPLICA,
+    promised: NO_TERM,
+    marker: { hasUnreadState: false, wasDurable: false },
+    supportedLevel: 1,
+    heldBack: 0,
+    request: { round: 0, inTerm: false, hasTransfer: false, asks: false, answered: 0, recovery: undefined },
+  }
+}
+
+function inputOf(reports: readonly StatusReport[], silent: readonly number[], service?: ServiceOptions): ChoiceInput {
+  return {
+    rules: new ReplicaQuorum({ service } as ConsensusOptions, { log: new ReplicaLog(), remembers: false }),
+    reports,
+    silent: silent.map(nodeId => ({ nodeId, pid: 1 })),
+    nodes: [...reports.map(({ replica }) => replica.nodeId), ...silent],
+    ...{ busy: [], excluded: [], conflicts: [], hosts: undefined, configured: [1, 2, 3], voters: [1, 2, 3] },
+    ...{ isOverdue: false, waitsForVoters: false, isQuorate: true, isInPrimary: undefined },
+    ...{ recovery: undefined, term: NO_TERM },
   }
 }
 
@@ -76,18 +66,10 @@ function choose(
     voters = [1, 2, 3],
   } = {},
 ): string {
-  const statuses = Object.entries(rows).map(([node, row]) => status(Number(node), row))
-  const nodes = [...Object.keys(rows).map(Number), ...silent]
-  const choice = chooseLog({
-    members: nodes.map(nodeId => ({ nodeId, pid: 1 })),
-    statuses: new Map(statuses.map(each => [addressKey(each.replica), each])),
-    nodes: [...nodes, ...without],
-    configured: [1, 2, 3],
-    voters,
-    isOverdue,
-    isRecoveryForced,
-    term: NO_TERM,
-  })
+  const reports = Object.entries(rows).map(([node, row]) => status(Number(node), row))
+  const input = inputOf(reports, silent)
+  const recovery = isRecoveryForced ? 'forced' : undefined
+  const choice = chooseLog({ ...input, nodes: [...input.nodes, ...without], voters, isOverdue, recovery })
   if (choice.kind === 'new') return 'a new state'
   if (choice.kind === 'none') return `waits for ${choice.blockingReason.kind} ${choice.blockingReason.nodes.join(' ')}`
   return `log of ${choice.best.replica.nodeId}, held by ${choice.holders.map(({ nodeId }) => nodeId).join(' ')}`
@@ -110,21 +92,17 @@ describe('the choice of the winning log in a leader election', () => {
 
   it('waits a limited time for a slow member before the lock service falls back to the logs on disk', () => {
     const directoryIds = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
-    const statuses = [1, 3].map(node => {
-      const { replica, report } = status(node, { log: [4, 9] })
+    const reports = [1, 3].map((node): StatusReport => {
+      const report = status(node, { log: [4, 9] })
       return {
-        replica,
-        report: { ...report, isDurable: true, hasRestarted: true, directoryIds, directoryId: directoryIds[node - 1]! },
+        ...report,
+        standing: { kind: 'from disk', isSure: false, isInSync: false },
+        log: { ...report.log, storage: 'disk', directoryIds },
+        directoryId: directoryIds[node - 1]!,
       }
     })
-    const nodes = [1, 2, 3]
-    const chooseWith = (waitsForVoters: boolean) =>
-      chooseLog({
-        members: nodes.map(nodeId => ({ nodeId, pid: 1 })),
-        statuses: new Map(statuses.map(each => [addressKey(each.replica), each])),
-        ...{ nodes, configured: nodes, voters: nodes, term: NO_TERM },
-        ...{ isOverdue: true, isRecoveryForced: false, commitsInMemory: true, waitsForVoters },
-      })
+    const input = inputOf(reports, [2], { level: 1, commitsInMemory: true })
+    const chooseWith = (waitsForVoters: boolean) => chooseLog({ ...input, isOverdue: true, waitsForVoters })
     assert.deepEqual(chooseWith(true), { kind: 'none', blockingReason: { kind: 'answers', nodes: [2], silent: [2] } })
     assert.equal(chooseWith(false).kind, 'log')
   })

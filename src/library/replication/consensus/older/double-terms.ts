@@ -2,11 +2,11 @@
 // (docs/internals/safety.md), so these rules can go when no older release is supported. In: a message, and the term
 // that this replica knows. Out: whether a new election must start.
 
-import type { ReplicaContext } from './context.js'
-import type { OpenMessage } from './messages.js'
-import type { OpenTerm } from './open-term.js'
-import type { ReplicaId } from './replica-id.js'
-import { compareTerms, sameFingerprint, type Term } from './term.js'
+import type { ReplicaContext } from '../context.js'
+import type { OpenMessage } from '../messages.js'
+import type { OpenTerm } from '../open-term.js'
+import type { ReplicaId } from '../replica-id.js'
+import { compareTerms, sameFingerprint, type Term } from '../term.js'
 
 /** Members that joined after the term opened have formed a majority, and have opened a later one in the same round. */
 export function isCompetingTerm({ isCertain }: ReplicaContext, own: OpenTerm, other: Term): boolean {
@@ -15,13 +15,13 @@ export function isCompetingTerm({ isCertain }: ReplicaContext, own: OpenTerm, ot
 
 /** A member that joined after the first OPEN has sent its own, with another state. */
 export function isRivalOpening(
-  { group, memory, isCertain }: ReplicaContext,
+  { group, kernel, isCertain }: ReplicaContext,
   own: OpenTerm | undefined,
   sender: ReplicaId,
   { term, stateId }: OpenMessage,
 ): boolean {
   if (!isCertain || !own?.follows || term.round !== own.id.round) return false
-  return group.cameLate(sender) && !sameFingerprint(stateId, memory.log.stateId)
+  return group.cameLate(sender) && !sameFingerprint(stateId, kernel.log.stateId)
 }
 
 /** This replica has restarted within a ring, and has committed in a later term than that of a transfer. */
@@ -34,10 +34,10 @@ export function isEarlierTerm(own: OpenTerm | undefined, other: Term): boolean {
  * which claims a majority, so it must not take either.
  */
 export function mayHaveTwoLogs(
-  { comparison, memory, isCertain }: ReplicaContext,
+  { comparison, kernel, isCertain }: ReplicaContext,
   own: OpenTerm,
   donor: ReplicaId,
 ): boolean {
   if (own.follows || own.isReceiving || !isCertain || comparison.isComparing(donor)) return false
-  return memory.remembers && compareTerms(memory.log.point.term, own.id) === 0
+  return kernel.remembers && compareTerms(kernel.log.point.term, own.id) === 0
 }

@@ -2,7 +2,7 @@
 // continue, so nothing can be committed without this replica while each of them has stayed in its ring or has announced
 // its departure. In: group members, departures, ring changes. Out: whether that condition holds.
 
-import { addressKey, type ReplicaAddress } from './replica-id.js'
+import { addressKey, type ReplicaAddress } from '../replica-id.js'
 
 export class Copies {
   /** The replicas that may have a copy, by address. Undefined if there may be others. */

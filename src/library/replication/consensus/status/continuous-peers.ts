@@ -2,7 +2,7 @@
 // log. If the other voters are fewer than a majority, nothing can have been committed without this replica, which is
 // then "sure".
 
-import { countVoters, majorityOf } from './voters.js'
+import { countVoters, majorityOf } from '../voters.js'
 
 export class ContinuousPeers {
   /** Undefined if this replica follows no log, or does not know since when the other nodes have followed it. */

@@ -1,0 +1,453 @@
+// The kernel of a replica. It alone changes the term, the log and the commit index. Elections, timeouts, transfers,
+// handovers and the rules for older releases only send it requests, and read its log. It does no I/O, and sends
+// nothing.
+//
+//   startRound   leave the term, and freeze the log for the report
+//   promise      take part in no earlier term
+//   propose      the OPEN of the election's winner (opening.ts)
+//   enter, open  learn of a term, and follow it if this replica has its log
+//   append       add the next entry of the term
+//   commit       advance the commit index as far as the quorum rules permit (../quorum/rules.ts)
+//   replaceLog, appendMissed, learnCommit, follow   get the log of the term from a holder (replacement.ts)
+//
+// docs/internals/safety.md has the properties that these requests keep. losses.ts names the exceptions.
+
+import type { ReplicaContext, StateReceiver } from '../context.js'
+import { BASE_LEVEL, isUpgrade, supportsLevel, V0_1_LEVEL } from '../feature-rules.js'
+import { InvariantError } from '../invariant.js'
+import type { LogBound, SavedReplica } from '../journal.js'
+import {
+  type CommittedEntry,
+  EntryKind,
+  type LogBeginning,
+  type LogEntry,
+  type ReadonlyLog,
+  ReplicaLog,
+} from '../log.js'
+import type { OpenMessage } from '../messages.js'
+import { keepsState, type ReplicaId } from '../replica-id.js'
+import { decodeHistory } from '../stored-history.js'
+import { areInOrder, compareTerms, type LogPoint, NO_TERM, nextTerm, sameFingerprint, type Term } from '../term.js'
+import {
+  changesStateId,
+  type OpeningFacts,
+  type OpeningRole,
+  openingOf,
+  roleInTerm,
+  type TermRequest,
+} from './opening.js'
+import { type OfferedLog, type ReplacementVerdict, verdictOnOffer } from './replacement.js'
+
+/** A round number above that of any real term. */
+const LAST_ROUND = 0xffffffff
+
+export class Kernel {
+  readonly #context: ReplicaContext
+  #log = new ReplicaLog()
+  /** The open term. Undefined during an election. */
+  #term: Term | undefined
+  #follows = false
+  /** An upper bound of the terms that may have started on earlier rings. */
+  #seen: Term = NO_TERM
+  /** An upper bound of the terms that may start on the current ring. */
+  #promised: Term = NO_TERM
+
+  // What this replica can vouch for. ../status/report.ts has the resulting cases.
+  #remembers = false
+  #hasRestarted = false
+  #sawBeginning = false
+  #isDamaged = false
+  #unreadable: LogBound | undefined
+  /** The length of the log that was read from a synced directory. */
+  #resumedLength = 0
+
+  constructor(context: ReplicaContext) {
+    this.#context = context
+  }
+
+  get log(): ReadonlyLog {
+    return this.#log
+  }
+
+  /** True if the log is that of the open term, although a receiver may still have to append its backlog. */
+  get follows(): boolean {
+    return this.#follows
+  }
+
+  get seen(): Term {
+    return this.#seen
+  }
+
+  /** True if this replica vouches for its log: it has held it without interruption, or in a synced directory. */
+  get remembers(): boolean {
+    return this.#remembers
+  }
+
+  /**
+   * True if the log may lack entries committed in memory: it came from disk, or another replica acted for this node.
+   */
+  get hasRestarted(): boolean {
+    return this.#hasRestarted
+  }
+
+  /** True if this replica saw the state being created, and neither it nor its node has held the state since. */
+  get sawBeginning(): boolean {
+    return this.#sawBeginning
+  }
+
+  /** True if the directory has replaced a damaged one. */
+  get isDamaged(): boolean {
+    return this.#isDamaged
+  }
+
+  /** The end of a torn or damaged batch on disk, if any. */
+  get unreadable(): LogBound | undefined {
+    return this.#unreadable
+  }
+
+  /** True if entries beyond the commit index may have been acknowledged before a restart. That index lags on disk. */
+  get mayHaveAcknowledgedTail(): boolean {
+    return this.#log.committed < this.#resumedLength
+  }
+
+  /** True if the log is durable, and may have an acknowledged write. */
+  get hasDurableWrites(): boolean {
+    const { isDurable, isUnused, written } = this.#log
+    const mayHaveWrites = !isUnused || this.#unreadable !== undefined || compareTerms(written, NO_TERM) !== 0
+    return isDurable && this.#remembers && mayHaveWrites
+  }
+
+  // Starting.
+
+  /**
+   * Loads the saved log, restores its snapshot, and replays the entries committed since. Returns false if this release
+   * lacks the log's feature level. Throws a RangeError if the data is inconsistent.
+   */
+  resume(saved: SavedReplica): boolean {
+    const { cache, journal, options, rules } = this.#context
+    const { output } = options
+    const { promised, image, deferred, entries } = saved
+    const log = image === undefined ? new ReplicaLog() : decodeHistory(image.history)
+    if (image !== undefined) {
+      if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return false
+      if (deferred === undefined) {
+        output.levelChanged?.(log.features.levelOf(log.committed))
+        output.restore(image.state, log.committed)
+      } else output.load!(deferred.state)
+    }
+    this.#log = log
+    if (deferred !== undefined) log.checksums = deferred.checksums
+    if (deferred !== undefined && rules.commitsOnDisk) cache.recent = deferred.recent
+    for (const { entry } of entries) this.#appendInMemory(entry)
+    // 1 and 2 acknowledge a command without fsync, and lose power. They return without it, and must not outvote 3.
+    // rule: only-durable-files-count
+    this.#remembers = options.directoryId !== undefined && log.isDurable
+    // rule: restarted-log-lacks-memory-commits
+    this.#hasRestarted = true
+    this.#resumedLength = this.#remembers ? log.point.length : 0
+    this.#unreadable = this.#remembers ? saved.unreadable : undefined
+    this.#isDamaged = saved.isDamaged ?? false
+    this.#see(promised)
+    this.#see(log.point.term)
+    const committed = log.commit(entries.reduce((most, each) => Math.max(most, each.committed), saved.committed))
+    if (!log.isConsistent || (entries.at(-1)?.index ?? log.point.length) !== log.point.length) {
+      throw new RangeError('the stored log does not match its length or its commit index')
+    }
+    journal.resume(log, promised)
+    for (const each of committed) {
+      if (log.features.risesAt(each.index)) output.levelChanged?.(log.features.levelOf(each.index))
+      output.committed(each)
+    }
+    return true
+  }
+
+  /** Starts the log of a state from a release without logs. */
+  inherit(beginning: LogBeginning, origin: LogPoint, remembers: boolean): void {
+    this.#log.inherit(beginning, origin)
+    this.#remembers = remembers
+    this.#see(origin.term)
+    if (remembers) this.rewrite()
+  }
+
+  /** Stores the whole log anew, as after a failure of the disk. */
+  rewrite(): void {
+    this.#context.journal.replace(this.#log)
+  }
+
+  // Terms.
+
+  /** Any term that was promised on the last ring may have opened there, even if this replica has not heard of it. */
+  leaveRing(): void {
+    this.#see(this.#promised)
+  }
+
+  /** Starts a round of election. The log does not change until a term opens, so a report of it is final. */
+  startRound(ring: Term): void {
+    this.#term = undefined
+    this.#follows = false
+    this.promise(nextTerm(ring, [this]))
+  }
+
+  /** Promises to take part in no term of an earlier ring than `term`. The report says when that is on disk. */
+  promise(term: Term): void {
+    const promised = { ...term, round: LAST_ROUND }
+    if (compareTerms(promised, this.#promised) <= 0) return
+    this.#promised = promised
+    this.#context.journal.promise(promised)
+  }
+
+  /** Returns the OPEN for the election that this replica has won. It takes effect only when it is delivered. */
+  propose(request: TermRequest): OpenMessage {
+    this.#assert(this.#term === undefined, 'a term is proposed while another one is open')
+    return openingOf(request, this.#context.options.self, this.#log)
+  }
+
+  /** This replica has learned that a term is open, from its OPEN or from a transfer. */
+  enter(term: Term): void {
+    this.#term = term
+    this.#follows = false
+    this.#see(term)
+  }
+
+  /** Appends the OPEN of the entered term if this replica may follow it. The caller then calls `follow`. */
+  open(sender: ReplicaId, message: OpenMessage, facts: OpeningFacts): OpeningRole {
+    const role = roleInTerm(message, this.#context.options.self, this, facts)
+    if (role === 'behind' || role === 'other log') {
+      if (message.isNew && !facts.isHolder && !this.#mustKeepLog) this.#seeBeginning(message)
+      return role
+    }
+    if (changesStateId(message, this.#log)) this.#beginState(message)
+    const { term, members, mayHaveLost } = message
+    const number = mayHaveLost ? 1 : 0
+    this.#startTerm({ kind: EntryKind.OPEN, term, from: sender, number, data: new Uint8Array(), voters: [], members })
+    return role
+  }
+
+  #startTerm(opening: LogEntry): void {
+    // The election has chosen this log, so no other replica has that batch.
+    if (this.#unreadable !== undefined) this.#context.options.output.droppedBatch?.()
+    this.#append(opening)
+  }
+
+  /** Creates a state, or continues the log under another state id. */
+  #beginState(message: OpenMessage): void {
+    const { cache, certainty, options } = this.#context
+    if (message.isNew) this.#clearLog(message)
+    else this.#log.rename(message)
+    cache.recent.clear()
+    certainty.copies.end()
+    certainty.isOnlyCopy ||= message.isNew
+    this.#remembers = true
+    this.#sawBeginning = false
+    if (message.isNew) options.output.founded()
+    this.rewrite()
+  }
+
+  /** Another replica creates a state, because none remembers one. */
+  #seeBeginning(message: OpenMessage): void {
+    const { cache, usedState } = this.#context
+    usedState.givenUp(this.#log)
+    this.#clearLog(message)
+    cache.recent.clear()
+    this.#remembers = false
+    // 1 creates a state and is partitioned. 2 and 3 are empty, but know that they have missed nothing.
+    // rule: saw-beginning-counts
+    this.#sawBeginning = true
+  }
+
+  #clearLog(beginning: LogBeginning): void {
+    this.#log.begin(beginning)
+    this.#resumedLength = 0
+  }
+
+  /** A durable or restored log must survive a new state that this replica has joined too late to prevent. */
+  get #mustKeepLog(): boolean {
+    const { isDurable, features } = this.#log
+    return this.#context.rules.isService ? isDurable || features.restoredAt > 0 : this.hasDurableWrites
+  }
+
+  /** This replica has the log of the entered term, with every entry that its node may have lost. */
+  follow(): void {
+    this.#assert(this.#term !== undefined, 'a replica follows a log during an election')
+    this.#follows = true
+    this.#hasRestarted = false
+    this.#unreadable = undefined
+    this.#isDamaged = false
+  }
+
+  /** The transfer has ended before this replica had appended its whole backlog. */
+  stopFollowing(): void {
+    this.#follows = false
+  }
+
+  /** The others continue without this replica. `forNode`: one of them runs on this node, and takes its vote. */
+  stayBehind(forNode: boolean): void {
+    this.#context.certainty.end()
+    // Node 2 runs two replicas. One helps to commit a command, and crashes. The other must not report its old log on
+    // behalf of node 2.
+    // rule: stale-replica-abstains
+    if (!forNode) return
+    this.#hasRestarted = true
+    // In a durable state the vote belongs to the directory recorded in the log, so the log still counts.
+    if (this.#log.isDurable) return
+    this.#remembers = false
+    this.#sawBeginning = false
+  }
+
+  #see(term: Term): void {
+    if (compareTerms(term, this.#seen) > 0) this.#seen = term
+  }
+
+  // Appending and committing.
+
+  /** Appends the next entry of the open term. A duplicate or an outdated change has no effect. */
+  append(entry: LogEntry): void {
+    this.#assert(this.#follows && entry.term === this.#term, 'an entry is appended outside its term')
+    this.#append(entry)
+  }
+
+  #append(entry: LogEntry): void {
+    const log = this.#log
+    const { level } = log.features
+    if (!this.#appendInMemory(entry)) return
+    // A release checks only the level of the image when it starts, so a higher level must reach the disk in a new one.
+    // rule: new-level-needs-image
+    if (isUpgrade(Math.max(level, V0_1_LEVEL), log.features.level)) this.rewrite()
+    else this.#context.journal.append({ entry, index: log.point.length, committed: log.committed })
+  }
+
+  #appendInMemory(entry: LogEntry): boolean {
+    const { cache, rules } = this.#context
+    const log = this.#log
+    const { fingerprint } = log.point
+    if (!log.append(entry)) return false
+    if (rules.waitsForDisks) cache.recent.add(entry, log.point.length, fingerprint)
+    cache.retained?.add(entry, log.point.length, fingerprint)
+    return true
+  }
+
+  /**
+   * Commits as far as all quorum rules permit, and returns the entries to apply. Returns undefined if this replica may
+   * commit nothing now. A majority has stored `directLength` by direct reports.
+   */
+  commit(directLength: number): readonly CommittedEntry[] | undefined {
+    const context = this.#context
+    const { rules } = context
+    const log = this.#log
+    if (!this.#follows) return undefined
+    // While the ring fails, a command may reach only one side of a partition.
+    // rule: commit-only-safe
+    if (!context.isCertain) return undefined
+    // Stored lengths come from other members, and may be wrong, so the end of the log is a limit too.
+    let { length } = log.point
+    for (const rule of rules.forCommits) {
+      const limit = rule.commitLimit(log, context, directLength)
+      if (limit === undefined) return undefined
+      length = Math.min(length, limit)
+    }
+    return this.#commitUpTo(length)
+  }
+
+  #commitUpTo(length: number): readonly CommittedEntry[] {
+    const { journal } = this.#context
+    const entries = this.#log.commit(length)
+    journal.committed(this.#log.committed)
+    return journal.isStopped ? [] : entries
+  }
+
+  // State transfers. The log is kept until the last chunk: otherwise 1 could crash while it sends its state to 2 and 3,
+  // and no copy would remain.
+
+  /** Replaces the log and the state with those of a holder, if that is permitted. `storeReplacedLog` must follow. */
+  replaceLog(
+    offer: OfferedLog & { readonly log: ReplicaLog },
+    state: Pick<StateReceiver, 'install'>,
+  ): ReplacementVerdict {
+    const { log } = offer
+    if (!areInOrder([log.point.term, this.#term!])) return { kind: 'keep' }
+    const verdict = verdictOnOffer(offer, this.#context)
+    if (verdict.kind !== 'replace') return verdict
+    const { cache, certainty, comparison, journal, options } = this.#context
+    const { output, self } = options
+    const own = this.#log
+    // rule: report-discarded-writes
+    if (verdict.loss !== undefined) output.lost?.({ kind: 'discarded', entries: verdict.loss.writes })
+    this.#keepFiles(log, verdict.loss !== undefined)
+    const hasState = this.#hasAppliedAllOf(log)
+    if (!keepsState(self)) log.forgetData()
+
+    this.#log = log
+    this.#resumedLength = 0
+    this.#remembers = true
+    this.#sawBeginning = false
+    comparison.isCompared = true
+    cache.recent.clear()
+    certainty.end()
+    certainty.isOnlyCopy = false
+    if (hasState) log.skipCommitted(own.committed)
+    else if (keepsState(self)) {
+      output.levelChanged?.(log.features.levelOf(log.committed))
+      state.install(log.committed)
+    }
+    journal.detach(log)
+    return verdict
+  }
+
+  /** True if this state machine is at least as far as the given one. It is then kept, so that it never goes back. */
+  #hasAppliedAllOf(log: ReadonlyLog): boolean {
+    const own = this.#log
+    // rule: state-never-goes-back
+    const isAhead = own.committed > 0 && own.committed >= log.committed
+    if (!isAhead) return false
+    if (sameFingerprint(own.stateId, log.stateId)) return true
+    // 2 commits a lock. 1 takes over under a new state id before it learns of that commit, so its snapshot lacks it.
+    const checksum = own.committed > log.committed ? this.#context.comparison.checksumAt(own.committed) : undefined
+    // rule: takeover-keeps-applied-entries
+    return checksum !== undefined && log.reopensAfter(own.committed, checksum)
+  }
+
+  /** Keeps the files that the given log replaces, if they may be the only copy of an acknowledged write. */
+  #keepFiles(log: ReadonlyLog, hasDiscarded: boolean): void {
+    const { comparison, journal, rules } = this.#context
+    // Locks end with the processes that own them, and lose entries in ordinary restarts.
+    if (!rules.commitsOnDisk) return
+    const length = this.mayHaveAcknowledgedTail ? this.#log.point.length : this.#log.committed
+    if (hasDiscarded) journal.keepReplaced('discarded')
+    else if (!comparison.isCompared && this.hasDurableWrites && !comparison.isPrefixOf(log, length))
+      journal.keepReplaced('uncompared')
+  }
+
+  /** A replaced log reaches the disk only now, so that the backlog of its transfer has not had to queue for that. */
+  storeReplacedLog(): void {
+    this.#context.journal.attach(this.#log)
+  }
+
+  /** True if a holder's entries continue this log up to `length`, and none is later than the entered term. */
+  isContinuedBy(entries: readonly LogEntry[], length: number): boolean {
+    const { point } = this.#log
+    const terms = [point.term, entries[0]?.term ?? [], entries.at(-1)?.term ?? [], this.#term!].flat()
+    return point.length + entries.length === length && areInOrder(terms)
+  }
+
+  /** Appends one of those entries. Returns false if it does not fit. */
+  appendMissed(entry: LogEntry): boolean {
+    this.#assert(!this.#follows, 'a follower appends the entries of a transfer')
+    const { length } = this.#log.point
+    this.#append(entry)
+    return this.#log.point.length > length
+  }
+
+  /** Takes the commit index of the holder whose log this replica has received, like `leaderCommit` in Raft. */
+  learnCommit(length: number): readonly CommittedEntry[] {
+    this.#assert(!this.#follows, 'a follower commits without a quorum')
+    return this.#commitUpTo(length)
+  }
+
+  /** The journal asserts the invariants of the log itself, and always stops the replica. */
+  #assert(condition: boolean, violation: string): void {
+    if (condition) return
+    const { output } = this.#context.options
+    if (output.assertionFailed === undefined) throw new InvariantError(violation)
+    output.assertionFailed(violation)
+  }
+}

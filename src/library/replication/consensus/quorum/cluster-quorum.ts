@@ -1,0 +1,50 @@
+// The cluster's quorum, with which a minority of the voters may take over. Entries are committed only on a quorate
+// ring. A replica that is in sync has been on every quorate ring since its last commit, so nothing was committed
+// without it. An election needs such a replica, or else every voter, because any of them may have continued alone.
+// If both sides of a partition have quorum, nothing overlaps, and ../election/precedence.ts decides their merge.
+
+import { votersWithout, waitOn } from '../election/input.js'
+import { withoutReadDirectory } from '../election/unread-directories.js'
+import { hasRule } from '../feature-rules.js'
+import type { ReadonlyLog } from '../log.js'
+import { assures, isDurableLog } from '../status/report.js'
+import type { ElectionQuorum, PartitionArbiter } from './rule.js'
+
+export const CLUSTER_QUORUM: ElectionQuorum & PartitionArbiter = {
+  mayCommit(log, { isQuorate }) {
+    // Older replicas commit without the cluster's quorum, so it applies only above the base level.
+    return isQuorate || !hasRule(log.features.level, 'clusterQuorum')
+  },
+
+  commitLimit(log, facts) {
+    // rule: commit-needs-cluster-quorum
+    if (!CLUSTER_QUORUM.mayCommit(log, facts)) return undefined
+    // Even locks store a takeover first. Otherwise 1 takes over, grants a lock and loses power. 2 finds no trace of
+    // that on the disk of 1, continues with its own log, and repeats the fencing token.
+    // rule: takeover-of-locks-waits-for-disk
+    if (hasPendingTakeover(log) && facts.group.storedLength(log.voters, log.directoryIds) < log.votersAt)
+      return undefined
+    return log.point.length
+  },
+
+  verdictOn({ log }, { reports, isQuorate, recovery }) {
+    if (!isQuorate) return waitOn('quorum', [])
+    if (recovery !== undefined || reports.some(report => assures(report, 'isInSync'))) return undefined
+    // 1 of three has the quorum device's vote, writes and dies. 2 and 3 get the quorum, and are a majority of their
+    // voters, but lack the write.
+    const absent = votersWithout(log.voters, reports)
+    // rule: out-of-sync-needs-all-voters
+    if (absent.length > 0) return waitOn('voters', absent)
+    // The same, if a client on 1 reports in place of its server: only the directory of 1 shows its takeover.
+    const unread = isDurableLog(log) ? withoutReadDirectory(log.voters, reports) : []
+    // rule: out-of-sync-needs-all-directories
+    if (unread.length > 0) return waitOn('unread', unread)
+    return undefined
+  },
+}
+
+/** True while a durable log has a takeover that is not known to be committed. */
+export function hasPendingTakeover({ isDurable, votersAt, directoryIdsAt, committed }: ReadonlyLog): boolean {
+  // Only a change of the state id sets the voters and the directories in one entry.
+  return isDurable && votersAt > committed && votersAt === directoryIdsAt
+}

@@ -1,0 +1,47 @@
+// What a replica knows about commits that it may have missed. In: its terms, ring changes, and departures. Out: whether
+// it is sure that there are none, in which case an election needs no majority that remembers (../quorum/memory.ts).
+
+import type { ReadonlyLog } from '../log.js'
+import { ContinuousPeers } from './continuous-peers.js'
+import { Copies } from './copies.js'
+
+export class Certainty {
+  readonly copies = new Copies()
+  /** True if no voter can have taken over without this replica. ../../majority/quorum-follower.ts decides that. */
+  isInSync = false
+  /** True if the state was created here, and has not been sent to another replica. */
+  isOnlyCopy = false
+  readonly #continuousPeers = new ContinuousPeers()
+
+  /** True if no majority can have committed anything without this replica since it last started to follow this log. */
+  isSureOf(log: ReadonlyLog): boolean {
+    // 1 takes over and closes. Non-voter 3 has every write, but has not seen the commit, and would report a loss.
+    // rule: departure-settles-takeover
+    if (log.isTakingOverInMemory && this.copies.areAccountedFor) return true
+    // The majorities of other voters need not overlap with the nodes that have stayed.
+    if (log.votersMayChange) return false
+    // rule: sure-after-departures
+    if (this.copies.areAccountedFor) return true
+    // rule: sure-replica
+    return /* rule: only-copy-is-sure */ this.isOnlyCopy || this.#continuousPeers.areSure(log.voters)
+  }
+
+  /** This replica holds the log of a term. `nodes` have received all messages up to here, if that is known. */
+  heldBy(nodes: readonly number[] | undefined): void {
+    if (nodes === undefined) this.#continuousPeers.end()
+    else this.#continuousPeers.begin(nodes)
+  }
+
+  /** Others may continue without this replica. */
+  end(): void {
+    this.#continuousPeers.end()
+    this.copies.end()
+  }
+
+  /** Only the nodes `along` move on to the next ring. `observed` also has those that a view has excluded. */
+  ringEnds(along: readonly number[], observed: readonly number[]): void {
+    // rule: exclusion-keeps-certainty
+    this.#continuousPeers.cameAlong(observed)
+    this.copies.ringEnds(along)
+  }
+}

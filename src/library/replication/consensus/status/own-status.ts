@@ -1,0 +1,56 @@
+// Builds the STATUS message of this replica. In: its kernel, its directory and its host. Out: the fields of codec.ts.
+
+import type { ConsensusOptions, OwnRequest, ReplicaContext } from '../context.js'
+import { BASE_LEVEL } from '../feature-rules.js'
+import { GroupMessage, type ReleaseMessage, type WireStatus } from '../messages.js'
+import { NO_REPLICA } from '../replica-id.js'
+import type { Term } from '../term.js'
+import { allowedLevelOf } from '../upgrade.js'
+import { logFieldsOf } from './codec.js'
+
+export function reportedLevels({ service }: ConsensusOptions): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> {
+  const supportedLevel = service?.level ?? BASE_LEVEL
+  return { supportedLevel, heldBack: supportedLevel - allowedLevelOf(service) }
+}
+
+export function ownStatus(
+  { kernel, certainty, rules, options, journal, lineage, transferPhase, isQuorate }: ReplicaContext,
+  ring: Term,
+  inTerm: boolean,
+  { asks = false, answered = 0, recovery }: OwnRequest,
+): WireStatus {
+  const { log, remembers, sawBeginning, seen, hasRestarted, isDamaged, unreadable } = kernel
+  // Any voter may take over, so it is not enough that fewer than a majority have been away. For example, 1 takes over
+  // in a partition, writes, and gets a new disk. If 2 were sure, it would continue without the write.
+  // rule: takeover-ends-certainty
+  const mayBeOvertaken = rules.allowsTakeover && log.isDurable && !certainty.copies.areAccountedFor
+  const marker = options.service?.hosts?.local
+  return {
+    type: GroupMessage.STATUS,
+    incarnation: options.self.incarnation,
+    term: ring,
+    remembers,
+    sawBeginning,
+    hasRestarted,
+    isDamaged,
+    sure: remembers && certainty.isSureOf(log) && !mayBeOvertaken,
+    // This waits until the ring has been checked for quorum and for pauses. Otherwise, after 2 and 3 were paused, 2
+    // notices its pause, but opens a term on the report of 3.
+    isInSync: certainty.isInSync && /* rule: report-sync-after-check */ isQuorate,
+    seen,
+    hasUnreadState: marker?.hasUnreadState ?? false,
+    wasDurable: marker?.wasDurable ?? false,
+    directoryId: options.directoryId ?? NO_REPLICA,
+    promised: journal.promised,
+    ...reportedLevels(options),
+    ...logFieldsOf(log, unreadable),
+    // Release 0.3.0 knows no defeated histories, but prefers a log that is in use.
+    ...(lineage.isDefeated && { isUnused: true }),
+    inTerm,
+    hasTransfer: transferPhase === 'receiving' || transferPhase === 'catching up',
+    asks,
+    answered,
+    forcesRecovery: recovery !== undefined,
+    isTakeover: recovery === 'takeover',
+  }
+}
