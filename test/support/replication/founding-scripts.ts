@@ -1,4 +1,4 @@
-// Operator histories in which a stored state has not been read yet. Each depends on one rule of founding.ts.
+// Operator histories in which a stored state has not been read yet. Each needs one rule of unread-directories.ts.
 
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'

@@ -196,7 +196,8 @@ export class ConsensusCore implements ReplicaContext {
     // rule: silent-leader-is-replaced
     if (!isDue) return
     this.options.output.leaderTimedOut?.(wait.leader!)
-    // The others count this replica as a holder until they read its report, so it also stays in the term until then.
+    // The others count this replica as a holder until they read its report, so it also stays in the term until then. If
+    // 2 left at once, the frozen leader 1 could resume, commit a write with the vote of 2, and exit with the only copy.
     const next = { ...this.#ring!, round: this.#ring!.round + 1 }
     // rule: holders-leave-term-together
     this.#sendStatus(next, {}, true)
@@ -318,7 +319,8 @@ export class ConsensusCore implements ReplicaContext {
     if (this.#isDeparting) return
     this.#isDeparting = true
     this.#control.length = 0
-    // This replica will answer no request for a report that was lost.
+    // This replica will answer no request for a lost report. Without this, if 1 has lost the report of 2, which closes,
+    // a write would wait for the slow disk of 3.
     // rule: departure-orders-last-report
     const report = this.follows && this.isCertain && !this.#isUnfit ? this.#term!.reports.takeLast() : undefined
     if (report !== undefined) this.#control.push(encodeGroupMessage(report))
@@ -362,7 +364,8 @@ export class ConsensusCore implements ReplicaContext {
    * Forced recovery: continues with the best available log, or creates a new state, with the present nodes as voters.
    * Entries that absent nodes have committed are lost when those nodes return. The request applies to this ring only,
    * because the next may have other nodes. Returns false if no recovery is needed. With `isTakeover`, this replica is
-   * known to have all committed entries, and only the holders become voters.
+   * known to have all committed entries, and only the holders become voters. Without forced recovery, the replicas
+   * would wait forever once a majority has lost its state.
    */
   forceRecovery(isTakeover = false): boolean {
     if ((this.blockingReason === undefined && !isTakeover) || !this.isCertain) return false
@@ -423,12 +426,12 @@ export class ConsensusCore implements ReplicaContext {
     // rule: writers-keep-pace
     if (!this.pace.allowsCommands) return undefined
     const { kernel, rules } = this
-    // 1 takes over, and crashes before it has stored that. Non-voter 3 has stored it, with a write. 1 and 2 continue, 3
-    // returns, and its write would win the merge.
+    // Suppose that 1 takes over, and crashes before it has stored that. Without this wait, non-voter 3 could have
+    // stored it with a write. If 1 and 2 continued and 3 returned, that write would win the merge.
     // rule: commands-wait-for-takeover
     if (rules.allowsTakeover && hasPendingTakeover(kernel.log)) return undefined
-    // 1 creates a state, stores a command, and exits. The others create another state, and would take the log of 1 for
-    // that of another cluster.
+    // Without this rule, 1 could create a state, store a command, and exit. The others would create another state, and
+    // 1 would stop on its return, like a node of another cluster.
     // rule: commands-wait-for-first-commit
     if (kernel.log.isDurable && kernel.log.committed === 0) return undefined
     const command = this.pending.next(this.departures)
@@ -551,6 +554,7 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Messages may be missing from here on, up to the next ring. */
   torn(): void {
+    // Appending after a gap would give two logs the same length, but different entries.
     // rule: stop-log-at-gap
     this.#isTorn = true
   }
@@ -575,6 +579,8 @@ export class ConsensusCore implements ReplicaContext {
     const message = decodeGroupMessage(bytes)
     if (message === undefined) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
+    // A chunk counts in any term and view. Otherwise those in flight would be lost, and the transfer with them, because
+    // the donor cannot read its snapshot again.
     // rule: chunks-outlive-term
     if (message.type === GroupMessage.CHUNK) this.interrupted.receive(sender, message)
     if (message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
@@ -683,7 +689,8 @@ export class ConsensusCore implements ReplicaContext {
     this.#reportRelease()
     if (remembers(report) && !log.isUnused && supportsLevel(report.supportedLevel, BASE_LEVEL))
       this.usedState.reported(log.stateId)
-    // The server of one of two nodes restarts with a new disk. Both would wait until the ring changes.
+    // Without this rule, if the server of one of two nodes restarts with a new disk, both would wait until the ring
+    // changes.
     // rule: new-directories-restart-election
     const bringsDirectory = this.group.cameLate(sender) && needsElectionForDirectories(this)
     if (this.follows && this.isCertain && (bringsDirectory || outranksOpenTerm(report, this))) {

@@ -67,6 +67,7 @@ export class ElectionTimeout {
 
   /** How long a leader may be silent. A coordination service takes its snapshots in steps. */
   ticksFor(isTakingSnapshot: boolean): number {
+    // Without this rule, a synchronous `snapshot()` that takes 6 s would block one holder after the other.
     // rule: snapshot-extends-timeout
     const isSlow = isTakingSnapshot && !this.#context.rules.isService
     return this.#timeoutTicks * (isSlow ? SNAPSHOT_TIMEOUT_TICKS / ELECTION_TIMEOUT_TICKS : 1)
@@ -78,7 +79,10 @@ export class ElectionTimeout {
     this.#silentTicks = 0
   }
 
-  /** Every donor may be silent for that long. */
+  /**
+   * Doubles the timeout, because every donor may be as slow as the last. If each one blocks for 7 s in every 20, no
+   * transfer would complete with a fixed timeout.
+   */
   double(): void {
     // rule: election-timeout-doubles
     this.#timeoutTicks *= 2
@@ -110,12 +114,14 @@ export class ElectionTimeout {
     if (sameReplica(leader, options.self)) return false
     // Releases before 0.4.0 send no heartbeats in a term.
     if (term !== undefined && group.present([leader]).length > 0 && !comparison.isComparing(leader)) return false
-    // A frozen holder still counts for commits in memory, but not for an election.
+    // A frozen holder still counts for commits in memory, but not for an election. For example, while 3 is down, 2
+    // commits locks with the frozen holder 1. An election would stop that, because it needs 1.
     const voters = log.voters.length > 0 ? log.voters : options.voters
     // rule: replacement-needs-majority
     if (countVoters(voters, new Set([...this.#heard, ...this.#heardBefore])) < majorityOf(voters)) return false
     if (rules.waitsForDisks) return true
-    // The leader may have the only copy in memory, or a forced recovery that is not committed yet.
+    // The leader may have the only copy in memory, or a forced recovery that is not committed yet. If 1 pauses after a
+    // forced recovery, an election without it would need another one.
     const hasOtherHolder = group.leader !== undefined && !sameReplica(group.leader, leader)
     const hasCopy = kernel.remembers && !kernel.hasRestarted && (term ?? log.point.term).era === log.point.term.era
     // rule: replacement-needs-copy

@@ -32,26 +32,31 @@ export function handoverOf(core: ConsensusCore): HandoverState {
   if (others.length > 0 && (!core.isCertain || isElecting)) return 'busy'
   const isBecomingHolder = follows && !group.isHolder(options.self)
   const isProgressing = waitsFor === 'answers' || waitsFor === 'disk' || isBecomingHolder
+  // Recording the new directories of other voters may need this vote. election/new-directories.ts has an example.
   // rule: hand-over-to-new-directories
   if (isProgressing && awaitsNewDirectories(core)) return 'busy'
   // A term that opens while the ring ends may have no holder at all.
   const isBehind = !follows && (core.isReceiving || others.some(member => group.isHolder(member)))
   // rule: term-needs-another-holder
   if (isBehind) return 'done'
-  // 1 and 2 have restarted, and are receiving the state. If 3 closes now, the state is lost.
+  // Members may still lack the state. For example, 1 and 2 have restarted, and are receiving the state. If 3 closed
+  // now, the state would be lost.
   // rule: hand-over-before-leaving
   if (follows && others.some(member => !group.isHolder(member))) return 'busy'
   const regainsVote = (member: ReplicaAddress): boolean =>
     awaitsVote(core, member) && !group.sickDisks.has(member.nodeId)
   // rule: hand-over-the-vote
   if (follows && isProgressing && others.some(regainsVote)) return 'busy'
-  // 1 has a new disk, and is still on a ring of its own. Only 2 and 3 together can record that disk.
+  // Absent voters may return with new disks. For example, 1 has a new disk, and is still on a ring of its own. Only 2
+  // and 3 together can record that disk, so if 2 closed at once, 1 would stay without a vote.
   // rule: last-directory-waits
   if (hasLastNeededDirectory(core)) return 'last'
-  // The ring changes while 2 records the new disk of 1. The next ring has no quorum decision at first, and may never
-  // become quorate, so 2 waits only briefly with the only copy.
+  // Suppose that the ring changes while 2 records the new disk of 1. Without this wait, 2 would close with the only
+  // copy before the next quorum decision. The wait is brief, because the ring may never become quorate.
   // rule: new-directories-wait-for-quorum
   if (waitsFor === 'quorum' && awaitsNewDirectories(core)) return 'last'
+  // The last holder waits briefly for absent voters (../handover.ts). For example, `startNode` has resolved on 1 and 2,
+  // but they are still on rings of their own. If 3 closed at once, the state would be lost.
   return isOnDisks || log.isUnused || others.some(member => hasCopy(core, member)) ? 'done' : 'last'
 }
 
@@ -76,8 +81,8 @@ export function hearDeparture(core: ConsensusCore, sender: ReplicaId, { isSure, 
   const { copies } = core.certainty
   group.departs(sender)
   copies.remove(sender)
-  // 1 has just received the state from 3, which leaves. 1 cannot know which others have copies, so it relies on 3.
-  // Otherwise it would wait with the empty 2 for a forced recovery.
+  // A replica with the log of a sure sender is sure too. Otherwise, if 1 has just received the state from 3, which
+  // leaves, 1 and the empty replica on 2 would wait for a forced recovery.
   // rule: departure-passes-on-certainty
   const hasAll = kernel.remembers && (follows || sameLog(point, kernel.log.point))
   if (!isSure || !hasAll) return
@@ -85,7 +90,8 @@ export function hearDeparture(core: ConsensusCore, sender: ReplicaId, { isSure, 
     copies.reset(group.staying)
     return
   }
-  // 3 has a safe delivery of its LEAVE and exits, which ends the ring before 1 has one. 3 will not repeat it.
+  // LEAVE counts even while the ring ends. For example, 3 has a safe delivery of its LEAVE and exits, which ends the
+  // ring before 1 has one. 3 cannot repeat the message, so if 1 ignored it, 1 would not become sure.
   // rule: departure-counts-at-ring-end
   if (survivors !== undefined && (follows || !core.hasOpenTerm)) {
     copies.reset(group.staying)

@@ -196,6 +196,8 @@ export class Journal {
   /** Replaces the stored log. */
   replace(log: ReadonlyLog): void {
     this.#log++
+    // A log counts as stored only when all of it is on disk. Otherwise 2 and 3 could receive a state and count for a
+    // commit, and a power cut would lose it before they have written it.
     // rule: new-log-is-not-stored
     this.#storedLength = 0
     this.#writtenLength = 0

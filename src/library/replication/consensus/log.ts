@@ -326,6 +326,7 @@ export class ReplicaLog {
 
   /** The number of a submitter's last command in the log; 0 if there is none. */
   lastNumber(submitter: ReplicaId): number {
+    // Without these numbers, a command that is resent after a ring change would be applied twice.
     // rule: deduplicate-commands
     return this.#sessions.get(replicaNumber(submitter)) ?? 0
   }
@@ -414,6 +415,9 @@ export class ReplicaLog {
       case EntryKind.ANNOUNCE:
         if (number !== this.#votersAt || this.#announced !== undefined) return false
         if (!isOneStep(this.#voters, voters, this.features.level)) return false
+        // The list takes effect only after this entry is committed. Suppose that the voters are 1 and 3, and a direct
+        // change to "only 3" reached 3, but not 1. 3 could commit commands alone and crash, and 1 would continue
+        // without them.
         // rule: announce-voters-first
         this.#announced = voters
         this.#announcedAt = this.#point.length + 1

@@ -136,6 +136,8 @@ export class OpenTerm {
   #isUnknownHolder(follower: ReplicaId, checksum: LogChecksum): boolean {
     const { comparison, group, kernel } = this.#context
     if (!kernel.follows || group.isHolder(follower) || checksum.length < kernel.log.openedAt) return false
+    // Suppose that 3 has joined during the election, and has not heard from the busy holder 2. It passes its list on to
+    // 1, which would otherwise wait for 2 in `ready()` forever.
     // rule: matching-follower-is-holder
     return comparison.compare(checksum) === 'equal'
   }
@@ -166,7 +168,10 @@ export class OpenTerm {
     this.#receiver?.close()
   }
 
-  /** True if no member has the state, so that this replica cannot make progress in this term. */
+  /**
+   * True if no member has the state, so that this replica cannot make progress in this term. A witness leaves such a
+   * term too, or replicas that join later would wait in it for a state that no member can send.
+   */
   get isAbandoned(): boolean {
     const { group, isCertain, options } = this.#context
     const isWaiting = !this.follows || /* rule: witness-leaves-abandoned-term */ !keepsState(options.self)
@@ -222,7 +227,8 @@ export class OpenTerm {
     }
     if (role === 'late holder') send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
     // Nothing can be committed in a durable term whose majority needs this replica's directory, so it stays sure. For
-    // example, 1 closes, and the ring changes while 2 takes over beside a non-voter. 1 returns with a new disk.
+    // example, 1 closes, and the ring changes while 2 takes over beside a non-voter. If 2 were no longer sure, and 1
+    // returned with a new disk, both would wait.
     // rule: void-term-keeps-certainty
     const isVoid = !message.isNew && isHolder && this.#isNeededIn(message)
     if (!this.follows && !isVoid) kernel.stayBehind(group.hasSibling(self))
@@ -296,6 +302,7 @@ export class OpenTerm {
     this.changes.replaceVoters()
   }
 
+  /** Only committed entries are applied, or values that were read and locks that were granted could roll back. */
   #apply(entries: readonly CommittedEntry[]): void {
     const { kernel, options, pending } = this.#context
     const { output, self } = options
@@ -398,7 +405,10 @@ export class OpenTerm {
     else if (keepsState(options.self) !== isForWitnesses && this.#isCompared) this.#expect(sender, counter, false)
   }
 
-  /** If false, the report of this replica is still in flight, and causes another transfer. */
+  /**
+   * If false, the report of this replica is still in flight, and causes another transfer. The replica takes no earlier
+   * snapshot: that could arrive before the CONFLICT for its report, and would overwrite a diverged log.
+   */
   get #isCompared(): boolean {
     const { comparison, kernel } = this.#context
     // rule: transfer-follows-comparison
@@ -495,8 +505,8 @@ export class OpenTerm {
   }
 
   /**
-   * Halts only after an election that has heard this replica's own cluster. A stray node may have opened this term
-   * while the replicas of a working cluster were slow to report.
+   * Halts only after an election that has heard this replica's own cluster. Otherwise, if a stray node 1 opens a term
+   * alone while 2, 3 and 4 are busy, they would stop one by one.
    */
   #refuseOtherCluster(): void {
     const context = this.#context

@@ -1,6 +1,7 @@
 // The local application's commands and syncs, from submission until they are committed. They are sent in number order,
 // and resent in that order when a term opens whose log lacks them. A command sent before this replica was removed from
-// the group is void, because its request, such as for a lock, may be long out of date.
+// the group is void. For example, node 2 asks for a lock and is partitioned, and its locks are released. When it
+// returns, the old request would otherwise acquire the lock.
 
 import { SequenceMap } from '../../../base/sequence-map.js'
 

@@ -1,5 +1,6 @@
 // The identity of a replica. A process group identifies its members by node id and process id. A restarted process may
-// get both again, so each replica also has a random incarnation.
+// get both again, so each replica also has a random incarnation. In a container, the process id is always the same, so
+// the commands of a new process would otherwise be mistaken for those of the old one.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 

@@ -40,11 +40,15 @@ export function commonLevel(
   })
   const level = Math.min(allowedLevelOf(options.service), ...ofMembers)
   if (isNew) {
+    // A voter without a replica counts with the level of its daemon, or with level 4 if that is unknown. Otherwise a
+    // new cluster with tie-breaker 3 would run at level 1.
     // rule: unknown-founder-is-recent
     const unknown = V0_1_LEVEL
     const ofHosts = withoutMember(context, voters).map(node => options.service?.hosts?.of(node)?.supportedLevel)
     return Math.min(level, ...ofHosts.map(each => each ?? unknown))
   }
+  // Without this rule, 1 and 2 could switch while 3, an older release, is down. 3 would be refused on its return, and
+  // the next failure would stop the cluster.
   // rule: upgrade-needs-all-voters
   const absent = absentVoters(context, voters)
   return Math.max(kernel.log.features.level, Math.min(level, ...absent.map(limit => limit.level)))
@@ -79,7 +83,8 @@ function limitsOfMember({ group }: ReplicaContext, member: ReplicaAddress): read
 function absentVoters(context: ReplicaContext, voters: readonly number[]): readonly LevelLimit[] {
   const { kernel, options, nodes, rules } = context
   const { service } = options
-  // A takeover removes a voter only until it returns, perhaps with its old release.
+  // A takeover removes a voter only until it returns. If 1 of two raised the level alone, and 2 restarted with the old
+  // release, 2 would be refused.
   // rule: takeover-keeps-level
   const mayReturn = rules.allowsTakeoverAt(kernel.log.features.level)
   return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
@@ -90,6 +95,8 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
     if (nodesWithoutDirectory([nodeId], kernel.log.directoryIds).length === 0)
       return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
     const host = service?.hosts?.areKnown ? service.hosts.of(nodeId) : undefined
+    // The daemon counts only if its host has no stored state. Otherwise an old server on 3 that restarts beside a new
+    // daemon would be refused.
     // rule: daemon-stands-in-for-replica
     const level = host === undefined || host.hasStoredState ? BASE_LEVEL : host.supportedLevel
     return { nodeId, level, cause: 'no replica' }

@@ -2,8 +2,8 @@
 // the consensus core after each event. Out: whether the core may commit, and a takeover by the voters that are present.
 //
 // A replica is in sync while nothing can have been committed without it. It stays so from ring to ring only if each
-// ring is decided to be quorate. Example: node 2 stops, node 1 takes over, writes and dies, and node 2 boots and gets
-// the quorum device's vote. Node 2 has restarted, so it is not in sync and waits for node 1. If node 2 was
+// ring is decided to be quorate. For example, 2 stops, 1 takes over, writes and dies, and 2 boots and gets the quorum
+// device's vote. If 2 took over, the writes would be lost, so a replica that has restarted is not in sync. If 2 was
 // only paused meanwhile, it sees nothing but quorate rings, so each ring is also checked for a pause before it is used.
 
 import type { ConsensusCore } from '../consensus/core.js'
@@ -80,12 +80,15 @@ export class QuorumFollower {
   /** To be called before the core learns of the ring. */
   ringChanged(seq: number, nodes: readonly number[]): void {
     const { voters } = this.#core.kernel.log
-    // A voter that has been in a separate ring may have taken over there.
+    // A voter that has been in a separate ring may have taken over there. For example, 1 takes over alone and writes,
+    // and its replica exits. When the nodes merge, 2 would otherwise take over without the write.
     // rule: returning-voter-ends-sync
     if (nodes.some(node => this.#away.has(node) && voters.includes(node))) this.#core.certainty.isInSync = false
     this.#away.clear()
     this.#isLate = false
-    // If no quorum decision arrived for the previous ring, the other partition may have had the quorum.
+    // If no quorum decision arrived for the previous ring, the other partition may have had the quorum. For example, 2
+    // passes through a ring of its own while 1 writes. If 1 dies and 2 gets the next vote, 2 would otherwise take over
+    // without the write.
     // rule: undecided-ring-ends-sync
     if (this.#decision === undefined) this.#core.certainty.isInSync = false
     this.#ringSeq = seq
@@ -166,21 +169,25 @@ export class QuorumFollower {
     const { log } = core.kernel
     const { self } = core.options
     // This replica does not follow a takeover term that opens while the ring ends. If it is the only holder, nothing
-    // can be committed in that term, so it is still in sync.
+    // can be committed in that term, so it is still in sync. Otherwise, if the replica on 2 exits and its daemon stops
+    // during the takeover, 1 would wait for 2 although it has every write.
     const isVoid = !core.isCertain && core.group.holders.length === 1 && core.group.isHolder(self)
     const isBehind = core.hasOpenTerm && !core.follows && !isVoid
     const mayTakeOver = core.rules.allowsTakeover && log.voters.includes(self.nodeId)
-    // A takeover after the other side has left would replace its state in the merge.
+    // A diverged replica must not take over. It would do so when the other node stops for its backup, and win the
+    // merge.
     // rule: divergence-ends-sync
     const hasDiverged = core.blockingReason?.kind === 'diverged'
     const needsSync = core.rules.allowsTakeoverAt(log.features.level)
     if (isExcluded || isBehind || hasDiverged || !mayTakeOver) this.#core.certainty.isInSync = false
     else if (core.isCertain && core.follows && needsSync && core.blockingReason === undefined) {
       // Events from before a pause may still be queued, so only a later entry shows that this replica is up to date.
+      // Otherwise 2 could notice its pause while it still follows the term of its old ring, and be in sync again at
+      // once.
       // rule: sync-needs-entry-after-pause
       const isCurrent = !core.pending.has(this.#syncAfterPause)
-      // Until its vote is committed, the other voters may continue without a new voter.
-      // That also needs their disks: a node that restarts with its earlier record continues alone again.
+      // Until its vote is committed and on their disks, the other voters may continue without a new voter. For example,
+      // 1 runs alone, and its disk hangs while it adds 2. If 2 took over, either could start alone after a restart.
       // rule: sync-needs-stored-vote
       const isVoteStored = core.securedLength >= log.votersAt
       core.certainty.isInSync ||=
@@ -204,6 +211,7 @@ export class QuorumFollower {
 
   get #needsTakeover(): boolean {
     const core = this.#core
+    // Without this takeover, a full disk on 2 of two nodes would stop 1 too.
     // rule: sick-disk-allows-takeover
     if (core.isQuorate && this.#waitsForSickDisks) return true
     const kind = core.blockingReason?.kind

@@ -112,6 +112,8 @@ export class ConfirmedDelivery {
 
   /** Takes the full member list after each change. `isOfRing` is true if a ring change caused it. */
   membershipChanged(members: readonly ReplicaAddress[], isOfRing = false): void {
+    // Held messages become uncertain before the members are removed. Otherwise 1, alone in a partition, would have no
+    // confirmation left to wait for, and would acknowledge a command.
     // rule: node-loss-ends-ring
     if (isOfRing && !this.#isSafe) this.#endRing(nodesOf(members))
     const before = this.#roster.members.length
@@ -232,12 +234,17 @@ export class ConfirmedDelivery {
   #keep(from: ReplicaAddress, bytes: Uint8Array): void {
     const view = this.#view
     if (!view?.isOwn) {
+      // Another replica on this node takes its vote. For example, node 2 runs two replicas, and this one is stopped.
+      // The other helps to commit a command, and crashes. If this one still counted, it would resume and report its old
+      // log on behalf of node 2.
       // rule: excluded-replica-abstains
       if (this.#mayMakeSiblingHolder(bytes)) this.#core.kernel.stayBehind(true)
       // rule: excluded-receiver-keeps-chunks
       this.#core.overhear(from, bytes)
       return
     }
+    // A message of this view from a non-member shows that this replica has missed an admission, for example that of 3.
+    // If it stayed, it would drop the commands of 3, and diverge.
     if (!view.hear(from) && !this.#isEnding && /* rule: missed-view-steps-out */ this.#isOfView(bytes)) {
       this.#stepOut()
       return
@@ -248,6 +255,7 @@ export class ConfirmedDelivery {
       return
     }
     this.#waiting.push({ place, from, bytes })
+    // Without this rule, while 3 blocks for 7 s and nothing is delivered, receiver 5 would take its donor 2 for frozen.
     // rule: held-message-is-a-heartbeat
     this.#core.heldBack(from)
     this.#passOn()
@@ -265,6 +273,7 @@ export class ConfirmedDelivery {
 
   /** True if a message may go to the core: all other members have it, or this replica can no longer find out. */
   #isReady(place: number): boolean {
+    // Without the confirmations, a command that only some replicas have would be acknowledged.
     // rule: wait-for-confirmations
     return this.#isSafe || this.#isEnding || (this.#view !== undefined && place <= this.#view.stable)
   }
@@ -284,6 +293,8 @@ export class ConfirmedDelivery {
     this.#isEnding = true
     this.#along = nodes
     this.#core.uncertain(nodes)
+    // Held messages may be committed elsewhere. For example, 1 has all confirmations, and acknowledges a command. 2 and
+    // 3 have the command but not all confirmations, and would lose it if they dropped their held messages.
     // rule: pass-on-at-ring-end
     this.#passOn()
   }
@@ -318,6 +329,10 @@ export class ConfirmedDelivery {
     else this.#greeted(sender, message)
   }
 
+  /**
+   * A replica is ready only after its own HELLO has returned to it, which shows that it has read its backlog. Otherwise
+   * all replicas would wait for the confirmations of a process that was stopped for a long time.
+   */
   #greeted(sender: ReplicaId, { isSafe, isReady, heard }: HelloMessage): void {
     if (this.#view?.includes(sender)) {
       // Ignore a HELLO that was sent before its sender learned that it had been admitted.
@@ -330,6 +345,7 @@ export class ConfirmedDelivery {
 
   #confirm(sender: ReplicaId, { view, place }: Confirmation): void {
     if (sameReplica(sender, this.#self)) this.#isConfirming = false
+    // Positions restart when 3 joins, so an old confirmation from 2 would otherwise cover a new command that 2 lacks.
     if (this.#view === undefined || /* rule: confirmation-of-same-view */ !sameView(this.#view.id, view)) return
     this.#view.confirm(sender, place)
     this.#passOn()
@@ -368,7 +384,8 @@ export class ConfirmedDelivery {
     if (!isNew && !view.isOwn) return
     const { participants } = view
     // Delayed messages may name this replica for its earlier membership. It can tell neither whether this extension has
-    // taken effect, nor which OPEN is the first.
+    // taken effect, nor which OPEN is the first. For example, 3 has missed the OPEN of 1, and would follow a delayed
+    // OPEN of 2 that still lists it. Or it would enter a delayed extension of an outdated view, and stay there alone.
     // rule: rejoin-needs-new-view
     if (!isNew && this.#view === undefined && this.#hasRejoined) {
       this.#open([...participants, ...this.#roster.greeted])
@@ -376,13 +393,19 @@ export class ConfirmedDelivery {
     }
     const isIn = (member: ReplicaAddress) => participants.some(other => compareAddresses(member, other) === 0)
     for (const member of this.#view?.participants ?? []) if (!isIn(member)) this.#roster.leftOut(member)
-    // An excluded member may have entries that the others lack, so its node counts as absent.
+    // An excluded member may have entries that the others lack, so its node counts as absent. Otherwise a new state
+    // could be created while a stopped process remembers the previous one.
     const outside = nodesOf(this.#roster.candidates.filter(member => !isIn(member) && !this.#isArriving(member)))
     const core = this.#core
     // rule: excluded-nodes-are-absent
     this.#viewNodes = this.#nodes.filter(node => !outside.includes(node))
+    // An excluded replica is no longer sure. Otherwise, if 1 and 2 commit commands while it is stopped, and then
+    // restart empty, it would continue without those commands.
     // rule: companions-of-view
     const survivors = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
+    // Held messages are uncertain, as at the end of a ring. For example, 4 and 5 of five voters are down, and the
+    // process on 3 is stopped. When 1 and 2 exclude it, they would otherwise acknowledge a command that only two voters
+    // have.
     // rule: view-end-is-uncertain
     core.uncertain(survivors, view.isOwn ? this.#nodes : survivors, true)
     const entry = !isNew ? 'joined' : this.#view?.isOwn ? 'successor' : 'first'
@@ -408,6 +431,8 @@ export class ConfirmedDelivery {
   #isArriving(member: ReplicaAddress): boolean {
     const view = this.#view
     if (!view?.isOwn || !this.#viewNodes.includes(member.nodeId)) return false
+    // Without this rule, if 1 starts a view while a process on 3 joins and exits again, the first state would wait for
+    // node 3 until the ring changes.
     // rule: arriving-member-is-not-absent
     return !view.participants.some(other => compareAddresses(member, other) === 0)
   }

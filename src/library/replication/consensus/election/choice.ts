@@ -49,8 +49,10 @@ function chooseRemembered(input: ChoiceInput): Choice {
   const competing = withoutVoidTerms(reports.filter(remembers))
   const latest = withBestLog(competing)
   if (latest === undefined) return chooseWithoutMemory(input)
-  // A witness has no commands, so a full replica must win. It needs the latest term: 1 commits a command with witness
-  // 3, and 2 then forms a ring with 3. Its log may be shorter, because it has every entry committed in that term.
+  // A witness has no commands, so a full replica must win, and it needs the latest term. Otherwise, if 1 commits a
+  // command with witness 3 and is partitioned, 2 and 3 would continue without the command. The log may be shorter than
+  // the witness's, because it has every entry committed in that term. So if a command of 1 reaches only witness 3, 2
+  // need not wait for 1.
   const isLatest = ({ log }: StatusReport): boolean =>
     isRecovery || /* rule: log-of-latest-term */ compareTerms(log.point.term, latest.log.point.term) === 0
   const best = withBestLog(competing.filter(report => keepsState(report.replica) && isLatest(report)))

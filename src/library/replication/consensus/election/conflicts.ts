@@ -23,8 +23,8 @@ function opponentsOf(own: StatusReport, reports: Reports, conflicts: readonly Co
 }
 
 /**
- * Supersedes each log that has a majority of the voters against it. Otherwise the log of 2, which differs and is the
- * longest, would win and stop 1 and 3.
+ * Supersedes each log that has a majority of the voters against it. Otherwise, if the log of 2 differs and is the
+ * longest, it would win, and 1 and 3 would stop.
  */
 export function withoutOutvoted(reports: Reports, conflicts: readonly Conflict[]): Reports {
   if (conflicts.length === 0) return reports
@@ -38,7 +38,7 @@ export function withoutOutvoted(reports: Reports, conflicts: readonly Conflict[]
   }
   const majorityAgainst = (report: StatusReport): Reports | undefined => {
     const known = opponents(report)
-    // A log of a later term would win anyway, so it counts even if it cannot be compared.
+    // A log of a later term would win anyway, so it counts as an opponent even if it cannot be compared.
     // rule: later-term-outvotes-diverged-log
     const isLater = ({ log }: StatusReport): boolean => compareTerms(log.point.term, report.log.point.term) > 0
     const against = all.filter(each => known.includes(each) || isLater(each))
@@ -56,8 +56,8 @@ export function withoutOutvoted(reports: Reports, conflicts: readonly Conflict[]
 }
 
 /**
- * Blocks a log that still has an opponent until a recovery is forced, or one of two nodes would overwrite the other.
- * Until the timeout, a conflict that outvotes one of them may be in flight.
+ * Blocks a log that still has an opponent until a recovery is forced. Otherwise one of two nodes would overwrite the
+ * other. Divergence is reported only after the timeout, because a CONFLICT that outvotes one log may be in flight.
  */
 export function unlessDiverged(choice: Choice, { reports, conflicts, isOverdue }: ChoiceInput): Choice {
   if (choice.kind === 'none' || choice.kind === 'new' || conflicts.length === 0) return choice

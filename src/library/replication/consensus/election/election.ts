@@ -1,5 +1,5 @@
 // One round of an election, until its term opens. In: status reports, changes of members, and timeouts. Out: OPEN, if
-// this replica wins. It only collects the input of the decision, which choice.ts makes anew after each event.
+// this replica wins. It only collects the input of the decision, which choice.ts repeats after each event.
 
 import type { ReplicaContext } from '../context.js'
 import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
@@ -57,9 +57,9 @@ export class Election {
   }
 
   /**
-   * True if this replica has won, but must repeat the election in a new view. For example, 1 and 3 open a term, and
-   * commit a write. 2 joins, and hears a report that 3 sent before it read OPEN. That report and its own look like a
-   * majority without the write.
+   * True if this replica has won, but must repeat the election in a new view. After joining a view, it may have heard
+   * only reports from before an OPEN, and would open that term again without its writes. "Who may open a term" in
+   * docs/internals/safety.md has an example.
    */
   get needsView(): boolean {
     // rule: winner-needs-whole-view
@@ -77,7 +77,8 @@ export class Election {
 
   /** Continues an election that has needed a new view, with its forced recovery or its timeouts. */
   repeat(election: Election): void {
-    // A forced recovery needs no majority, so it waits for silent members again.
+    // The new view repeats a forced recovery. Otherwise that would have no effect if 1 has the best log and has joined
+    // last. A forced recovery needs no majority, so it waits for silent members again.
     // rule: new-view-keeps-forced-recovery
     if (election.isForced) this.#context.reportStatus({ recovery: 'forced' })
     else this.#repeated = election
@@ -128,7 +129,8 @@ export class Election {
     if (choice.kind === 'none') return
     this.#winner = choice.best.replica
     if (compareAddresses(this.#winner, options.self) !== 0) return
-    // As in a partition, they must count as absent for the feature level, and for the pause of the grants.
+    // A new view excludes the members whose leases are revoked. As in a partition, they must count as absent for the
+    // feature level, and for the pause of the grants.
     // rule: revoked-member-is-excluded
     this.#excludesMembers = members.some(member => silentHolders.isRevoked(member))
     // Before creating a state, wait for every member's reply: after replying, a member cannot receive another state

@@ -37,14 +37,14 @@ export function chooseWithoutMemory(input: ChoiceInput): Choice {
 /** Waits while a state may exist that no report shows. */
 function waitForUnknownState(leftover: StatusReport | undefined, input: ChoiceInput): NoChoice | undefined {
   const { reports, nodes, configured, voters, isOverdue } = input
-  // 2 and 3 restart empty while 1 is partitioned with the state. The state may also have moved to other voters since
-  // its start, so all nodes count.
+  // Without this rule, if 2 and 3 restart empty while 1 is partitioned with the state, they would create an empty one.
+  // The state may also have moved to other voters since its start, so all nodes count.
   const missing = configured.filter(node => !nodes.includes(node))
   // rule: new-state-needs-all-nodes
   if (missing.length > 0) return waitOn('nodes', missing)
 
-  // The only voter has a damaged file, and would start empty. A majority of intact directories shows that there was no
-  // state.
+  // Without this rule, a single voter with a damaged file would start empty. Only a majority of intact directories
+  // shows that there was no state.
   const damaged = reports.filter(report => standsAs(report, 'damaged'))
   const intact = reports.filter(report => hasDirectory(report) && !damaged.includes(report))
   const mayHaveLost = voters.length - votersWithout(voters, intact).length < majorityOf(voters)
@@ -60,8 +60,8 @@ function waitForFounders(leftover: StatusReport | undefined, input: ChoiceInput)
   const isRestored = leftover !== undefined && isBackup(leftover.log)
   const voters = leftover === undefined || isRestored ? input.voters : leftover.log.voters
   const absent = votersWithout(voters, input.reports)
-  // A replica that misses the start cannot prove later that it never held the state. 1 creates a state alone, sends it
-  // to 2, and restarts. The replicas on 3, 4 and 5 are new, and all would wait although nothing was committed.
+  // A replica that misses the start cannot prove later that it never held the state. Suppose that 1 created a state
+  // alone, sent it to 2, and restarted. With new replicas on 3, 4 and 5, all would wait although nothing was committed.
   // rule: new-state-needs-voters
   if (absent.length > 0) {
     if (!input.isOverdue) return waitOn('answers', absent)

@@ -123,7 +123,8 @@ export function waitForVoters(
 
 /**
  * Returns the report with the most up-to-date log, as in Raft. The first one wins a tie. The number of copies plays no
- * part: 1, 2 and 3 of five commit a command, and 3 then forms a ring with 4 and 5, which both lack it.
+ * part. Otherwise, if 1, 2 and 3 of five commit a command and 3 then forms a ring with 4 and 5, those two would outvote
+ * 3, and the command would be lost.
  */
 export function withBestLog(reports: readonly StatusReport[]): StatusReport | undefined {
   let best = reports[0]

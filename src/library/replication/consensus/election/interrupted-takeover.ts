@@ -2,7 +2,8 @@
 // its election. Another holder may have had a safe delivery and follows it, or may never receive it.
 //
 // Missing the OPEN is harmless only for a member that cannot be in sync. Any other member could take over as well, and
-// two logs would then record that their node continues alone.
+// two logs would then record that their node continues alone. For example, 1 takes over from the sick disk of 2. 2
+// misses that, recovers, takes over, writes and dies. 1 would continue without that write.
 
 import type { ReplicaContext } from '../context.js'
 import { hasRule } from '../feature-rules.js'

@@ -13,6 +13,8 @@ export function outranksOpenTerm(report: StatusReport, { group, kernel, lineage,
   const { level, restoredAt } = kernel.log.features
   if (lineage.hasLost(log) && log.restoredAt === restoredAt) return false
   const own = reportedLog(kernel.log)
+  // Suppose that 3 has continued after a forced recovery, and 1 and 2 return first. Without a new election, they would
+  // overwrite the state of 3 when it joins.
   if (outlasts(log, own) || isOfLaterEra(log, own)) return true
   const mayMerge = rules.allowsTakeoverAt(level) || (rules.hasPrimary && !isOnePrimary(log, own))
   const isOtherSide = mayMerge && !sameFingerprint(log.stateId, own.stateId)

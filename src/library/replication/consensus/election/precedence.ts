@@ -21,7 +21,8 @@ export function withoutSuperseded(reports: readonly StatusReport[], rules: Repli
 function supersedes(a: StatusReport, b: StatusReport, reports: readonly StatusReport[], rules: ReplicaQuorum): boolean {
   if (sameFingerprint(a.log.stateId, b.log.stateId)) return false
   const byRestore = a.log.restoredAt - b.log.restoredAt
-  // 3 returns with its directory from before a restore, and must not win by its later term.
+  // Without this rule, if 3 returns with its directory from before a restore, its later term would replace the restored
+  // state.
   // rule: restored-cluster-wins
   if (byRestore !== 0) return byRestore > 0
   // rule: rank-unrelated-states
@@ -33,7 +34,8 @@ function supersedes(a: StatusReport, b: StatusReport, reports: readonly StatusRe
   if (outlasts(b.log, a.log)) return false
   if (rules.hasPrimary && isOnePrimary(a.log, b.log)) return false
   if (rules.allowsMerges) return winsMerge(a.log, b.log) || outlivesTakeover(a.log, b)
-  // A service creates a state without its non-voters, so a non-voter may return with an earlier one.
+  // A service creates a state without its non-voters. If non-voter 4 returns with an earlier state, that must lose, or
+  // the two states would block all nodes.
   if (!rules.isService || !isVoter(a) || isVoter(b)) return false
   // The voters may have restarted and lost their ring numbers, so the non-voter's terms may appear later.
   // rule: state-of-voters-wins
@@ -47,8 +49,9 @@ export function isDispensable(log: ReportedLog, { nodeId }: ReplicaAddress): boo
 }
 
 /**
- * True if `a` is a durable state that wins over the memory-only state `b`. Clients without a directory may create such
- * a state before the servers are up. That one wins only if it comes from a forced recovery, which starts a later era.
+ * True if `a` is a durable state that wins over the memory-only state `b`. After a power cut, clients on 1 and 2 may
+ * start before servers that could not write their markers, and their empty state would otherwise replace the one on
+ * disk. A state in memory wins only from a later era, as after a forced recovery.
  */
 export function outlasts(a: ReportedLog, b: ReportedLog): boolean {
   const isDurableService = isDurableLog(a) && hasRule(a.level, 'durableState')
@@ -91,7 +94,8 @@ export function isOnePrimary(a: ReportedLog, b: ReportedLog): boolean {
 /**
  * True if `b` is a non-voter with a takeover that its voters may never have stored, and `a` has continued on a later
  * ring. For example, 1 takes over and crashes, and only non-voter 3 has stored that. 1 and 2 continue, and commit a
- * write that was in flight on 2. The era of the takeover must not let 3 win.
+ * write that was in flight on 2. Without this rule, 3 would win by the era of the takeover, and the write would be
+ * lost.
  */
 function outlivesTakeover(a: ReportedLog, b: StatusReport): boolean {
   const { log } = b

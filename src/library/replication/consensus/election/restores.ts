@@ -12,9 +12,9 @@ export function unlessRestored(choice: Choice, input: ChoiceInput): Choice {
   const restoredAt = Math.max(0, ...reports.map(({ log }) => log.restoredAt))
   const old = reports.filter(report => remembers(report) && report.log.restoredAt < restoredAt)
   if (old.length === 0) return choice
-  // The other voters may have created an unused state meanwhile. With a nodelist, that one cannot be durable, because
-  // that needs every voter. So a durable state belongs to the old cluster, and counts as used: 3 is restored while 1
-  // and 2 run with maps only, and the jobs of the backup must not appear in their queues.
+  // The other voters may have created an unused state since the restore. With a nodelist, that one cannot be durable,
+  // because that needs every voter. So a durable state belongs to the old cluster, and counts as used. Otherwise, if 3
+  // is restored while 1 and 2 use only maps, the jobs of the backup would appear in their queues.
   const used = old.filter(
     ({ log }) =>
       mayHaveWrites(log) || /* rule: backup-spares-durable-state */ (isDurableLog(log) && configured.length > 0),

@@ -32,7 +32,9 @@ export function termRequestOf(choice: WinningChoice, input: ChoiceInput, context
   const directoryIds = moved?.directoryIds ?? votingDirectoriesOf(choice, level, voters, input, context)
   // A replica that holds the old state may miss this OPEN, and must not block the new state.
   const givesUpState = choice.kind !== 'log' && reports.some(remembers)
-  // An absent voter may have created a durable state that has reached no other disk. It must not replace this one.
+  // An absent voter's durable state must not replace this one. For example, 1 creates a durable state, and exits before
+  // that reaches another disk. C daemons report no marker, so 2 and 3 start in memory, and write. Without a new era,
+  // the empty state of 1 would win when it returns.
   // rule: empty-directories-start-era
   const outranksAbsent = isNew && directoryIds.length === 0 && hasDirectoryMajority(voters, reports)
   // The logs that a recovery discards must lose against it wherever they reappear.

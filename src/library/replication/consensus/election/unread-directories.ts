@@ -13,24 +13,25 @@ export function unreadStorage(
   // Without a nodelist, the voters are only the nodes that run a replica now, so any node of the ring may have voted.
   const candidates = configured.length === 0 ? nodes : voters
   const withoutDirectory = nodesWithoutDirectory(candidates, directoryIdsOf(reports))
-  // 2 must not decide on the host reports of the ring before 1 joined.
+  // Without this rule, 2 would decide on the host reports of the ring before 1 joined, and miss the stored state of 1.
   // rule: founding-waits-for-host-reports
   if (hosts?.areKnown === false && withoutDirectory.length > 0) return { kind: 'answers', nodes: withoutDirectory }
   const wasDurable = configured.length > 0 && reports.some(({ marker }) => marker.wasDurable)
   const isUnread = (node: number): boolean => {
     const warning = reports.filter(({ replica, marker }) => replica.nodeId === node && marker.hasUnreadState)
-    // All servers restart with a mistyped `--state-dir`, and would serve an empty state.
+    // Without this rule, if all servers restart with a mistyped `--state-dir`, they would serve an empty state.
     // rule: other-directory-blocks-new-state
     if (!withoutDirectory.includes(node)) return isEmpty && directoryIdsOf(warning).length > 0
-    // After a power cut, the clients of C daemons start first, and would serve an empty state.
+    // Without this rule, if the clients of C daemons start first after a power cut, they would serve an empty state.
     // rule: client-reports-marker
     if (warning.length > 0) return true
     const host = hosts?.of(node)
-    // 1 is restored, but only its C daemon runs, which reports nothing. 2 and 3 must not take it for a tie-breaker if a
-    // state was durable, because every voter has had a directory then.
+    // If a state was durable, every voter has had a directory. Without this rule, if 1 is restored but only its C
+    // daemon runs, which reports nothing, 2 and 3 would take it for a tie-breaker.
     // rule: durable-cluster-needs-unreported-hosts
     if (host === undefined) return wasDurable
-    // A backup is restored on 1. The servers of 2 and 3 start first, and would serve an empty state.
+    // Without this rule, if a backup is restored on 1 and the servers of 2 and 3 start first, they would serve an empty
+    // state.
     // rule: marked-host-is-unknown
     return host.hasStoredState
   }

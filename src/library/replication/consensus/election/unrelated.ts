@@ -1,6 +1,7 @@
 // Ranks states that were created independently, as when two clusters meet by mistake. In: the status reports. Out: the
-// state that continues. Terms play no part: they are not comparable between clusters, and differ from service to
-// service. Otherwise a stray node 1 with a later term would stop the working cluster of 2, 3 and 4.
+// state that continues. Terms play no part, because they are not comparable between clusters. Otherwise a stray node 1
+// with a later term would stop the working cluster of 2, 3 and 4, or the maps would choose one side and the queues the
+// other.
 
 import { sameReplica } from '../replica-id.js'
 import { isDurableLog, mayHaveWrites, type ReportedLog, remembers, type StatusReport } from '../status/report.js'
@@ -35,7 +36,8 @@ export function votesFor({ log, directoryId }: StatusReport, best: ReportedLog):
 export function winsOverUnrelated(a: StatusReport, b: StatusReport, reports: readonly StatusReport[]): boolean {
   if (!isDurableLog(a.log) || !areUnrelated(a.log, b.log)) return false
   const [first, second] = [rankOf(a, reports), rankOf(b, reports)]
-  // A stray node without a directory has had a forced recovery. Its later era must not stop all other nodes.
+  // Without this rule, if a stray node 1 without a directory has had a forced recovery, its later era would stop all
+  // other nodes.
   // rule: working-cluster-outlasts-memory
   if (!isDurableLog(b.log)) return first.hasMajority
   // rule: working-cluster-wins

@@ -139,7 +139,8 @@ export class Kernel {
     if (deferred !== undefined) log.checksums = deferred.checksums
     if (deferred !== undefined && rules.commitsOnDisk) cache.recent = deferred.recent
     for (const { entry } of entries) this.#appendInMemory(entry)
-    // 1 and 2 acknowledge a command without fsync, and lose power. They return without it, and must not outvote 3.
+    // Files without fsync do not count. Otherwise, if 1 and 2 acknowledge a command and lose power, they would return
+    // without it, and outvote 3.
     // rule: only-durable-files-count
     this.#remembers = options.directoryId !== undefined && log.isDurable
     // rule: restarted-log-lacks-memory-commits
@@ -250,7 +251,8 @@ export class Kernel {
     this.#clearLog(message)
     cache.recent.clear()
     this.#remembers = false
-    // 1 creates a state and is partitioned. 2 and 3 are empty, but know that they have missed nothing.
+    // This replica is empty, but knows that it has missed nothing. Otherwise, if 1 creates a state and is partitioned,
+    // the empty replicas on 2 and 3 would wait forever.
     // rule: saw-beginning-counts
     this.#sawBeginning = true
   }
@@ -283,8 +285,8 @@ export class Kernel {
   /** The others continue without this replica. `forNode`: one of them runs on this node, and takes its vote. */
   stayBehind(forNode: boolean): void {
     this.#context.certainty.end()
-    // Node 2 runs two replicas. One helps to commit a command, and crashes. The other must not report its old log on
-    // behalf of node 2.
+    // Suppose that node 2 runs two replicas. One helps to commit a command, and crashes. If the other still counted, it
+    // would report its old log on behalf of node 2.
     // rule: stale-replica-abstains
     if (!forNode) return
     this.#hasRestarted = true
@@ -311,6 +313,7 @@ export class Kernel {
     const { level } = log.features
     if (!this.#appendInMemory(entry)) return
     // A release checks only the level of the image when it starts, so a higher level must reach the disk in a new one.
+    // Otherwise nodes that are rolled back would replay the later entries with the old rules.
     // rule: new-level-needs-image
     if (isUpgrade(Math.max(level, V0_1_LEVEL), log.features.level)) this.rewrite()
     else this.#context.journal.append({ entry, index: log.point.length, committed: log.committed })
@@ -335,7 +338,8 @@ export class Kernel {
     const { rules } = context
     const log = this.#log
     if (!this.#follows) return undefined
-    // While the ring fails, a command may reach only one side of a partition.
+    // While the ring fails, a command may reach only one side of a partition. If that side acknowledged it, the other
+    // could continue without it.
     // rule: commit-only-safe
     if (!context.isCertain) return undefined
     // Stored lengths come from other members, and may be wrong, so the end of the log is a limit too.
@@ -400,7 +404,8 @@ export class Kernel {
     const isAhead = own.committed > 0 && own.committed >= log.committed
     if (!isAhead) return false
     if (sameFingerprint(own.stateId, log.stateId)) return true
-    // 2 commits a lock. 1 takes over under a new state id before it learns of that commit, so its snapshot lacks it.
+    // Suppose that 2 commits a lock, and 1 takes over under a new state id before it learns of that commit. Installing
+    // the snapshot of 1 would briefly remove the lock on 2.
     const checksum = own.committed > log.committed ? this.#context.comparison.checksumAt(own.committed) : undefined
     // rule: takeover-keeps-applied-entries
     return checksum !== undefined && log.reopensAfter(own.committed, checksum)

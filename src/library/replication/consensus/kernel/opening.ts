@@ -85,14 +85,16 @@ export function roleInTerm(
   if (!hasLog) return 'other log'
   if (!mayStore) return 'behind'
   if (isHolder) {
+    // Without this rule, non-voter 3 could follow a takeover that 1 itself ignores, because its ring is ending. The log
+    // of 3 would win, and its only voter would not have it.
     // rule: interrupted-takeover-is-followed
     const isKnown = isCertain || isSafeTakeover
     // If only its creator learned of a new state, it would remember one that blocks the creation of the next.
     return /* rule: new-state-must-be-known */ isKnown || !isBeginning ? 'holder' : 'behind'
   }
   // A replica that has just joined may have missed an earlier OPEN of this round. For example, 1 opens a term and
-  // commits commands. 2 was busy, and sends its own OPEN. 3 starts with its old log, reads only that, and lacks the
-  // commands.
+  // commits commands. 2 was busy, and sends its own OPEN. If 3 starts with its old log and reads only that one, it
+  // would follow the term without those commands.
   // rule: late-follower-was-member
   const wasMember = message.members.some(member => sameReplica(member, self))
   return isCertain && wasMember && admitsLateHolders(message) ? 'late holder' : 'behind'
@@ -104,7 +106,8 @@ export function changesStateId({ isNew, stateId }: OpenMessage, log: ReadonlyLog
 
 /** True if a member with the same log may follow without being named. After a possible loss, it may not. */
 export function admitsLateHolders({ isNew, mayHaveLost, voters, level = BASE_LEVEL }: OpenMessage): boolean {
-  // The disk of 2 fills up, and its process is busy for 0.1 s while 1 takes over. It should not need the whole state.
+  // Without this rule, if the disk of 2 fills up and its process is busy for 0.1 s while 1 takes over, 2 would be
+  // `waiting` until it has received the whole state.
   // rule: late-member-follows-takeover
   const isComplete = !isNew && !mayHaveLost && hasRule(level, 'lateMembers')
   return voters.length === 0 || isComplete

@@ -66,22 +66,25 @@ function conflictWith({ log, holders }: OfferedLog, facts: Facts): HaltReason | 
   const own = kernel.log
   if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return 'outdated'
   const byRestore = own.features.restoredAt - log.features.restoredAt
-  // The old cluster would overwrite a restored directory, and the restore would be ignored silently.
+  // Without this rule, the old cluster would overwrite a restored directory, and the restore would be ignored silently.
   // rule: keep-restored-directory
   if (byRestore > 0) return 'restored'
   // rule: refuse-old-cluster
   if (byRestore < 0 && kernel.hasDurableWrites) return 'old cluster'
-  // 1 has run alone for a year, and gets the node list of 2 and 3 by mistake. Its data must not be overwritten.
+  // Without this rule, if 1 has run alone for a year and gets the node list of 2 and 3 by mistake, its data would be
+  // overwritten.
   // rule: refuse-other-cluster
   if (byRestore === 0 && kernel.hasDurableWrites && isOfOtherCluster(log, facts)) return 'other cluster'
-  // A replica that has stopped may restart after the others have dropped the checksum at its commit index.
+  // A replica that has stopped as diverged accepts only a log that is known to have its committed entries. Otherwise it
+  // would be overwritten if it restarts after the others have dropped the checksum at its commit index.
   // rule: conflict-stops-transfer
   const isContradicted =
     comparison.isContradictedBy(holders) || (comparison.hasDiverged && !comparison.isPrefixOf(log, own.committed))
   if (!sameFingerprint(own.stateId, log.stateId)) return isContradicted ? 'diverged' : undefined
   const common = Math.min(own.committedIn(log), log.point.length)
   const reason = common < own.writtenAt ? 'ahead' : 'diverged'
-  // 1 has committed entries that the disks of 2 and 3 have lost. It must not drop them silently.
+  // Without this rule, if 1 has committed entries that the disks of 2 and 3 have lost, it would drop them silently, or
+  // stay active with a diverged state.
   // rule: stop-when-diverged
   return common < own.committed || own.differsFrom(log) || isContradicted ? reason : undefined
 }
@@ -89,15 +92,16 @@ function conflictWith({ log, holders }: OfferedLog, facts: Facts): HaltReason | 
 function isOfOtherCluster(log: ReadonlyLog, { kernel, options, rules }: Facts): boolean {
   const { voters } = kernel.log
   if (rules.allowsMerges || !areUnrelated(reportedLog(kernel.log), reportedLog(log))) return false
-  // A non-voter has only a copy. If all voters get new disks, it follows them, and needs no administrator.
+  // A non-voter has only a copy, and follows its voters. Otherwise, if all voters get new disks, every other node would
+  // need an administrator.
   // rule: directory-of-non-voter-yields
   const yields = rules.isService && !voters.includes(options.self.nodeId) && voters.every(id => log.voters.includes(id))
   return !yields
 }
 
 /**
- * True if the given log has won a merge only because its election has missed this one. For example, only 1 has written
- * in a partition, and is busy for 0.1 s at the merge. 2 opens a term alone, and sends its state.
+ * True if this log would have won the merge, had the election not missed it. For example, only 1 has written in a
+ * partition, and is busy for 0.1 s at the merge. 2 opens a term alone, and its state would replace that of 1.
  */
 function hasWonMerge(log: ReadonlyLog, facts: Facts): boolean {
   const { kernel, rules } = facts
@@ -118,8 +122,9 @@ function isOfOtherSide(log: ReadonlyLog, { kernel, options, rules }: Facts): boo
 }
 
 /**
- * True if entries beyond the commit index count as lost writes. Non-voter 3 may have entries that no voter has stored,
- * so in a merge it leaves them to the voters, whose disks have every acknowledged write.
+ * True if entries beyond the commit index count as lost writes. In a merge, a non-voter leaves them to the voters,
+ * whose disks have every acknowledged write. Otherwise non-voter 3 would report the loss of a write that no voter has
+ * stored, and that was never acknowledged.
  */
 function mustReportTail(log: ReadonlyLog, { kernel, options, rules }: Facts): boolean {
   const isMerge = rules.allowsTakeover && sameFingerprint(kernel.log.features.root, log.features.root)

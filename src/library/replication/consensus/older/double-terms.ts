@@ -8,12 +8,20 @@ import type { OpenTerm } from '../open-term.js'
 import type { ReplicaId } from '../replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
 
-/** Members that joined after the term opened have formed a majority, and have opened a later one in the same round. */
+/**
+ * True if members that joined after the term opened have opened a later one in the same round. For example, 1 sends a
+ * large state to 4. 2 and 3 restart, hear nothing from 1, and continue from their disks. Without a new election, 1
+ * would wait for them until the ring changes.
+ */
 export function isCompetingTerm({ isCertain }: ReplicaContext, own: OpenTerm, other: Term): boolean {
   return isCertain && own.follows && other.round === own.id.round && compareTerms(other, own.id) > 0
 }
 
-/** A member that joined after the first OPEN has sent its own, with another state. */
+/**
+ * True if a member that joined after the first OPEN has sent its own, with another state. For example, 1 and 2 have
+ * both continued alone. 2 starts beside 1, gets no reply in time, and opens the same term. Without a new election, both
+ * would stay active with different states.
+ */
 export function isRivalOpening(
   { group, kernel, isCertain }: ReplicaContext,
   own: OpenTerm | undefined,
@@ -24,14 +32,18 @@ export function isRivalOpening(
   return group.cameLate(sender) && !sameFingerprint(stateId, kernel.log.stateId)
 }
 
-/** This replica has restarted within a ring, and has committed in a later term than that of a transfer. */
+/**
+ * True if a transfer belongs to an earlier term than the one that this replica follows. For example, the only voter
+ * restarts, hears nothing from non-voter 3, and commits a write. If it then accepted the older log of 3, it would stop
+ * as diverged.
+ */
 export function isEarlierTerm(own: OpenTerm | undefined, other: Term): boolean {
   return own?.follows === true && compareTerms(other, own.id) < 0
 }
 
 /**
- * This replica returns to its last term, and the donor compares no checksums. Two logs may have that term, each of
- * which claims a majority, so it must not take either.
+ * True if this replica returns to its last term, and the donor compares no checksums. Two logs may have that term, each
+ * of which claims a majority. Without a new election, the replica could take the wrong one.
  */
 export function mayHaveTwoLogs(
   { comparison, kernel, isCertain }: ReplicaContext,

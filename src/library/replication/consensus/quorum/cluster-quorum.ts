@@ -19,8 +19,8 @@ export const CLUSTER_QUORUM: ElectionQuorum & PartitionArbiter = {
   commitLimit(log, facts) {
     // rule: commit-needs-cluster-quorum
     if (!CLUSTER_QUORUM.mayCommit(log, facts)) return undefined
-    // Even locks store a takeover first. Otherwise 1 takes over, grants a lock and loses power. 2 finds no trace of
-    // that on the disk of 1, continues with its own log, and repeats the fencing token.
+    // Even locks store a takeover first. Otherwise 1 could take over, grant a lock and lose power. 2 would find no
+    // trace of that on the disk of 1, continue with its own log, and repeat the fencing token.
     // rule: takeover-of-locks-waits-for-disk
     if (hasPendingTakeover(log) && facts.group.storedLength(log.voters, log.directoryIds) < log.votersAt)
       return undefined
@@ -30,12 +30,13 @@ export const CLUSTER_QUORUM: ElectionQuorum & PartitionArbiter = {
   verdictOn({ log }, { reports, isQuorate, recovery }) {
     if (!isQuorate) return waitOn('quorum', [])
     if (recovery !== undefined || reports.some(report => assures(report, 'isInSync'))) return undefined
-    // 1 of three has the quorum device's vote, writes and dies. 2 and 3 get the quorum, and are a majority of their
-    // voters, but lack the write.
+    // A majority is not enough here. For example, 1 of three has the quorum device's vote, writes and dies. 2 and 3 get
+    // the quorum, and would continue without the write.
     const absent = votersWithout(log.voters, reports)
     // rule: out-of-sync-needs-all-voters
     if (absent.length > 0) return waitOn('voters', absent)
-    // The same, if a client on 1 reports in place of its server: only the directory of 1 shows its takeover.
+    // The same would happen if a client on 1 reported in place of its server: only the directory of 1 shows its
+    // takeover.
     const unread = isDurableLog(log) ? withoutReadDirectory(log.voters, reports) : []
     // rule: out-of-sync-needs-all-directories
     if (unread.length > 0) return waitOn('unread', unread)

@@ -61,23 +61,24 @@ function waitForDirectories(needed: number, best: StatusReport, input: ChoiceInp
   const absent = votersWithout(voters, reports)
   if (areTooMany(absent)) return waitForVoters('voters', absent, best, input)
 
-  // 2 starts with an empty directory, and commits commands with 1. It then restarts with its old directory, and forms
-  // a ring with 3. Only one of the two directories may count.
+  // Only one directory counts for each voter. Otherwise 2 could start with an empty directory and commit commands with
+  // 1, then restart with its old directory, and continue with 3 without those commands.
   // rule: vote-from-known-directory
   const counting = reports.filter(report => votesFor(report, best.log))
   const lost = votersWithout(voters, counting)
   if (areTooMany(lost)) return waitForVoters('memory', lost, best, input)
 
-  // 1 and 2 acknowledge a write. One bit of it flips on 2, which then forms a ring with 3. So a directory with an
-  // unreadable batch counts only if the best log has that batch, or if no absent directory could supply it.
+  // A directory with an unreadable batch counts only if the best log has that batch, or if no absent directory could
+  // supply it. Otherwise, if 1 and 2 acknowledge a write and one bit of it flips on 2, 2 and 3 would continue without
+  // it.
   // rule: unreadable-batch-abstains
   const intact = counting.filter(report => hasBatchesOf(best, report))
   const unheard = votersWithout(lost, reports.filter(hasDirectory))
   if (areTooMany(votersWithout(voters, intact)) && unheard.length > 0)
     return waitForVoters('damaged', unheard, best, input)
 
-  // 2 and 3 open a term, but only 2 stores it. 3 loses power and its ring numbers, and opens a lower term with 1.
-  // Later, 2 wins with its stale log. So each directory first stores a promise.
+  // Each directory first stores a promise. Suppose that 2 and 3 open a term, but only 2 stores it. Without the promise,
+  // 3 could lose power and its ring numbers, and open a lower term with 1. The stale log of 2 would later win.
   // rule: promise-on-disk
   const promising = counting.filter(({ promised }) => compareTerms(promised, term) >= 0)
   const late = votersWithout(voters, promising)

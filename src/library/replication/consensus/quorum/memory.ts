@@ -37,6 +37,8 @@ export const MEMORY_QUORUM: ElectionQuorum & CommitQuorum = {
       return waitForVoters('states', reportingNodes(rivals), best, input)
     const shortage = shortageOf(best, input.reports)
     if (shortage === undefined) return undefined
+    // A service need not wait for a state that has no writes. Otherwise, after two voters are killed, the cluster's
+    // first lock would need a forced recovery.
     const mayStartAgain = shortage.kind === 'memory' && input.rules.isService
     if (mayStartAgain && /* rule: restart-unused-state */ logs.every(({ replica, log }) => isDispensable(log, replica)))
       return { kind: 'dispensable' }
@@ -68,15 +70,15 @@ const FORGOTTEN: ElectionVerdict = { kind: 'loss', loss: 'forgotten commits' }
 /** The voters that are missing, if an entry that was committed in memory may be missing from the best log. */
 function shortageOf(best: StatusReport, reports: readonly StatusReport[]): Shortage | undefined {
   const { stateId, voters, point } = best.log
-  // Without this, 1 is partitioned, opens terms alone, and later wins over 2 and 3.
+  // Without this rule, 1 would open terms alone in a partition, and later win over 2 and 3.
   // rule: majority-of-voters
   const majority = majorityOf(voters)
   const absent = votersWithout(voters, reports)
   if (voters.length - absent.length < majority) return { kind: 'voters', nodes: absent }
 
   const ofState = reports.filter(({ log }) => sameFingerprint(log.stateId, stateId))
-  // 1 and 2 commit a command while 3 is down. 2 restarts empty, and forms a ring with 3. They are a majority, but
-  // neither has the command, so 2 must not count.
+  // A replica that has lost its memory does not count. Otherwise, if 1 and 2 commit a command while 3 is down, and 2
+  // restarts empty, 2 and 3 would be a majority without the command. The same holds for a witness that has restarted.
   // rule: restarted-replicas-abstain
   const knowing = ofState.filter(report => standsAs(report, 'continuous') || standsAs(report, 'newcomer'))
   if (knowing.some(report => assures(report, 'isSure'))) return undefined

@@ -96,7 +96,8 @@ export class ReplicaQuorum {
   /** An entry is committed when all these rules permit it. */
   get forCommits(): readonly CommitQuorum[] {
     const { inMemory, onDisk } = COMMIT_RULES.get(this.arbiter)!
-    // All replicas have a command, but only 1 has written it. The power fails, and 2 and 3 continue without it.
+    // Memory is not enough for a durable state. If only 1 has written a command when the power fails, 2 and 3 would
+    // continue without it.
     // rule: commit-waits-for-disks
     return this.waitsForDisks ? onDisk : inMemory
   }
@@ -113,8 +114,8 @@ export class ReplicaQuorum {
     const isSwitchCommitted = input.reports.some(
       ({ log }) => log.storage === 'disk' && sameFingerprint(log.stateId, best.log.stateId),
     )
-    // Only 1 learns of the switch to disks. 2 and 3 keep committing in memory, and 2 then restarts. The disks of 1 and
-    // 2 are a majority, but lack those commits.
+    // Suppose that only 1 learns of the switch to disks, 2 and 3 keep committing in memory, and 2 then restarts. By the
+    // rule for disks alone, 1 and 2 would be a majority, and would continue without those commits.
     // rule: both-rules-during-switch
     return isSwitchCommitted ? rules : [...rules, MEMORY_OR_ALL_DISKS]
   }

@@ -31,6 +31,7 @@ export class LogReports {
   tick(): void {
     const { comparison, journal, kernel } = this.#context
     if (journal.storedLength > this.#orderedLength && this.#mayPutOff(journal.storedLength)) {
+      // Without this rule, the others would take an idle replica for stalled, and never compare its checksum.
       // rule: tick-orders-reports
       this.orderUpTo(journal.storedLength)
       return
@@ -46,7 +47,10 @@ export class LogReports {
     this.#dueLength = Math.max(this.#dueLength, Math.min(length, this.#context.kernel.log.point.length))
   }
 
-  /** Asks all followers to do so. Returns true if that needs a message. */
+  /**
+   * Asks all followers to do so, because a lost direct report would otherwise delay a commit by up to a second. Returns
+   * true if that needs a message.
+   */
   request(length: number): boolean {
     const { isCertain, options, send } = this.#context
     // The term may be steady for the others, though not for this replica.
@@ -77,6 +81,8 @@ export class LogReports {
     const { directoryId, self } = options
     if (directoryId === undefined || !kernel.log.isDurable) return undefined
     // The others may commit on this report and close, so this replica must be able to commit the same entries.
+    // Otherwise 1 could commit the vote of 2 and close before 2 has a quorum decision. 2 would never learn of that
+    // commit, and could not record a new disk of 1.
     // rule: stored-report-needs-quorum
     if (!mayCommit) return undefined
     const { incarnation } = self
@@ -107,11 +113,16 @@ export class LogReports {
     // Replicas can disagree on this for a whole term, so it does not keep them from counting the reports of others.
     // rule: direct-reports-need-this-release
     if (mayHaveGaps || !comparison.areAllComparing) return false
+    // After a disk error the length is 0. That report must not wait, or the others would count entries that the disk
+    // may have lost.
     // rule: withdrawal-is-ordered
     if (length < this.#orderedLength) return false
-    // A majority may have secured a change without this replica, whose readiness and vote depend on its own report.
+    // A majority may have secured a change without this replica, whose readiness and vote depend on its own report. If
+    // the disk of 3 is the last to store a new term, 3 would otherwise not be ready until a second later.
     // rule: changes-are-reported-in-order
     if (this.#orderedLength < this.#direct.changedAt) return false
+    // Without this rule, if 1 commits a change of voters and closes while 2 has lost a direct report, 2 would never
+    // learn of that commit.
     // rule: unsteady-term-orders-reports
     return this.#direct.isSteady
   }

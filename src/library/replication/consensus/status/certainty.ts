@@ -15,7 +15,8 @@ export class Certainty {
 
   /** True if no majority can have committed anything without this replica since it last started to follow this log. */
   isSureOf(log: ReadonlyLog): boolean {
-    // 1 takes over and closes. Non-voter 3 has every write, but has not seen the commit, and would report a loss.
+    // Without this rule, if 1 takes over and closes, non-voter 3 would report a loss: it has every write, but has not
+    // seen the takeover commit.
     // rule: departure-settles-takeover
     if (log.isTakingOverInMemory && this.copies.areAccountedFor) return true
     // The majorities of other voters need not overlap with the nodes that have stayed.
@@ -40,6 +41,8 @@ export class Certainty {
 
   /** Only the nodes `along` move on to the next ring. `observed` also has those that a view has excluded. */
   ringEnds(along: readonly number[], observed: readonly number[]): void {
+    // This replica would see any view that an excluded one opens on its ring. Without this, if 1 is frozen and 3
+    // restarts, 2 would wait for 1 although it has every lock.
     // rule: exclusion-keeps-certainty
     this.#continuousPeers.cameAlong(observed)
     this.copies.ringEnds(along)

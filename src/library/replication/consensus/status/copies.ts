@@ -35,6 +35,8 @@ export class Copies {
   /** The ring ends, and only these nodes move on with this one. */
   ringEnds(nodes: readonly number[]): void {
     for (const [key, { nodeId }] of this.#replicas ?? []) {
+      // A replica that leaves the ring without LEAVE may still be running. If 1 leaves cleanly and 2 and 3 are then
+      // partitioned, both would otherwise conclude that they are the last holder.
       // rule: departure-is-explicit
       if (!nodes.includes(nodeId)) this.#outside.add(key)
     }

@@ -35,7 +35,7 @@ export function ownStatus(
     isDamaged,
     sure: remembers && certainty.isSureOf(log) && !mayBeOvertaken,
     // This waits until the ring has been checked for quorum and for pauses. Otherwise, after 2 and 3 were paused, 2
-    // notices its pause, but opens a term on the report of 3.
+    // could notice its own pause, and still open a term on the report of 3.
     isInSync: certainty.isInSync && /* rule: report-sync-after-check */ isQuorate,
     seen,
     hasUnreadState: marker?.hasUnreadState ?? false,

@@ -123,7 +123,10 @@ export class Donor {
     transfer.progress = { offset, silentTicks: 0 }
   }
 
-  /** A slow receiver delays its transfer, unless writers, another member or the safety of the state wait for that. */
+  /**
+   * A slow receiver delays its transfer, unless writers, another member or the safety of the state wait for that.
+   * Otherwise a busy application on 3 would delay the writes of 1 and 2.
+   */
   #awaitsReceiver({ sentBytes }: OutgoingState): boolean {
     const { group, kernel, pace } = this.#context
     const progress = this.#transfer?.progress
@@ -199,6 +202,7 @@ export class Donor {
   offerSnapshot(): void {
     const { group, kernel, send } = this.#context
     const { level } = kernel.log.features
+    // A replica without this level would skip the commands that it does not know, and diverge.
     // rule: refuse-older-replicas
     for (const { replica } of group.takeOutdated(level)) refuseOlderReplica(this.#context, this.#term, replica)
     const nextTransfer = group.nextTransfer(level)

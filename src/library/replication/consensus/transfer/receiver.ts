@@ -75,7 +75,7 @@ export class TransferReceiver {
     this.#backlog.push({ replay, bytes })
     this.#backlogBytes += bytes
     const { backlogBytes = backlogLimitOf(this.transfer.total) } = this.#context.options
-    // The backlog shrinks under any load, because each new event pays for two.
+    // Each new event pays for two, so the backlog shrinks. Otherwise a receiver would never catch up under load.
     if (this.isCatchingUp) this.step(2 * (ENTRY_COST_BYTES + bytes))
     else if (this.#backlogBytes > backlogBytes) this.#askAgain()
   }
@@ -137,7 +137,7 @@ export class TransferReceiver {
       interrupted.keep(this.transfer)
       return
     }
-    // With a mere prefix of the log, the replica may need another snapshot.
+    // Without this rule, a receiver that lacks only a few entries of a state in memory would need another snapshot.
     // rule: backlog-outlives-term
     const staysInRing = !isRingEnding
     // rule: no-partial-log-beside-witness
@@ -146,8 +146,9 @@ export class TransferReceiver {
   }
 
   /**
-   * An election prefers a full replica's log to a witness's longer one of the same term, so beside a witness the log
-   * must not remain a mere prefix. Only an application's state in memory can have witnesses.
+   * An election prefers a full replica's log to a witness's longer one of the same term. Suppose that 2 receives a
+   * snapshot while 1 commits more with witness 3, and the ring ends. If 2 dropped its backlog, it would continue with 3
+   * without those commands. Only an application's state in memory can have witnesses.
    */
   get #needsWholeLog(): boolean {
     const { group, kernel, rules } = this.#context
@@ -163,7 +164,9 @@ export class TransferReceiver {
 
   #end(follows: boolean): void {
     const { kernel, options, send } = this.#context
-    // The dropped entries may have been committed with the vote of this node.
+    // The dropped entries may have been committed with the vote of this node. For example, a second replica on 2 stops
+    // halfway, while the first one commits more with 1, and exits. If the second still counted, 2 and 3 would continue
+    // without those entries.
     // rule: partial-log-beside-sibling-abstains
     if (!follows && this.isCatchingUp && this.#hadSibling) kernel.stayBehind(true)
     this.#catchUp = undefined
@@ -171,7 +174,7 @@ export class TransferReceiver {
     this.#term.ended()
     if (!follows) kernel.stopFollowing()
     kernel.storeReplacedLog()
-    // READY would only make another replica on this node give up its log.
+    // READY would only make another replica on this node give up its log during the election, and need a snapshot.
     // rule: ended-term-gets-no-holder
     if (this.#isInterrupted) return
     if (follows) send({ type: GroupMessage.READY, incarnation: options.self.incarnation, term: this.#term.id })
@@ -230,8 +233,9 @@ export class TransferReceiver {
   }
 
   /**
-   * Stops only before a majority. Otherwise this log may be the one that continues, and the replica asks again. For
-   * example, 2 runs release 0.3.0 and opens a term alone. If 1 and 3 stopped, they would stay out after its upgrade.
+   * Stops only if the holders of the other log are a majority. Otherwise this log may be the one that continues, and
+   * the replica asks again. For example, 2 runs release 0.3.0 and opens a term alone. If 1 and 3 stopped, they would
+   * stay out after its upgrade.
    */
   #refuseDiverged(reason: HaltReason, { voters }: ReadonlyLog, holders: readonly ReplicaId[]): void {
     const { comparison, options, halt } = this.#context
@@ -243,7 +247,7 @@ export class TransferReceiver {
   /**
    * True if an unrelated log records this replica's directory too, and voters are absent. For example, a first start
    * reaches only the disk of 1. Then 2 and 3 create a state, and write. When 2 meets 1 in a partition, the election
-   * counts the directory of 2 for either state, so it does not show which has the majority.
+   * counts the directory of 2 for either state. Without this wait, 2 would stop although its state has the majority.
    */
   #awaitsVotersAgainst(log: ReadonlyLog): boolean {
     const { group, kernel, options } = this.#context

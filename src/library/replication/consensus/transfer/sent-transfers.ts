@@ -112,7 +112,10 @@ export class SentTransfers {
     return this.#context.options.backlogBytes ?? backlogLimitOf(transferBytes)
   }
 
-  /** Undefined unless this replica still has the transfer, and all entries since its marker. */
+  /**
+   * Undefined unless this replica still has the transfer, the same log, and all entries since its marker. Otherwise a
+   * receiver could install the old log after a forced recovery has chosen another one.
+   */
   resumable(counter: number): SentTransfer | undefined {
     const { log } = this.#context.kernel
     const { retained } = this.#context.cache
@@ -159,6 +162,7 @@ export class SentTransfers {
   }
 
   tick(): void {
+    // Without this rule, if receiver 5 hangs, its donor would keep the old version of everything that is overwritten.
     // rule: unused-transfer-expires
     if (this.#transfers.length > 0) this.#keep(each => ++each.idleTicks < RESUME_TIMEOUT_TICKS)
   }

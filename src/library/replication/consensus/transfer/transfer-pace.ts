@@ -40,7 +40,10 @@ export class TransferPace {
     this.#creditBytes -= ENTRY_COST_BYTES + bytes
   }
 
-  /** Writers do not wait for a donor that has sent nothing since the last call. */
+  /**
+   * Writers do not wait for a donor that has sent nothing since the last call. Otherwise, if the process on 1 freezes
+   * during a transfer, 2 could not write.
+   */
   tick(): void {
     if (!this.#hasProgressed) this.release()
     this.#hasProgressed = false
