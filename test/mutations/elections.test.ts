@@ -17,9 +17,11 @@ import { LEADER_HISTORIES } from '../support/replication/search/leader-histories
 import { MODES, onFiveNodes } from '../support/replication/search/modes.js'
 import { searchSeeds } from '../support/replication/search/plan.js'
 import { searchMutants } from '../support/replication/search/rules.js'
+import { SCENARIO_MODES } from '../support/replication/search/scenarios/modes.js'
 import { replay, search } from '../support/replication/search/systematic.js'
 
 const SEEDS = 100
+const SCENARIO_SEEDS = 20
 /** Each of these mutants takes about one. */
 const MUTANT_CPU_SECONDS = 300
 const code = await loadCode()
@@ -73,6 +75,11 @@ for (const [name, mode] of Object.entries(MODES)) {
     })
   })
 }
+
+describe(`the promises of the manual hold in ${SCENARIO_SEEDS} random event schedules`, () => {
+  for (const [name, mode] of Object.entries(SCENARIO_MODES))
+    it(`of the mode '${name}'`, () => assert.equal(searchSeeds(mode, [code], 1, SCENARIO_SEEDS), undefined))
+})
 
 describe('replicas that send storage acknowledgements directly to each other stay safe and become ready', () => {
   it('after one faulty acknowledgement, or the loss of a node or the ring, during a write', () => {

@@ -7,7 +7,7 @@ import { Violation } from './checker.js'
 import type { Cluster } from './cluster.js'
 import { RECOVER } from './inputs.js'
 import { isWitness, votersOf } from './modes.js'
-import type { Summary } from './process.js'
+import type { Summary } from './summary.js'
 
 /** The time in which a cluster must become ready after the last fault. */
 const RECOVERY_SECONDS = 30
@@ -15,7 +15,7 @@ const RECOVERY_SECONDS = 30
 type Goal = (summary: Summary, slot: number) => boolean
 
 /** Returns the slots that have not reached the goal, or still have calls, at the end of that time. */
-function waitFor(cluster: Cluster, slots: readonly number[], goal: Goal): readonly number[] {
+export function waitFor(cluster: Cluster, slots: readonly number[], goal: Goal): readonly number[] {
   // The manual: the donor of an application's state may be silent while it takes its snapshot.
   const limit = RECOVERY_SECONDS + (cluster.setup.mode.service ? 0 : SNAPSHOT_TIMEOUT_TICKS)
   cluster.run()
@@ -28,7 +28,12 @@ function waitFor(cluster: Cluster, slots: readonly number[], goal: Goal): readon
   }
 }
 
-function checkService(cluster: Cluster, slots: readonly number[], property: string, isReady: Goal): void {
+export function checkService(
+  cluster: Cluster,
+  slots: readonly number[],
+  property: string,
+  isReady: Goal = summary => summary.isServing,
+): void {
   const { names, mode } = cluster.setup
   const full = slots.filter(slot => !isWitness(mode, slot))
   const reach = (goal: Goal) => {
@@ -45,8 +50,8 @@ function checkService(cluster: Cluster, slots: readonly number[], property: stri
 
 /** Checks a cluster whose faults have all ended. Where the manual asks for a forced recovery, one must be enough. */
 export function checkRecovery(cluster: Cluster): void {
-  const { slots } = cluster.setup
-  const isReady: Goal = summary => summary.isReady
+  const slots = cluster.setup.slots.filter(slot => !cluster.retired.has(slot))
+  const isReady: Goal = summary => (cluster.retired.size === 0 ? summary.isReady : summary.isServing)
   const asking = waitFor(cluster, slots, isReady).find(slot => cluster.summary(slot)!.asksForRecovery)
   if (asking !== undefined && cluster.needsOperator) {
     const kept = slots.flatMap(slot => (cluster.summary(slot)!.keepsState ? cluster.summary(slot)!.applied : []))
@@ -79,5 +84,5 @@ export function healthyMajority(cluster: Cluster): readonly number[] {
 }
 
 export function checkMajority(cluster: Cluster): void {
-  checkService(cluster, healthyMajority(cluster), 'needless outage', summary => summary.isServing)
+  checkService(cluster, healthyMajority(cluster), 'needless outage')
 }

@@ -151,6 +151,8 @@ export class Checker {
         throw new Violation(`false alarm: ${name} keeps its files for writes that the others may lack`)
       case 'failed':
         throw new Violation(`halt: ${name} stops with ${fact.reason}`)
+      default:
+        return this
     }
   }
 
@@ -177,6 +179,12 @@ export class Checker {
     const rival = histories.find(history => !this.#covers(applied, history) && !this.#covers(history, applied))
     if (rival !== undefined) throw new Violation(`agreement: ${name} has applied '${applied}', and another '${rival}'`)
     return this.#with({ histories: [...histories.filter(history => !applied.startsWith(history)), applied] })
+  }
+
+  /** Checks a commit that needs no disks by itself, but has been promised to be on them. */
+  checkStored(promise: string, commit: Commit): void {
+    const lack = this.#observed.majorities.faultOf({ ...commit, needsDisks: true })
+    if (lack !== undefined) throw new Violation(`${promise}: ${lack}`)
   }
 
   /** Call this for each replica when the cluster is at rest. */

@@ -1,6 +1,7 @@
 // A state of the whole cluster: its processes, the network, the paused actors and the checker. An *actor* takes one
 // kind of step for one replica or node, such as reading a message. Faults and calls are in moves.ts.
 
+import type { HostReport } from '../../../../src/base/wire/host-report.js'
 import { blockingOf, majorityOf } from '../../../../src/library/replication/consensus/voters.js'
 import { Checker, Violation } from './checker.js'
 import type { ReplicaCode } from './code.js'
@@ -12,6 +13,7 @@ import {
   type Input,
   inputOf,
   KILL,
+  type Launch,
   type Message,
   OVERFLOW,
   PROMISE,
@@ -22,11 +24,11 @@ import {
 } from './inputs.js'
 import { isWitness, type Mode, nameOf, votersOf } from './modes.js'
 import { memberOf, Network, type RingEnd } from './network.js'
-import type { Summary } from './process.js'
 import { type ProcessState, ProcessStates } from './process-states.js'
+import type { Summary } from './summary.js'
 
 /** In the order in which they run by default. */
-const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'direct', 'promise', 'disk'] as const
+const ACTOR_KINDS = ['send', 'order', 'quorum', 'read', 'direct', 'promise', 'disk', 'stats'] as const
 
 export interface Actor {
   readonly kind: (typeof ACTOR_KINDS)[number]
@@ -38,7 +40,8 @@ export interface Actor {
 /** More steps without a timer than any exchange needs. */
 const STEPS_MAX = 5000
 
-const isTraced = (kind: Fact['kind']) => !['stored', 'elected', 'advanced'].includes(kind)
+const isTraced = (kind: Fact['kind']) =>
+  !['stored', 'elected', 'advanced', 'passed', 'entered', 'command'].includes(kind)
 
 /** The facts about a schedule on which its further faults and its availability depend. */
 interface Past {
@@ -64,6 +67,8 @@ export class Setup {
   readonly states: readonly ProcessStates[]
   /** Called for each message that is sent. */
   onSent: ((message: Message) => void) | undefined
+  /** Called before a process gets an input. */
+  onInput: ((input: Input, slot: number) => void) | undefined
   /** Called for each fact of a replica. */
   onFact: ((fact: Fact, slot: number) => void) | undefined
   /** Receives a line for each step that a reader of a history needs. */
@@ -78,6 +83,7 @@ export class Setup {
       (kind !== 'order' || memberOf(mode, slot).pid === 1) &&
       (kind !== 'quorum' || mode.service?.followsQuorum) &&
       (kind !== 'direct' || mode.usesDirectReports) &&
+      (kind !== 'stats' || mode.reads) &&
       (kind !== 'promise' || mode.hasDisks) &&
       (kind !== 'disk' || mode.hasDisks)
     this.actors = ACTOR_KINDS.flatMap(kind =>
@@ -111,6 +117,15 @@ export class Cluster {
   /** True after faults for which the manual requires an operator. */
   needsOperator: boolean
   past: Past
+  // Only scenarios change the next fields, so they are neither copied nor hashed.
+  /** By slot: the settings of its next process. */
+  readonly launches: Launch[] = []
+  /** The slots in which no process starts any more. */
+  readonly retired = new Set<number>()
+  /** By node: what its daemon reports about the host. */
+  readonly hosts = new Map<number, HostReport>()
+  /** If false, no fault justifies a recovery. */
+  permitsRecoveries = true
 
   constructor(setup: Setup, from?: Cluster) {
     this.setup = setup
@@ -147,6 +162,11 @@ export class Cluster {
 
   get running(): readonly number[] {
     return this.setup.slots.filter(slot => this.summary(slot) !== undefined)
+  }
+
+  /** The slots in which a process may start. */
+  get stopped(): readonly number[] {
+    return this.setup.slots.filter(slot => this.summary(slot) === undefined && !this.retired.has(slot))
   }
 
   // Steps of actors.
@@ -187,7 +207,16 @@ export class Cluster {
     if (kind === 'quorum') return this.network.nextDecision(slot)
     if (kind === 'direct') return this.network.nextDirectReport(slot)
     if (kind === 'promise') return this.summary(slot)?.hasPromises ? PROMISE : undefined
+    if (kind === 'stats') return this.summary(slot)?.awaitsStats ? this.#statsFor(slot) : undefined
     return kind === 'disk' && this.summary(slot)?.hasWrites ? DISK : undefined
+  }
+
+  #statsFor(slot: number): Input {
+    const side = this.network.sideOf(this.setup.mode.nodes[slot]!)
+    return inputOf({
+      kind: 'stats',
+      hosts: Object.fromEntries([...this.hosts].filter(([node]) => side.includes(node))),
+    })
   }
 
   /** True if the next step of this actor would send a message. It needs a setup that merges states. */
@@ -210,8 +239,9 @@ export class Cluster {
 
   /** Gives an input to a process. Unless its sender is paused, the process then sends its messages. */
   input(slot: number, input: Input): void {
-    const { states, senders, names, onSent, onFact, trace } = this.setup
-    const before = this.summary(slot)
+    const { states, senders, names, onInput, onSent, onFact, trace } = this.setup
+    const appliedBefore = this.summary(slot)?.applied
+    onInput?.(input, slot)
     const { bit } = senders[slot]!
     const sends = (this.paused & bit) === 0
     const { next, sent, facts } = states[slot]!.step(this.#states[slot]!, input, sends)
@@ -229,14 +259,14 @@ export class Cluster {
     }
     for (const fact of facts) this.checker = this.checker.withFact(name, slot, fact)
     if (summary === undefined) return
-    if (summary.applied !== before?.applied) this.checker = this.checker.withApplied(name, summary.applied)
-    if (summary.isServing) this.#forgetful &= ~(1 << slot)
+    if (summary.applied !== appliedBefore) this.checker = this.checker.withApplied(name, summary.applied)
+    if (this.#forgetful !== 0 && summary.isServing) this.#forgetful &= ~(1 << slot)
     if (summary.hasDeparted || facts.some(({ kind }) => kind === 'failed')) this.exit(slot)
   }
 
   start(slot: number, release = 0): void {
-    this.input(slot, inputOf({ kind: 'start', release }))
-    this.network.join(slot)
+    this.input(slot, inputOf({ kind: 'start', release, launch: this.launches[slot] }))
+    if (this.summary(slot) !== undefined) this.network.join(slot)
   }
 
   exit(slot: number): void {
@@ -266,8 +296,8 @@ export class Cluster {
   }
 
   /** Forms a new ring for each side. The first one has the cluster's quorum. */
-  reform(sides: readonly (readonly number[])[], end: RingEnd): void {
-    this.network.reform(sides, this.running, end)
+  reform(sides: readonly (readonly number[])[], end: RingEnd | readonly RingEnd[], frozen?: number): void {
+    this.network.reform(sides, this.running, end, frozen)
     this.#allowRecoveries()
   }
 
@@ -285,6 +315,7 @@ export class Cluster {
 
   /** Records that a replica is about to lose what it has only in memory. */
   #forget(slot: number): void {
+    if (!this.permitsRecoveries) return
     this.needsOperator ||= this.#isNeededInMemory(slot)
     // A service needs no operator for a state that has no committed write yet.
     if (this.needsOperator && this.setup.mode.service && this.checker.recoveries === 'none')
@@ -297,6 +328,7 @@ export class Cluster {
   #allowRecoveries(): void {
     const { mode, slots } = this.setup
     if (
+      !this.permitsRecoveries ||
       !mode.service?.commitsInMemory ||
       (this.#forgetful === 0 && !slots.some(slot => this.summary(slot)?.keepsState))
     )

@@ -50,3 +50,8 @@ export async function loadCode(checkout = THIS_BUILD, mutation?: MutatedModule):
   if (hidden !== null) throw new Error(`the search cannot hash the private member ${hidden[0]}`)
   return import(`data:text/javascript,${encodeURIComponent(`${text}//# sourceURL=replica-bundle.js`)}`)
 }
+
+/** Reads a private member of an object of such code. */
+export function privateMember<Value>(object: object, name: string): Value {
+  return object[`#${name}` as keyof object]
+}

@@ -2,10 +2,9 @@
 // acknowledged writes of each side. Nodes are named by their ids, so it needs a mode with one replica on each.
 
 import assert from 'node:assert/strict'
-import { Checker } from './checker.js'
 import type { ReplicaCode } from './code.js'
-import type { Fact } from './facts.js'
 import { DEPART, inputOf, typeOf } from './inputs.js'
+import { commandsOf, Ledger } from './ledger.js'
 import type { Mode } from './modes.js'
 import type { Start } from './moves.js'
 import { Script } from './script.js'
@@ -13,38 +12,16 @@ import { Script } from './script.js'
 /** Longer than any exchange that needs timers. */
 const SETTLE_SECONDS = 8
 
-class Recorder extends Checker {
-  /** The last error of each slot. */
-  readonly halts = new Map<number, string>()
-  readonly acknowledged: string[] = []
-
-  override withFact(_name: string, slot: number, fact: Fact): Checker {
-    if (fact.kind === 'failed') this.halts.set(slot, fact.reason)
-    if (fact.kind === 'acknowledged') this.acknowledged.push(commandsOf(fact.applied).at(-1)!)
-    return this
-  }
-
-  override withApplied(): Checker {
-    return this
-  }
-
-  override withRecoveries(): Checker {
-    return this
-  }
-}
-
-const commandsOf = (applied: string) => applied.split(' ').filter(word => /^\w/.test(word))
-
 export class DivergedCluster extends Script {
-  readonly #recorder = new Recorder()
+  readonly #ledger = new Ledger()
 
   constructor(releases: readonly ReplicaCode[], mode: Mode, start: Start = 'running') {
     super(releases, mode, start)
-    this.cluster.checker = this.#recorder
+    this.cluster.checker = this.#ledger
   }
 
   get acknowledged(): string {
-    return this.#recorder.acknowledged.join('')
+    return this.#ledger.acknowledged.map(applied => commandsOf(applied).at(-1)).join('')
   }
 
   /** The commands that a node has applied; undefined if it does not run. */
@@ -58,7 +35,7 @@ export class DivergedCluster extends Script {
     const summary = this.cluster.summary(node - 1)
     if (summary?.isServing) return `serves ${this.stateOf(node)}`
     if (summary !== undefined) return summary.reason.replace(/^.*; /, '')
-    const error = this.#recorder.halts.get(node - 1)
+    const error = this.#ledger.halts.get(node - 1)
     if (error === undefined) return 'stopped'
     return /committed history differs/.test(error) ? 'halted' : error
   }
@@ -100,7 +77,7 @@ export class DivergedCluster extends Script {
   /** Starts the nodes one after the other. */
   start(nodes: readonly number[], release = 0): this {
     for (const node of nodes) {
-      this.#recorder.halts.delete(node - 1)
+      this.#ledger.halts.delete(node - 1)
       this.cluster.start(node - 1, release)
       this.settle()
     }

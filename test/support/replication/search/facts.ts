@@ -1,7 +1,9 @@
 // What the checker learns from a process: its elections, entries, commits, disk writes and replies.
 
+import type { Member } from '../../../../src/library/core/events.js'
 import type { LogBound } from '../../../../src/library/replication/consensus/journal.js'
 import type { Term } from '../../../../src/library/replication/consensus/term.js'
+import type { Message } from './inputs.js'
 
 interface Decision {
   /** A word of the state id. */
@@ -19,6 +21,8 @@ export interface Election extends Decision {
   readonly nodes: readonly number[]
   /** False for a new state, a recovery and a takeover, which choose their voters. */
   readonly keepsVoters: boolean
+  /** Its OPEN says that committed entries may be missing. */
+  readonly isRecovery: boolean
 }
 
 /** A term has committed its log up to `length`. */
@@ -35,7 +39,23 @@ export interface Stored {
   readonly end: LogBound
 }
 
+/** The layer of views has passed a message to the consensus core. */
+export interface Passed {
+  readonly kind: 'passed'
+  readonly message: Message
+  /** The round of the core, which names its view. */
+  readonly round: Term | undefined
+  readonly members: readonly Member[]
+  /** The core takes it that all members have the message. */
+  readonly isSafe: boolean
+}
+
 export type Fact =
+  | Passed
+  | { readonly kind: 'entered'; readonly view: string }
+  | { readonly kind: 'removed'; readonly incarnation: number; readonly term: Term }
+  | { readonly kind: 'command'; readonly incarnation: number; readonly number: number; readonly term: Term }
+  | { readonly kind: 'level'; readonly level: number }
   | Election
   | Commit
   | Stored
@@ -43,5 +63,5 @@ export type Fact =
   | { readonly kind: 'acknowledged' | 'read'; readonly applied: string }
   | { readonly kind: 'restored'; readonly before: string; readonly applied: string }
   | { readonly kind: 'refused'; readonly command: string }
-  | { readonly kind: 'differed' | 'kept' }
+  | { readonly kind: 'differed' | 'kept' | 'lost' | 'flushed' }
   | { readonly kind: 'failed'; readonly reason: string }

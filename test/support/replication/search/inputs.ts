@@ -2,14 +2,32 @@
 // consists of numbers.
 
 import { earlyKindOf } from '../../../../src/base/wire/cpg-safety-ipc.js'
+import type { HostReport } from '../../../../src/base/wire/host-report.js'
 import type { Member } from '../../../../src/library/core/events.js'
 import {
   decodeViewMessage,
   type RingId,
   ViewMessage,
 } from '../../../../src/library/replication/consensus/confirmed/messages.js'
+import type { StoredStateFacts } from '../../../../src/library/replication/consensus/context.js'
 import { decodeGroupMessage, GroupMessage } from '../../../../src/library/replication/consensus/messages.js'
 import type { Term } from '../../../../src/library/replication/consensus/term.js'
+
+/** The settings with which a process starts, where they differ from those of its mode. */
+export interface Launch {
+  /** The highest feature level of its release, and the operator's hold. */
+  readonly level?: number | undefined
+  readonly hold?: number | undefined
+  /** `none`: the process leaves the disk of its node alone. */
+  readonly directory?: 'none' | 'unsynced' | undefined
+  /** Its node list. */
+  readonly nodes?: readonly number[]
+  /** What the marker of its host says. */
+  readonly marker?: StoredStateFacts
+}
+
+/** What may happen to the directory of a stopped replica; see disk.ts. */
+export type DiskChange = 'swap' | 'replace' | 'damage batch' | 'damage files' | 'restore' | 'copy' | 'put back'
 
 type Event =
   | { readonly kind: 'message'; readonly from: Member; readonly bytes: Uint8Array; readonly isRecord: boolean }
@@ -22,12 +40,16 @@ type Event =
     }
   | { readonly kind: 'uncertain'; readonly nodes: readonly number[] }
   | { readonly kind: 'quorum'; readonly ringSeq: number; readonly isQuorate: boolean }
-  | { readonly kind: 'start'; readonly release: number }
+  | { readonly kind: 'start'; readonly release: number; readonly launch?: Launch | undefined }
+  | { readonly kind: 'disk change'; readonly change: DiskChange }
+  | { readonly kind: 'stats'; readonly hosts: Readonly<Record<number, HostReport>> }
   | { readonly kind: 'write'; readonly command: string }
   | { readonly kind: 'voter'; readonly nodeId: number; readonly isVoter: boolean }
   | { readonly kind: 'torn' | 'send' | 'promise' | 'disk' | 'timeout' | 'report timeout' | 'tick' | 'read' }
-  | { readonly kind: 'depart' | 'overflow' | 'recover' | 'kill' | 'swap' | 'disk error' | 'flush' | 'probe' }
-  | { readonly kind: 'disk stall' }
+  | { readonly kind: 'depart' | 'overflow' | 'recover' | 'kill' | 'disk error' | 'flush' | 'probe' }
+  | {
+      readonly kind: 'disk stall' | 'disk failure' | 'disk hang' | 'disk repair' | 'await flush' | 'finalize' | 'pause'
+    }
 
 export type Input = Event & { readonly id: number }
 export type Message = Extract<Input, { kind: 'message' }>
@@ -65,8 +87,6 @@ export const DEPART = inputOf({ kind: 'depart' })
 export const OVERFLOW = inputOf({ kind: 'overflow' })
 export const RECOVER = inputOf({ kind: 'recover' })
 export const KILL = inputOf({ kind: 'kill' })
-/** Exchanges the two directories of a stopped replica. */
-export const SWAP = inputOf({ kind: 'swap' })
 
 const TYPE_NAMES = new Map<number | undefined, string>(
   Object.entries({ ...GroupMessage, ...ViewMessage }).map(([name, type]) => [type, name]),
@@ -76,8 +96,14 @@ export function typeOf({ bytes, isRecord }: Message): string {
   return isRecord ? 'COMMAND' : (TYPE_NAMES.get(bytes[3]) ?? `type ${bytes[3]}`)
 }
 
-export function termText({ era, seq, nodeId, round }: Term): string {
-  return `${era}/${Math.floor(seq / 2 ** 20)}.${seq % 2 ** 20}/${nodeId}/${round}`
+/** The number of the Totem ring in which a term has opened. */
+export function ringSeqOf({ seq }: Term): number {
+  return Math.floor(seq / 2 ** 20)
+}
+
+export function termText(term: Term): string {
+  const { era, seq, nodeId, round } = term
+  return `${era}/${ringSeqOf(term)}.${seq % 2 ** 20}/${nodeId}/${round}`
 }
 
 function describeMessage(message: Message): string {

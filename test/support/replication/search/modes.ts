@@ -1,5 +1,10 @@
 // The ways to commit that the search covers. Each names its replicas and their options.
 
+import type { Prng } from '../../../../src/sim/prng.js'
+import type { Setup } from './cluster.js'
+import type { Start } from './moves.js'
+import type { Scenario } from './scenarios/scenario.js'
+
 export interface Mode {
   /** The node of each replica. */
   readonly nodes: readonly number[]
@@ -25,6 +30,17 @@ export interface Mode {
   readonly changesVoters?: boolean
   /** Replicas report their storage outside the order of the ring. */
   readonly usesDirectReports?: boolean
+  /** Adds faults and verdicts, which only random schedules have. The fields below need one. */
+  readonly scenario?: new (
+    setup: Setup,
+    prng: Prng,
+  ) => Scenario
+  /** Restricts the starts. */
+  readonly starts?: readonly Start[]
+  /** Every side of a partition has the cluster's quorum, as with `two_node`. */
+  readonly splits?: boolean
+  /** Replicas read the host reports, or the pauses of the ring, from the statistics of their daemon. */
+  readonly reads?: 'hosts' | 'pauses'
 }
 
 const nodes = [1, 2, 3]

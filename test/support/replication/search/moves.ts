@@ -4,7 +4,7 @@
 import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
 import { checkMajority, checkRecovery, healthyMajority } from './availability.js'
 import { Cluster, type Setup } from './cluster.js'
-import { DEPART, inputOf, type Message, READ, REPORT_TIMEOUT, SWAP, TICK, TIMEOUT } from './inputs.js'
+import { DEPART, inputOf, type Message, READ, REPORT_TIMEOUT, TICK, TIMEOUT } from './inputs.js'
 import { isAgreed, isWitness } from './modes.js'
 import { RING_ENDS } from './network.js'
 
@@ -22,11 +22,11 @@ export interface Move {
 /** Longer than the longest timeout of a view or an election. */
 const WAIT_SECONDS = 7
 
-function move(name: string, cost: Move['cost'], isPossible: Move['isPossible'], apply: Move['apply']): Move {
+export function move(name: string, cost: Move['cost'], isPossible: Move['isPossible'], apply: Move['apply']): Move {
   return { name, cost, isPossible, apply }
 }
 
-function fault(name: string, isPossible: Move['isPossible'], apply: Move['apply']): Move {
+export function fault(name: string, isPossible: Move['isPossible'], apply: Move['apply']): Move {
   return move(name, 'faults', isPossible, cluster => {
     cluster.countChange()
     apply(cluster)
@@ -81,14 +81,13 @@ export function resumptionsOf({ actors, slots, names }: Setup): readonly Move[] 
 }
 
 export function recoveriesOf({ slots, names, releases, mode }: Setup): readonly Move[] {
-  const stopped = (cluster: Cluster) => slots.filter(slot => cluster.summary(slot) === undefined)
   return [
     ...slots.flatMap(slot =>
       releases.map((_, release) =>
         move(
           `start ${names[slot]}${release === 0 ? '' : ' old'}`,
           undefined,
-          cluster => cluster.summary(slot) === undefined,
+          cluster => cluster.summary(slot) === undefined && !cluster.retired.has(slot),
           cluster => cluster.start(slot, release),
         ),
       ),
@@ -96,9 +95,9 @@ export function recoveriesOf({ slots, names, releases, mode }: Setup): readonly 
     move(
       'start all',
       undefined,
-      cluster => stopped(cluster).length > 1,
+      cluster => cluster.stopped.length > 1,
       cluster => {
-        for (const slot of stopped(cluster)) cluster.start(slot)
+        for (const slot of cluster.stopped) cluster.start(slot)
       },
     ),
     move(
@@ -192,7 +191,7 @@ function mayExit(cluster: Cluster, slots: readonly number[]): boolean {
 }
 
 /** The ways to split the nodes in two. With `followsQuorum`, either side may get the vote of the quorum device. */
-function partitionsOf({ mode }: Setup): readonly (readonly (readonly number[])[])[] {
+export function partitionsOf({ mode }: Setup): readonly (readonly (readonly number[])[])[] {
   const nodes = [...new Set(mode.nodes)]
   const sides = (mask: number) => [1, 0].map(bit => nodes.filter((_, i) => ((mask >> i) & 1) === bit))
   const splits = Array.from({ length: 2 ** nodes.length - 2 }, (_, i) => sides(i + 1))
@@ -236,7 +235,7 @@ export function faultsOf(setup: Setup): readonly Move[] {
   }
   const swap = (cluster: Cluster, slot: number) => {
     if (cluster.summary(slot) !== undefined) cluster.exit(slot)
-    cluster.input(slot, SWAP)
+    cluster.input(slot, inputOf({ kind: 'disk change', change: 'swap' }))
     cluster.past = { ...cluster.past, swapped: slot }
   }
   return [
@@ -293,28 +292,31 @@ export const STARTS = ['new', 'running', 'restarted'] as const
 export type Start = (typeof STARTS)[number]
 
 /** Only a cluster with disks can be restarted. */
-export function startsOf({ hasDisks }: Setup['mode']): readonly Start[] {
-  return STARTS.filter(start => start !== 'restarted' || hasDisks)
+export function startsOf({ hasDisks, starts }: Setup['mode']): readonly Start[] {
+  return starts ?? STARTS.filter(start => start !== 'restarted' || hasDisks)
 }
 
 /** A cluster that has never run, one that has committed a write, or one whose processes have all exited since. */
-export function startCluster(setup: Setup, start: Start): Cluster {
-  const cluster = new Cluster(setup)
+export function startCluster(setup: Setup, start: Start, cluster = new Cluster(setup)): Cluster {
   if (start === 'new') return cluster
-  for (const slot of setup.slots) cluster.start(slot)
+  for (const slot of cluster.stopped) cluster.start(slot)
   checkRecovery(cluster)
   cluster.past = { ...cluster.past, isFounded: true, changes: start === 'running' ? 0 : 2 }
   if (start === 'running') return cluster
-  for (const slot of setup.slots) cluster.exit(slot)
+  for (const slot of cluster.running) cluster.exit(slot)
   cluster.reform(cluster.network.sides, 'safe')
   if (setup.mode.service?.commitsInMemory) cluster.checker = cluster.checker.withRecoveries('complete')
   return cluster
 }
 
-/** Ends all delays and faults, and checks the result. */
-export function finish(cluster: Cluster): void {
+export function endFaults(cluster: Cluster): void {
   const { setup } = cluster
   for (const move of [...resumptionsOf(setup), ...recoveriesOf(setup)])
     if (move.isPossible(cluster)) move.apply(cluster)
+}
+
+/** Ends all delays and faults, and checks the result. */
+export function finish(cluster: Cluster): void {
+  endFaults(cluster)
   checkRecovery(cluster)
 }

@@ -31,6 +31,8 @@ interface Ring {
   /** The number of latest messages that some node may lack. */
   readonly unproven: number
   readonly isQuorate: boolean
+  /** Its node is paused, or still gathers. It orders nothing, and its members never learn of it. */
+  readonly isFrozen?: boolean
 }
 
 interface Inbox {
@@ -113,13 +115,23 @@ export class Network {
     return sides.reduce((a, b) => (b.length > a.length ? b : a))
   }
 
+  sideOf(node: number): readonly number[] {
+    return this.#ringOf(node).nodes
+  }
+
+  /** True if a member has read everything up to the start of its ring, and all quorum decisions. */
+  isCurrent(slot: number): boolean {
+    const inbox = this.#inboxes[slot]
+    return inbox !== undefined && inbox.events.length === inbox.current && inbox.decisions.length === 0
+  }
+
   /** True if the first ring has never ended. */
   get isFirstRing(): boolean {
     return this.#rings[0]!.seq === RING_STEP
   }
 
   hasQueued(node: number): boolean {
-    return this.#queues[node]!.length > 0
+    return this.#queues[node]!.length > 0 && !this.#ringOf(node).isFrozen
   }
 
   nextEvent(slot: number): Input | undefined {
@@ -224,18 +236,53 @@ export class Network {
     this.#queues = this.#queues.with(node, [])
   }
 
-  /** Forms a new ring for each side. The first side has the cluster's quorum. `running` lists the used slots. */
-  reform(sides: readonly (readonly number[])[], running: readonly number[], end: RingEnd): void {
-    const { nodes: nodeOf } = this.#mode
+  /** The nodes have lost their ring ids, as new hosts have none. No process may run. */
+  resetRingNumbers(): void {
+    this.#rings = this.#rings.map(ring => ({ ...ring, seq: RING_STEP }))
+  }
+
+  /** The quorum device gives its vote to the ring of this node. */
+  moveQuorum(node: number): void {
+    for (const ring of this.#rings) {
+      const isQuorate = ring.nodes.includes(node)
+      if (isQuorate === ring.isQuorate) continue
+      const decision = inputOf({ kind: 'quorum', ringSeq: ring.seq, isQuorate })
+      this.#replace(ring, { ...ring, isQuorate })
+      this.#inboxes = this.#inboxes.map((inbox, slot) =>
+        inbox && ring.members.includes(slot) ? { ...inbox, decisions: [...inbox.decisions, decision] } : inbox,
+      )
+    }
+  }
+
+  /**
+   * Forms a new ring for each side. The first side has the cluster's quorum. `running` lists the used slots. `ends` may
+   * differ from side to side. The node `frozen`, a side of its own, gets no ring until the next call.
+   */
+  reform(
+    sides: readonly (readonly number[])[],
+    running: readonly number[],
+    ends: RingEnd | readonly RingEnd[],
+    frozen?: number,
+  ): void {
+    const { nodes: nodeOf, service, splits = false } = this.#mode
     const rings = sides.map((nodes, i): Ring => {
       const seq = Math.max(...nodes.map(node => this.#ringOf(node).seq)) + RING_STEP
       const members = running.filter(slot => nodes.includes(nodeOf[slot]!))
-      return { seq, nodes, members, unproven: 0, isQuorate: i === 0 || !this.#mode.service?.followsQuorum }
+      return {
+        seq,
+        nodes,
+        members,
+        unproven: 0,
+        isQuorate: i === 0 || splits || !service?.followsQuorum,
+        isFrozen: nodes[0] === frozen,
+      }
     })
     this.#inboxes = this.#inboxes.map((inbox, slot) => {
       const ring = rings.find(({ members }) => members.includes(slot))
       if (ring === undefined) return undefined
-      return this.#entering(inbox === undefined ? EMPTY : this.#leaving(inbox, nodeOf[slot]!, ring, end), ring)
+      const end = typeof ends === 'string' ? ends : ends[rings.indexOf(ring)]!
+      const left = inbox && this.#leaving(inbox, nodeOf[slot]!, ring, end)
+      return ring.isFrozen ? left && { ...left, current: 0 } : this.#entering(left ?? EMPTY, ring)
     })
     this.#rings = rings.toSorted((a, b) => a.nodes[0]! - b.nodes[0]!)
     // A new ring starts with the full list of members.

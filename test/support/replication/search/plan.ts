@@ -60,7 +60,7 @@ export function searchBounds(
   return violation && { text: violation.text, history: `${start}: ${violation.history}` }
 }
 
-/** Every fourth seed runs on five nodes, which takes about three times as long. */
+/** Without a scenario, every fourth seed runs on five nodes, which takes about three times as long. */
 export function searchSeeds(
   mode: Mode,
   releases: readonly ReplicaCode[],
@@ -80,7 +80,11 @@ export function runSeed(
   seed: number,
   trace?: (line: string) => void,
 ): string | undefined {
-  return runRandom(new Setup(seed % 4 === 0 ? onFiveNodes(mode) : mode, releases, false), seed, trace)
+  return runRandom(
+    new Setup(seed % 4 === 0 && mode.scenario === undefined ? onFiveNodes(mode) : mode, releases, false),
+    seed,
+    trace,
+  )
 }
 
 /** Runs the history of a finding, and returns its violation, if any. Throws a RangeError if it is malformed. */
@@ -116,12 +120,13 @@ export function searchRandomly(
   releases: readonly ReplicaCode[],
   deadline: number,
   report: (line: string) => void = () => {},
+  firstSeed = 1,
 ): Finding | undefined {
-  let seed = 1
+  let seed = firstSeed
   for (; cpuSeconds() < deadline; seed += SEEDS_AT_A_TIME) {
     const found = searchSeeds(mode, releases, seed, SEEDS_AT_A_TIME)
     if (found !== undefined) return found
   }
-  report(`${seed - 1} random schedules`)
+  report(`${seed - firstSeed} random schedules`)
   return undefined
 }

@@ -1,10 +1,13 @@
 // The states of one replica's processes, as immutable values. A step runs the shipped code once for each pair of state
 // and input, and is a lookup afterwards. Replicas cannot be copied, so an earlier state is rebuilt by replaying inputs.
 
+import assert from 'node:assert/strict'
+import { changeDisk, type Remains } from './disk.js'
 import type { Fact } from './facts.js'
 import { hashObject } from './hash.js'
 import type { Input, Message } from './inputs.js'
-import { type Remains, ReplicaProcess, type Slot, type Summary, swapDirectories } from './process.js'
+import { ReplicaProcess, type Slot } from './process.js'
+import type { Summary } from './summary.js'
 
 /** The latest processes are kept, because the search usually continues from their states. */
 const KEPT_PROCESSES = 256
@@ -54,9 +57,11 @@ export class ProcessStates {
   }
 
   #run(previous: ProcessState, input: Input, sends: boolean): Transition {
-    if (input.kind === 'kill' || input.kind === 'swap') {
+    if (input.kind === 'kill' || input.kind === 'disk change') {
       const remains =
-        input.kind === 'kill' ? this.#takeProcess(previous, input).kill() : swapDirectories(previous.origin as Remains)
+        input.kind === 'disk change'
+          ? changeDisk(previous.origin as Remains, input.change)
+          : this.#takeProcess(previous, input).kill()
       return { next: this.#stateOf(this.#byHash && hashObject(remains), remains, undefined), sent: [], facts: [] }
     }
     const process = this.#takeProcess(previous, input)
@@ -72,8 +77,10 @@ export class ProcessStates {
     const { origin, process: kept } = state
     state.process = undefined
     if (kept !== undefined) return kept
-    if (!('previous' in origin))
-      return new ReplicaProcess(this.#slot, input.kind === 'start' ? input.release : 0, origin)
+    if (!('previous' in origin)) {
+      assert.ok(input.kind === 'start', `no process runs for '${input.kind}'`)
+      return new ReplicaProcess(this.#slot, origin, input.release, input.launch)
+    }
     const process = this.#takeProcess(origin.previous, origin.input)
     process.handle(origin.input, origin.sends)
     return process
@@ -89,7 +96,8 @@ export class ProcessStates {
   #stateOf(hash: string | undefined, origin: Origin, process: ReplicaProcess | undefined): ProcessState {
     const known = hash === undefined ? undefined : this.#byHash!.get(hash)
     if (known !== undefined) return known
-    const state = { id: ++this.#count, summary: process?.summary, origin, transitions: undefined, process: undefined }
+    const summary = process !== undefined && this.#byHash !== undefined ? { ...process.summary } : process?.summary
+    const state = { id: ++this.#count, summary, origin, transitions: undefined, process: undefined }
     if (hash !== undefined) this.#byHash!.set(hash, state)
     return state
   }

@@ -4,17 +4,18 @@
 import type { Member, MemberChange } from '../../../../src/library/core/events.js'
 import { includesMember } from '../../../../src/library/core/members.js'
 import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
+import { EntryKind } from '../../../../src/library/replication/consensus/log.js'
 import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
-import { decodeHistory } from '../../../../src/library/replication/consensus/stored-history.js'
-import { NO_TERM, type Term } from '../../../../src/library/replication/consensus/term.js'
-import type { MajorityReplica, StateDirectory } from '../../../../src/library/replication/majority/replica.js'
-import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
-import type { ReplicaCode } from './code.js'
+import type { MajorityReplica } from '../../../../src/library/replication/majority/replica.js'
+import { privateMember, type ReplicaCode } from './code.js'
+import { DaemonStats } from './daemon-stats.js'
+import { ProcessDisk, type Remains } from './disk.js'
 import type { Fact } from './facts.js'
 import { hashObject } from './hash.js'
-import { type Input, type Message, messageOf, termText, typeOf } from './inputs.js'
+import { type Input, type Launch, type Message, messageOf, termText, typeOf } from './inputs.js'
 import { kernelOf, observeEntries } from './kernel-access.js'
 import { isAgreed, isWitness, type Mode, votersOf } from './modes.js'
+import { type Progress, type Summary, summarize } from './summary.js'
 
 /** The place of a replica in the cluster. It is the same for all processes that run there one after the other. */
 export interface Slot {
@@ -25,91 +26,49 @@ export interface Slot {
   readonly releases: readonly ReplicaCode[]
 }
 
-/** What the scheduler and the checker may know of a running process. */
-export interface Summary {
-  /** The applied commands, and the recoveries after a possible loss, which start with '!'. Each ends with a space. */
-  readonly applied: string
-  readonly voters: readonly number[]
-  /** It remembers a state, and is not closing. */
-  readonly keepsState: boolean
-  readonly isDurable: boolean
-  /** Its log is durable, and nothing in it is known to be committed. */
-  readonly isUnstarted: boolean
-  /** It holds the log of a term that commits. */
-  readonly isServing: boolean
-  /** So do all voters. */
-  readonly isReady: boolean
-  readonly hasCalls: boolean
-  readonly hasPromises: boolean
-  readonly hasWrites: boolean
-  readonly awaitsReplies: boolean
-  /** Its timer for lost direct reports runs. */
-  readonly awaitsReports: boolean
-  readonly mayDepart: boolean
-  readonly isDeparting: boolean
-  readonly hasDeparted: boolean
-  /** It reports a reason for blocking for which the manual advises a forced recovery. */
-  readonly asksForRecovery: boolean
-  /** Why it is not ready. */
-  readonly reason: string
-}
-
-/** What a process leaves to the next one. */
-export interface Remains {
-  readonly starts: number
-  readonly disk: object | undefined
-  /** The commit index, after a clean shutdown. */
-  readonly committed?: number
-  /** The directory that is not in use. Undefined stands for an empty one. */
-  readonly spare?: object | undefined
-}
-
-export function swapDirectories({ starts, disk, spare }: Remains): Remains {
-  return { starts, disk: spare, spare: disk }
-}
+/** A command that starts with this stores no data. */
+export const BOOKKEEPING = '~'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const ignore = () => {}
 const DIFFERED: Fact = { kind: 'differed' }
 
-function privateMember<Value>(object: object, name: string): Value {
-  return object[`#${name}` as keyof object]
-}
-
 export class ReplicaProcess {
+  readonly summary: Summary
   readonly #slot: Slot
-  readonly #starts: number
+  readonly #remains: Remains
   readonly #release: number
-  readonly #disk: SimDirectory | undefined
-  readonly #spare: object | undefined
+  readonly #disk: ProcessDisk | undefined
+  readonly #stats: DaemonStats | undefined
   readonly #isAgreed: boolean
   readonly #replica: MajorityReplica<string>
   readonly #core: ConsensusCore
   #facts: Fact[] = []
-  #applied = ''
-  #calls = 0
-  #isDeparting = false
+  readonly #own: Progress = { applied: '', calls: 0, isDeparting: false, reportsTimedOut: undefined }
   #hasFailed = false
   #members: readonly Member[] | undefined
   #survivors: readonly number[] = []
-  #reportsTimedOut: (() => void) | undefined
-  /** Only scripts fire this timer. It sends the same request as the other one. */
+  /** Only scripts fire this timer. It sends the same request as the one for lost reports. */
   #commitTimedOut: (() => void) | undefined
+  #isFlushed: (() => boolean | undefined) | undefined
+  /** The messages by the bytes that the replica has got, if a scenario observes its views. */
+  #received: WeakMap<Uint8Array, Message> | undefined
 
-  constructor(slot: Slot, release: number, { starts, disk, committed = 0, spare }: Remains) {
+  constructor(slot: Slot, remains: Remains, release: number, launch: Launch = {}) {
     const { index, self, mode, releases } = slot
     const code = releases[release]!
     this.#slot = slot
-    this.#starts = starts + 1
+    const starts = remains.starts + 1
+    this.#remains = { ...remains, starts }
     this.#release = release
-    this.#spare = spare
     this.#isAgreed = isAgreed(mode, index)
-    if (mode.hasDisks && mode.diskless !== self.nodeId)
-      this.#disk = Object.assign(new code.SimDirectory({ ...self, incarnation: this.#starts }), structuredClone(disk))
-    const nodes = [...new Set(mode.nodes)]
-    const lists = { nodes, voters: votersOf(mode) }
-    const heldLevel = Math.min(...releases.map(({ FEATURE_LEVEL }) => FEATURE_LEVEL))
+    if (mode.hasDisks && mode.diskless !== self.nodeId && launch.directory !== 'none')
+      this.#disk = new ProcessDisk(code, { ...self, incarnation: starts }, remains)
+    this.#stats = mode.reads && new DaemonStats(mode.reads, launch.marker)
+    const nodes = launch.nodes ?? [...new Set(mode.nodes)]
+    const lists = { nodes, voters: launch.nodes ?? votersOf(mode) }
+    const heldLevel = launch.hold ?? Math.min(...releases.map(({ FEATURE_LEVEL }) => FEATURE_LEVEL))
     const fail = (error: unknown) => {
       this.#hasFailed = true
       this.#facts.push({ kind: 'failed', reason: String(error) })
@@ -118,35 +77,38 @@ export class ReplicaProcess {
     const onKept = releases.length > 1 ? ignore : () => this.#facts.push({ kind: 'kept' })
     const replica = new code.MajorityReplica<string>({
       self,
-      incarnation: 10 * this.#starts + index + 1 + (isWitness(mode, index) ? FIRST_WITNESS : 0),
+      incarnation: 10 * starts + index + 1 + (isWitness(mode, index) ? FIRST_WITNESS : 0),
       configured: nodes,
       configuration: mode.service && (() => lists),
-      directory: this.#disk && directoryOn(this.#disk, committed, onKept),
+      directory: this.#disk?.directory(launch.directory !== 'unsynced', onKept),
       service: mode.service && {
-        level: code.FEATURE_LEVEL,
+        level: launch.level ?? code.FEATURE_LEVEL,
         maxLevel: () => heldLevel,
         version: '1',
         running: () => this.#members,
+        ...this.#stats?.options,
         ...mode.service,
       },
       machine: {
-        apply: command => (this.#applied += `${decoder.decode(command)} `),
-        recovered: term => (this.#applied += `!${termText(term)} `),
-        snapshot: () => encoder.encode(this.#applied),
+        apply: command => (this.#own.applied += `${decoder.decode(command)} `),
+        recovered: term => (this.#own.applied += `!${termText(term)} `),
+        isBookkeeping: command => command[0] === BOOKKEEPING.charCodeAt(0),
+        featureLevelChanged: level => this.#facts.push({ kind: 'level', level }),
+        snapshot: () => encoder.encode(this.#own.applied),
         restore: snapshot => {
-          const before = this.#applied
-          this.#applied = decoder.decode(snapshot)
-          this.#facts.push({ kind: 'restored', before, applied: this.#applied })
+          const before = this.#own.applied
+          this.#own.applied = decoder.decode(snapshot)
+          this.#facts.push({ kind: 'restored', before, applied: this.#own.applied })
         },
       },
       output: {
         wake: ignore,
         reportTimer: {
           start: timedOut => {
-            this.#reportsTimedOut = timedOut
+            this.#own.reportsTimedOut = timedOut
           },
           stop: () => {
-            this.#reportsTimedOut = undefined
+            this.#own.reportsTimedOut = undefined
           },
         },
         commitTimer: {
@@ -159,6 +121,7 @@ export class ReplicaProcess {
         },
         changed: ignore,
         discarded: ignore,
+        lost: () => this.#facts.push({ kind: 'lost' }),
         failed: fail,
         differed: () => this.#facts.push(DIFFERED),
       },
@@ -168,7 +131,9 @@ export class ReplicaProcess {
     if (this.#isAgreed) replica.confirmByMessage()
     // Older releases lack the method.
     else if (mode.usesDirectReports) replica.useDirectReceipts?.()
+    this.summary = summarize(replica, this.#core, this.#own, this.#disk, this.#stats)
     this.#observeLog()
+    if (mode.scenario !== undefined) this.#observeViews()
     // This applies the entries from the disk.
     replica.hostsChanged()
   }
@@ -185,6 +150,9 @@ export class ReplicaProcess {
       const position = `entry ${each.index} of state ${kernel.log.stateId[0]}`
       const entry = `kind ${kind}, number ${number} of ${from.incarnation}, term ${termText(term)}`
       this.#facts.push({ kind: 'committed', position, entry })
+      if (kind === EntryKind.COMMAND) this.#facts.push({ kind: 'command', incarnation: from.incarnation, number, term })
+      for (const { incarnation } of each.loggedMembers?.left ?? [])
+        this.#facts.push({ kind: 'removed', incarnation, term })
       const { log } = kernel
       if (core.follows && each.index === log.committed) {
         const needsDisks = log.isDurable && !this.#slot.mode.service?.commitsInMemory
@@ -213,9 +181,32 @@ export class ReplicaProcess {
         needsDisks: isDurable,
         base: point,
         nodes: opening.members.map(({ nodeId }) => nodeId),
+        isRecovery: opening.number === 1,
         keepsVoters: length > 0 && votersAt <= length,
       })
     })
+  }
+
+  #observeViews(): void {
+    const core = this.#core
+    const received = new WeakMap<Uint8Array, Message>()
+    const [deliver, ringChanged] = [core.deliver.bind(core), core.ringChanged.bind(core)]
+    this.#received = received
+    core.deliver = (from, bytes) => {
+      const { round, group, isCertain } = core
+      this.#facts.push({
+        kind: 'passed',
+        message: received.get(bytes)!,
+        round,
+        members: group.members,
+        isSafe: isCertain,
+      })
+      deliver(from, bytes)
+    }
+    core.ringChanged = (ring, ...rest) => {
+      if (rest[1] !== 'joined') this.#facts.push({ kind: 'entered', view: `${ring.seq}/${ring.nodeId}` })
+      ringChanged(ring, ...rest)
+    }
   }
 
   /** Handles an input. With `sends`, it then takes all messages from the replica. */
@@ -223,6 +214,7 @@ export class ReplicaProcess {
     const sent: Message[] = []
     try {
       this.#dispatch(input)
+      this.#pollFlush()
       for (let bytes = sends && this.#replica.take(); bytes; bytes = this.#replica.take())
         sent.push(messageOf(this.#slot.self, bytes))
       // Each call toggles whether a chunk or a command goes first. A second empty call undoes that, which saves states.
@@ -241,8 +233,11 @@ export class ReplicaProcess {
     const replica = this.#replica
     const isAgreed = this.#isAgreed
     switch (input.kind) {
-      case 'message':
-        return replica.messageDelivered(input.from, input.bytes.slice())
+      case 'message': {
+        const bytes = input.bytes.slice()
+        this.#received?.set(bytes, input)
+        return replica.messageDelivered(input.from, bytes)
+      }
       case 'members':
         return this.#changeMembers(input.members, false)
       case 'ring':
@@ -267,27 +262,33 @@ export class ReplicaProcess {
         return replica.repliesTimedOut()
       case 'report timeout':
         this.#commitTimedOut?.()
-        this.#reportsTimedOut?.()
-        this.#reportsTimedOut = undefined
+        this.#own.reportsTimedOut?.()
+        this.#own.reportsTimedOut = undefined
         return undefined
+      case 'stats':
+        this.#stats!.read(input.hosts)
+        return replica.hostsChanged()
+      case 'pause':
+        return this.#stats!.pause()
       case 'tick':
+        this.#stats?.tick()
         return replica.confirmationsTimedOut()
       case 'write': {
         const { command } = input
         const acknowledged = (applied: string) => this.#finish({ kind: 'acknowledged', applied })
         const failed = (error: unknown) =>
           this.#finish((error as { applied?: string }).applied === 'no' ? { kind: 'refused', command } : undefined)
-        this.#calls++
+        this.#own.calls++
         return replica.submit(encoder.encode(command), acknowledged, failed)
       }
       case 'read':
-        this.#calls++
-        return replica.read(() => this.#finish({ kind: 'read', applied: this.#applied }), this.#finishCall)
+        this.#own.calls++
+        return replica.read(() => this.#finish({ kind: 'read', applied: this.#own.applied }), this.#finishCall)
       case 'voter':
-        this.#calls++
+        this.#own.calls++
         return replica.setVoter(input.nodeId, input.isVoter, this.#finishCall, this.#finishCall)
       case 'depart':
-        this.#isDeparting = true
+        this.#own.isDeparting = true
         return replica.depart()
       case 'recover':
         return replica.forceRecovery()
@@ -295,6 +296,17 @@ export class ReplicaProcess {
         return this.#core.storageFailed()
       case 'disk stall':
         this.#core.group.sickDisks.isStalled = true
+        return undefined
+      case 'disk failure':
+        return this.#disk!.fail()
+      case 'disk hang':
+        return this.#disk!.hang()
+      case 'disk repair':
+        return this.#disk!.repair()
+      case 'finalize':
+        return replica.finalize()
+      case 'await flush':
+        this.#isFlushed = replica.watchStored()
         return undefined
       case 'flush':
         return replica.watchStored()()
@@ -309,21 +321,18 @@ export class ReplicaProcess {
   }
 
   #completeWrites(count: number, withPromises: boolean): void {
-    const disk = this.#disk!
-    disk.write(count, withPromises)
-    const { lastEntry: last, image } = disk
-    const end = last ? { term: last.entry.term, length: last.index } : image && decodeHistory(image.history).point
-    const promised = privateMember<Term>(disk, 'promised')
-    this.#facts.push({
-      kind: 'stored',
-      node: this.#slot.self.nodeId,
-      promised,
-      end: end ?? { term: NO_TERM, length: 0 },
-    })
+    const stored = this.#disk!.write(count, withPromises)
+    this.#facts.push({ kind: 'stored', node: this.#slot.self.nodeId, ...stored })
+  }
+
+  #pollFlush(): void {
+    const isStored = this.#isFlushed?.()
+    if (isStored) this.#facts.push({ kind: 'flushed' })
+    if (isStored !== undefined) this.#isFlushed = undefined
   }
 
   #finish(fact: Fact | undefined): void {
-    this.#calls--
+    this.#own.calls--
     if (fact !== undefined) this.#facts.push(fact)
   }
 
@@ -332,6 +341,7 @@ export class ReplicaProcess {
   /** A C daemon reports departures and arrivals separately, and only if there are any. */
   #enterRing(members: readonly Member[]): void {
     const before = this.#members
+    this.#stats?.membersChanged()
     if (before !== undefined && this.#isAgreed) {
       const stayed = before.filter(each => includesMember(members, each) && this.#survivors.includes(each.nodeId))
       this.#survivors = []
@@ -346,72 +356,21 @@ export class ReplicaProcess {
     const changes = (list: readonly Member[], other: readonly Member[], reason: MemberChange['reason']) =>
       list.filter(member => !includesMember(other, member)).map(member => ({ ...member, reason }))
     this.#members = members
+    this.#stats?.membersChanged()
     const left = changes(before, members, isOfRing ? 'nodedown' : 'procdown')
     this.#replica.membershipChanged(members, left, changes(members, before, isOfRing ? 'nodeup' : 'join'))
   }
 
   /** Ends the process. Writes that have not completed are lost, unless it has departed or halted. */
   kill(): Remains {
-    const isClean = this.#disk !== undefined && (this.#hasFailed || (this.#isDeparting && this.#replica.hasDeparted))
-    if (isClean) this.#disk.write(Number.POSITIVE_INFINITY)
-    this.#disk?.close()
-    const committed = isClean ? kernelOf(this.#core).log.committed : 0
-    return {
-      starts: this.#starts,
-      disk: this.#disk && structuredClone({ ...this.#disk }),
-      committed,
-      spare: this.#spare,
-    }
+    const isClean = this.#hasFailed || (this.#own.isDeparting && this.#replica.hasDeparted)
+    return { ...this.#remains, ...this.#disk?.close(isClean ? this.#replica.logProgress.committed : undefined) }
   }
 
   /** Equal for processes that behave alike from here on. Undefined during a transfer, whose state is in closures. */
   get hash(): string | undefined {
     if (this.#replica.activity !== undefined) return undefined
-    const own = [this.#release, this.#applied, this.#calls, this.#members, this.#survivors, this.#reportsTimedOut]
-    return hashObject([own, this.#disk, this.#spare, this.#replica])
-  }
-
-  get summary(): Summary {
-    const replica = this.#replica
-    const { log, remembers } = kernelOf(this.#core)
-    const { isReady, isDurable, missingVoters } = replica.status
-    const disk = this.#disk
-    const waitsFor = this.#core.blockingReason?.kind
-    return {
-      applied: this.#applied,
-      voters: log.voters,
-      keepsState: remembers && !this.#isDeparting,
-      isDurable,
-      isUnstarted: isDurable && log.committed === 0,
-      isServing: isReady,
-      isReady: isReady && missingVoters.length === 0,
-      hasCalls: this.#calls > 0,
-      hasPromises: disk !== undefined && privateMember<unknown[]>(disk, 'promises').length > 0,
-      hasWrites: disk !== undefined && disk.waiting > 0,
-      awaitsReplies: replica.awaitsReplies,
-      awaitsReports: this.#reportsTimedOut !== undefined,
-      mayDepart: !this.#isDeparting && replica.handover === 'done',
-      isDeparting: this.#isDeparting,
-      asksForRecovery: waitsFor === 'memory' || waitsFor === 'witness',
-      hasDeparted: this.#isDeparting && replica.hasDeparted,
-      reason: `${replica.state}; waits for ${waitsFor ?? `the voters [${missingVoters}]`}`,
-    }
-  }
-}
-
-function directoryOn(disk: SimDirectory, committed: number, onKept: () => void): StateDirectory {
-  let core: Parameters<SimDirectory['open']>[0]
-  return {
-    directoryId: disk.directoryId,
-    isSynced: true,
-    attach: attached => {
-      core = attached
-    },
-    takeFound: () => ({ saved: { ...disk.open(core), committed } }),
-    promise: term => disk.promise(term),
-    markDiverged: hasDiverged => disk.markDiverged(hasDiverged),
-    keepReplaced: onKept,
-    append: stored => disk.append(stored),
-    startImage: (log, length) => disk.startImage(log, length),
+    const own = [this.#release, this.#own, this.#members, this.#survivors]
+    return hashObject([own, this.#disk?.files, this.#remains.spare, this.#replica])
   }
 }

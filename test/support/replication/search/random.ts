@@ -4,45 +4,29 @@
 
 import { Prng } from '../../../../src/sim/prng.js'
 import { Violation } from './checker.js'
-import type { Actor, Cluster, Setup } from './cluster.js'
-import {
-  CHECK_MAJORITY,
-  callsOf,
-  directFaultsOf,
-  faultsOf,
-  finish,
-  type Move,
-  recoveriesOf,
-  resumptionsOf,
-  stallsOf,
-  startCluster,
-  startsOf,
-  timersOf,
-} from './moves.js'
+import type { Actor, Setup } from './cluster.js'
+import { typeOf } from './inputs.js'
+import { directFaultsOf, type Move, move, recoveriesOf, resumptionsOf, stallsOf } from './moves.js'
+import { Scenario } from './scenarios/scenario.js'
 
 const MOVES_MAX = 32
 const PRIORITY_CHANGES_MAX = 8
 /** About the number of steps that each replica takes after a move. */
 const STEPS_PER_REPLICA = 6
 const STEPS_MAX = 100_000
+const DECISIVE = ['OPEN', 'LEAVE', 'ENTRY', 'VIEW']
 
 /** Runs the schedule of a seed on a setup that does not merge states. Returns the violation, if any. */
 export function runRandom(setup: Setup, seed: number, trace?: (line: string) => void): string | undefined {
   const prng = new Prng(seed, 'schedule')
+  const scenario = new (setup.mode.scenario ?? Scenario)(setup, prng)
   try {
-    const start = prng.pick(startsOf(setup.mode))
-    const cluster = startCluster(setup, start)
-    trace?.(`a ${start} cluster of ${setup.names.join(', ')}`)
     setup.trace = trace
-    runSchedule(cluster, prng)
-    cluster.paused = 0
-    for (const move of [prng.pick(stallsOf(setup)), CHECK_MAJORITY]) {
-      if (!prng.chance(0.6) || !move.isPossible(cluster)) continue
-      trace?.(move.name)
-      move.apply(cluster)
-    }
-    trace?.('all faults end')
-    finish(cluster)
+    scenario.start()
+    trace?.('the faults begin')
+    runSchedule(scenario, prng)
+    scenario.cluster.paused = 0
+    scenario.finish()
     return undefined
   } catch (error) {
     if (error instanceof Violation) return error.message
@@ -51,13 +35,13 @@ export function runRandom(setup: Setup, seed: number, trace?: (line: string) => 
 }
 
 /** Each schedule has its own mix of moves (swarm testing): some have no faults, and others few kinds of them. */
-function chooseKinds(setup: Setup, prng: Prng): readonly (readonly Move[])[] {
+function chooseKinds(scenario: Scenario, prng: Prng): readonly (readonly Move[])[] {
+  const { setup, calls, timers } = scenario
   const times = (count: number, moves: readonly Move[]) => Array<readonly Move[]>(count).fill(moves)
-  const faults = faultsOf(setup)
+  const faults = scenario.faults.filter(({ name }) => setup.mode.faults?.test(name) ?? true)
   // A partition ends most of the races within a ring, so it is not of one kind with a new ring of the same nodes.
   const kindOf = ({ name }: Move) => (name.includes('|') ? 'partition' : name.split(' ')[0])
   const kinds = prng.shuffled([...new Set(faults.map(kindOf)), 'partition']).slice(0, prng.pick([1, 1, 2, 2, 3, 6]))
-  const timers = timersOf(setup)
   const stalls = prng.int(3)
   return [
     ...times(1 + prng.int(8), recoveriesOf(setup)),
@@ -71,24 +55,54 @@ function chooseKinds(setup: Setup, prng: Prng): readonly (readonly Move[])[] {
       2 * stalls,
       resumptionsOf(setup).filter(({ name }) => name.startsWith('wake')),
     ),
-    ...times(prng.int(5), callsOf(setup)),
+    ...times(prng.int(5), calls),
     // Only a write in a steady term has direct reports.
-    ...(setup.mode.usesDirectReports ? [...times(3, callsOf(setup)), ...times(2, directFaultsOf(setup))] : []),
+    ...(setup.mode.usesDirectReports ? [...times(3, calls), ...times(2, directFaultsOf(setup))] : []),
     ...kinds.flatMap(kind =>
       times(
         1 + prng.int(4),
         faults.filter(fault => kindOf(fault) === kind),
       ),
     ),
+    ...scenario.moves.flatMap(list => times(prng.int(5), list)),
   ]
 }
 
-function runSchedule(cluster: Cluster, prng: Prng): void {
-  const { setup } = cluster
+/** Delays one kind of step for longer than a low priority does: until a later move. */
+class Delays {
+  bits = 0
+
+  kindsOf({ actors }: Setup, prng: Prng): readonly (readonly Move[])[] {
+    const slow = prng.pick(['disk', 'disk', 'quorum', 'stats', 'order', 'send', 'read'])
+    const delays = actors
+      .filter(({ kind }) => kind === slow)
+      .map(({ name, bit }) =>
+        move(
+          `delay ${name}`,
+          'delays',
+          () => (this.bits & bit) === 0,
+          () => (this.bits |= bit),
+        ),
+      )
+    const end = move(
+      'delays end',
+      undefined,
+      () => this.bits !== 0,
+      () => (this.bits = 0),
+    )
+    return [delays, delays, [end]]
+  }
+}
+
+function runSchedule(scenario: Scenario, prng: Prng): void {
+  const { setup, cluster } = scenario
+  const hasScenario = setup.mode.scenario !== undefined
+  const delays = new Delays()
   const between = (least: number, most: number) => least + prng.int(most - least + 1)
   const bitsOf = (list: readonly Actor[]) => list.reduce((bits, { bit }) => bits | bit, 0)
-  const isStalled = ({ kind, slot }: Actor) => kind !== 'order' && cluster.isStalled(slot)
-  const kinds = chooseKinds(setup, prng)
+  const isStalled = ({ kind, slot, bit }: Actor) =>
+    (delays.bits & bit) !== 0 || (kind !== 'order' && cluster.isStalled(slot))
+  const kinds = [...chooseKinds(scenario, prng), ...(hasScenario ? delays.kindsOf(setup, prng) : [])]
   let moves = between(2, MOVES_MAX)
   const stepsPerMove = STEPS_PER_REPLICA * setup.slots.length
   const changes = new Set(
@@ -106,30 +120,48 @@ function runSchedule(cluster: Cluster, prng: Prng): void {
   const faults = [...new Set(kinds.flat())].filter(({ cost }) => cost === 'faults' || cost === 'stalls')
   const seen = new Set<string>()
   let target: RegExp | undefined
+  const { onFact, onSent } = setup
+  // Most losses need an acknowledged write between two faults.
+  const writeShare = hasScenario ? prng.pick([0, 0.4, 0.8]) : 0
+  const writes = scenario.calls.filter(({ name }) => name.startsWith('write'))
+  let isWriteDue = false
+  // A scenario also aims its faults at the messages that end a term or begin one, before all replicas have read them.
+  let isAimed = false
+  setup.onSent = message => {
+    onSent?.(message)
+    if (!hasScenario || !DECISIVE.includes(typeOf(message)) || !prng.chance(targetedShare)) return
+    isAimed = true
+    orders = prng.int(3)
+  }
   setup.onFact = (fact, slot) => {
+    onFact?.(fact, slot)
     const event = 'position' in fact && `${fact.kind} ${fact.position}`
     if (!event || seen.has(event)) return
     seen.add(event)
     const node = setup.mode.nodes[slot]
     if (prng.chance(targetedShare)) target = new RegExp(` ${node}b?$|\\|\\d*${node}\\d* lost`)
   }
-  for (let step = 0; ; step++) {
+  for (let step = 0; !scenario.isOver; step++) {
     if (step > STEPS_MAX) throw new Violation('livelock: the replicas never stop sending')
     // A replica sends only in the steps of its sender.
     cluster.paused = bitsOf(setup.senders)
-    const hits = target && faults.filter(move => target!.test(move.name) && move.isPossible(cluster))
+    let hits = target && faults.filter(move => target!.test(move.name) && move.isPossible(cluster))
     target = undefined
     const isInterrupted = hits?.length || orders < 0 || (orders === 0 && prng.chance(0.4))
     const actor = isInterrupted
       ? undefined
       : actors.find((each, i) => i < ahead && !isStalled(each) && cluster.hasWork(each))
     if (actor === undefined) {
+      if (isAimed && isInterrupted) hits = faults.filter(move => move.isPossible(cluster))
+      else if (isWriteDue && !isInterrupted) hits = writes.filter(move => move.isPossible(cluster))
+      isAimed = false
       const possible = kinds.filter(list => list.some(move => move.isPossible(cluster)))
-      if (moves-- === 0 || possible.length === 0) return
+      if ((!isWriteDue && moves-- <= 0) || possible.length === 0) break
       const move = prng.pick(hits?.length ? hits : prng.pick(possible).filter(each => each.isPossible(cluster)))
       setup.trace?.(move.name)
-      if (move.name === 'wait') cluster.paused = bitsOf(actors.slice(ahead))
+      if (move.name === 'wait') cluster.paused = bitsOf(actors.slice(ahead)) | delays.bits
       move.apply(cluster)
+      isWriteDue = writeShare > 0 && move.cost === 'faults' && prng.chance(writeShare)
       ahead = between(prng.chance(0.15) ? 0 : undropped, actors.length)
       orders = prng.chance(interruptions)
         ? prng.int(move.cost === 'calls' ? 3 : stepsPerMove)
@@ -146,4 +178,10 @@ function runSchedule(cluster: Cluster, prng: Prng): void {
       cluster.step(actor)
     }
   }
+  // The timeouts expire in the state that the faults have left.
+  const wait = scenario.timers.find(({ name }) => name === 'wait')
+  if (!hasScenario || scenario.isOver || !wait?.isPossible(cluster) || prng.chance(0.5)) return
+  setup.trace?.(wait.name)
+  cluster.paused = delays.bits
+  wait.apply(cluster)
 }

@@ -1,0 +1,114 @@
+// Two ways in which an operator accepts that the history forks: both sides of a partition have quorum, or a recovery is
+// forced on one. Each promises which side wins the merge, and that the other one reports its lost writes.
+
+import { checkService } from '../availability.js'
+import { Violation } from '../checker.js'
+import type { Fact } from '../facts.js'
+import { type Input, inputOf, RECOVER } from '../inputs.js'
+import { commandsOf } from '../ledger.js'
+import type { Move } from '../moves.js'
+import { BOOKKEEPING } from '../process.js'
+import { ForkingHistory, onlyIf } from './scenario.js'
+
+/** docs/how-to/two-nodes.md: a side that has stored data wins over one that has not, and the state stays on disk. */
+export class SplitBrain extends ForkingHistory {
+  /** The slot that has submitted each write. */
+  readonly #writers = new Map<string, number>()
+
+  override get calls(): readonly Move[] {
+    const { cluster } = this
+    const open = (slot: number) => cluster.input(slot, inputOf({ kind: 'write', command: BOOKKEEPING }))
+    const writes = super.calls.filter(({ name }) => name.startsWith('write'))
+    return [...writes, ...this.each('open a handle on', 'calls', this.runs, open)]
+  }
+
+  override get moves(): readonly (readonly Move[])[] {
+    return [this.faults.filter(({ name }) => name.includes('|')), this.calls]
+  }
+
+  protected override onInput(input: Input, slot: number): void {
+    if (input.kind === 'write' && input.command !== BOOKKEEPING) this.#writers.set(input.command, slot)
+  }
+
+  #checkMerge(slot: number, before: string, after: string): void {
+    const own = commandsOf(before)
+    const isLost = this.ledger.lostIn(after).some(applied => own.includes(commandsOf(applied).at(-1)!))
+    if (!isLost || [...this.#writers].some(([command, writer]) => writer !== slot && !own.includes(command))) return
+    throw new Violation(`needless loss: ${this.setup.names[slot]} gives up '${before}' for the idle side '${after}'`)
+  }
+
+  protected override onFact(fact: Fact, slot: number): void {
+    super.onFact(fact, slot)
+    if (fact.kind === 'restored') this.#checkMerge(slot, fact.before, fact.applied)
+    if (fact.kind === 'elected' && !fact.needsDisks)
+      throw new Violation(`durability: ${this.setup.names[slot]} continues the state in memory only`)
+  }
+
+  override finish(): void {
+    const state = this.recover()
+    // The last command is that of the check.
+    const kept = commandsOf(state).slice(0, -1)
+    for (const lost of this.reportedLosses(state)) {
+      if (kept.every(command => commandsOf(lost).includes(command)))
+        throw new Violation(`needless loss: '${lost}' was acknowledged, and has lost against the idle side '${state}'`)
+    }
+  }
+}
+
+/**
+ * docs/reference/voters.md#forced-recovery: the replicas that are present continue, and the absent ones follow them.
+ */
+export class ForcedRecovery extends ForkingHistory {
+  /** The state after the recovery and one write. */
+  #recovered: string | undefined
+
+  #sideOf(slot: number): readonly number[] {
+    const { nodes } = this.setup.mode
+    return this.cluster.running.filter(each => this.cluster.network.sideOf(nodes[slot]!).includes(nodes[each]!))
+  }
+
+  #recover(slot: number): void {
+    const { cluster } = this
+    cluster.paused = 0
+    cluster.run()
+    const side = this.#sideOf(slot)
+    if (!side.includes(slot) || !side.every(each => cluster.isHealthy(each) && cluster.summary(each)!.keepsState))
+      return
+    if (!cluster.summary(slot)!.reason.endsWith('waits for voters')) return
+    cluster.input(slot, RECOVER)
+    checkService(cluster, side, 'no recovery')
+    this.#recovered = cluster.summary(slot)!.applied
+    if (this.prng.chance(0.5)) return
+    this.stop(side)
+    cluster.reform(cluster.network.sides, 'safe')
+  }
+
+  /**
+   * The assumption: the absent replicas open no term in the era of the recovery, which would win. They may after a
+   * restart within one ring, or if they hear a recovered replica and then lose it again.
+   */
+  override get faults(): readonly Move[] {
+    return onlyIf(
+      () => this.#recovered === undefined,
+      super.faults.filter(({ name }) => /^(ring|cut)/.test(name)),
+    )
+  }
+
+  override get timers(): readonly Move[] {
+    return onlyIf(() => this.#recovered === undefined, super.timers)
+  }
+
+  override get moves(): readonly (readonly Move[])[] {
+    const mayRecover = (slot: number) =>
+      this.#recovered === undefined && this.runs(slot) && 2 * this.#sideOf(slot).length <= this.setup.slots.length
+    const recover = this.each('force a recovery on', 'calls', mayRecover, slot => this.#recover(slot))
+    return [recover, recover, this.faults.filter(({ name }) => name.startsWith('cut'))]
+  }
+
+  override finish(): void {
+    const state = this.recover()
+    const lost = this.reportedLosses(state)
+    if (this.#recovered === undefined ? lost.length > 0 : !state.startsWith(this.#recovered))
+      throw new Violation(`lost write: the state is '${state}', but '${this.#recovered ?? lost[0]}' was acknowledged`)
+  }
+}
