@@ -130,8 +130,8 @@ export class ReplicaDriver<Result> implements Leaver {
       discarded: lost => onDiscarded?.(lost),
       failed: error => this.#failed(error),
     }
-    if (isWitness) return output
     const messages = replicaLogMessages(cluster, this.name, path)
+    if (isWitness) return { ...output, assertionFailed: messages.assertionFailed }
     const diskTroubled = (error: Error | undefined): void => {
       this.diskError = error
       messages.diskTroubled(error)

@@ -76,7 +76,7 @@ export class OpenTerm {
 
   /** This replica has the whole log of the term, and appends to it. */
   get follows(): boolean {
-    return this.#context.kernel.follows && this.#receiver === undefined
+    return this.#context.kernel.hasTermLog && this.#receiver === undefined
   }
 
   get isReceiving(): boolean {
@@ -135,7 +135,7 @@ export class OpenTerm {
   /** A donor passes on only the holders that it has heard from. The checksum of a follower identifies the others. */
   #isUnknownHolder(follower: ReplicaId, checksum: LogChecksum): boolean {
     const { comparison, group, kernel } = this.#context
-    if (!kernel.follows || group.isHolder(follower) || checksum.length < kernel.log.openedAt) return false
+    if (!kernel.hasTermLog || group.isHolder(follower) || checksum.length < kernel.log.openedAt) return false
     // Suppose that 3 has joined during the election, and has not heard from the busy holder 2. It passes its list on to
     // 1, which would otherwise wait for 2 in `ready()` forever.
     // rule: matching-follower-is-holder
@@ -453,7 +453,7 @@ export class OpenTerm {
 
   #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
     const { interrupted, kernel, options } = this.#context
-    if (kernel.follows || this.isReceiving || interrupted.transfer !== undefined) return
+    if (kernel.hasTermLog || this.isReceiving || interrupted.transfer !== undefined) return
     this.#startReceiver(new IncomingTransfer(sender, counter, hasEntries, options.output))
   }
 

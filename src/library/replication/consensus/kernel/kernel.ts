@@ -1,14 +1,13 @@
 // The kernel of a replica. It alone changes the term, the log and the commit index. Elections, timeouts, transfers,
-// handovers and the rules for older releases only send it requests, and read its log. It does no I/O, and sends
-// nothing.
+// handovers and the rules for older releases only send it requests, and read its log. It sends nothing, and reaches
+// the disk only through the journal. Its requests, in the order of a term:
 //
-//   startRound   leave the term, and freeze the log for the report
-//   promise      take part in no earlier term
-//   propose      the OPEN of the election's winner (opening.ts)
-//   enter, open  learn of a term, and follow it if this replica has its log
-//   append       add the next entry of the term
-//   commit       advance the commit index as far as the quorum rules permit (../quorum/rules.ts)
-//   replaceLog, appendMissed, learnCommit, follow   get the log of the term from a holder (replacement.ts)
+//   leaveRing, startRound, promise         freeze the log for the report, and take part in no earlier term
+//   propose                                the OPEN of the election's winner (opening.ts)
+//   enter, open, follow                    learn of a term, and follow it if this replica has its log
+//   replaceLog, appendMissed, learnCommit  otherwise get that log from a holder (replacement.ts)
+//   stayBehind, stopFollowing              or give up for this term
+//   append, commit                         add entries, and commit them as ../quorum/rules.ts permits
 //
 // docs/internals/safety.md has the properties that these requests keep. losses.ts names the exceptions.
 
@@ -46,7 +45,7 @@ export class Kernel {
   #log = new ReplicaLog()
   /** The open term. Undefined during an election. */
   #term: Term | undefined
-  #follows = false
+  #hasTermLog = false
   /** An upper bound of the terms that may have started on earlier rings. */
   #seen: Term = NO_TERM
   /** An upper bound of the terms that may start on the current ring. */
@@ -70,8 +69,8 @@ export class Kernel {
   }
 
   /** True if the log is that of the open term, although a receiver may still have to append its backlog. */
-  get follows(): boolean {
-    return this.#follows
+  get hasTermLog(): boolean {
+    return this.#hasTermLog
   }
 
   get seen(): Term {
@@ -185,7 +184,7 @@ export class Kernel {
   /** Starts a round of election. The log does not change until a term opens, so a report of it is final. */
   startRound(ring: Term): void {
     this.#term = undefined
-    this.#follows = false
+    this.#hasTermLog = false
     this.promise(nextTerm(ring, [this]))
   }
 
@@ -206,7 +205,7 @@ export class Kernel {
   /** This replica has learned that a term is open, from its OPEN or from a transfer. */
   enter(term: Term): void {
     this.#term = term
-    this.#follows = false
+    this.#hasTermLog = false
     this.#see(term)
   }
 
@@ -271,7 +270,7 @@ export class Kernel {
   /** This replica has the log of the entered term, with every entry that its node may have lost. */
   follow(): void {
     this.#assert(this.#term !== undefined, 'a replica follows a log during an election')
-    this.#follows = true
+    this.#hasTermLog = true
     this.#hasRestarted = false
     this.#unreadable = undefined
     this.#isDamaged = false
@@ -279,7 +278,7 @@ export class Kernel {
 
   /** The transfer has ended before this replica had appended its whole backlog. */
   stopFollowing(): void {
-    this.#follows = false
+    this.#hasTermLog = false
   }
 
   /** The others continue without this replica. `forNode`: one of them runs on this node, and takes its vote. */
@@ -304,7 +303,7 @@ export class Kernel {
 
   /** Appends the next entry of the open term. A duplicate or an outdated change has no effect. */
   append(entry: LogEntry): void {
-    this.#assert(this.#follows && entry.term === this.#term, 'an entry is appended outside its term')
+    this.#assert(this.#hasTermLog && entry.term === this.#term, 'an entry is appended outside its term')
     this.#append(entry)
   }
 
@@ -337,7 +336,7 @@ export class Kernel {
     const context = this.#context
     const { rules } = context
     const log = this.#log
-    if (!this.#follows) return undefined
+    if (!this.#hasTermLog) return undefined
     // While the ring fails, a command may reach only one side of a partition. If that side acknowledged it, the other
     // could continue without it.
     // rule: commit-only-safe
@@ -436,7 +435,7 @@ export class Kernel {
 
   /** Appends one of those entries. Returns false if it does not fit. */
   appendMissed(entry: LogEntry): boolean {
-    this.#assert(!this.#follows, 'a follower appends the entries of a transfer')
+    this.#assert(!this.#hasTermLog, 'a follower appends the entries of a transfer')
     const { length } = this.#log.point
     this.#append(entry)
     return this.#log.point.length > length
@@ -444,7 +443,7 @@ export class Kernel {
 
   /** Takes the commit index of the holder whose log this replica has received, like `leaderCommit` in Raft. */
   learnCommit(length: number): readonly CommittedEntry[] {
-    this.#assert(!this.#follows, 'a follower commits without a quorum')
+    this.#assert(!this.#hasTermLog, 'a follower commits without a quorum')
     return this.#commitUpTo(length)
   }
 

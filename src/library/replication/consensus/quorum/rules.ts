@@ -1,10 +1,10 @@
-// Assembles the quorum rules of a replica from its options and its log. No other part of the protocol reads the options
-// that select a mode.
+// Assembles the quorum rules of a replica from its options and its log. The other parts ask this class what those rules
+// allow, and never read the options that select them.
 //
 //   log                    elects by                          commits by
 //   in memory              MEMORY_QUORUM                      MEMORY_QUORUM
 //   durable                DISK_QUORUM                        MEMORY_QUORUM, DISK_QUORUM
-//   switching to disks     DISK_QUORUM, MEMORY_OR_ALL_DISKS   the same
+//   switching to disks     DISK_QUORUM, MEMORY_OR_ALL_DISKS   MEMORY_QUORUM, DISK_QUORUM
 //   durable locks          DISK_QUORUM, MEMORY_OR_DISKS       MEMORY_QUORUM
 //
 // CLUSTER_QUORUM or PRIMARY_COMPONENT may be added to any row. A forced recovery or a takeover skips the row's rules of

@@ -31,7 +31,7 @@ export type ReplicaStanding =
   | ({ readonly kind: 'continuous' } & Assurances)
   /** It has read its log from a synced directory, so it lacks only entries that were committed in memory. */
   | ({ readonly kind: 'from disk' } & Assurances)
-  /** It was one of the above, but this election has found that its log must not continue. */
+  /** It was one of the above, but its log must not continue. Usually this election has found that, not the replica. */
   | ({ readonly kind: 'superseded' } & Assurances)
   /** It has no log, but saw the state being created, and so knows that its node has accepted nothing. */
   | { readonly kind: 'newcomer' }

@@ -6,9 +6,11 @@ import { FieldWriter } from '../../../../../src/library/codecs/fields.js'
 import type { ConsensusOutput } from '../../../../../src/library/replication/consensus/context.js'
 import { ConsensusCore } from '../../../../../src/library/replication/consensus/core.js'
 import { Journal } from '../../../../../src/library/replication/consensus/journal.js'
+import { Kernel } from '../../../../../src/library/replication/consensus/kernel/kernel.js'
 import { EntryKind, ReplicaLog } from '../../../../../src/library/replication/consensus/log.js'
 import { NO_TERM } from '../../../../../src/library/replication/consensus/term.js'
 import { ReplicaDirectory } from '../../../../../src/library/replication/storage/directory.js'
+import { STRICT_VARIABLE } from '../../../../../src/library/replication/strict-invariants.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 import { SELF, TERM } from '../../../../support/replication/stored-writer.js'
 
@@ -70,6 +72,26 @@ describe('a replica with a violated log invariant', () => {
       await assert.rejects(map.set('a', 2), { code: 'CS_ERR_LIBRARY', message: /invariant is violated: entry/ })
     })
   }
+
+  it('logs a failed assertion of its kernel, and stops only with strict invariants', async t => {
+    const before = process.env[STRICT_VARIABLE] ?? ''
+    t.after(() => Object.assign(process.env, { [STRICT_VARIABLE]: before }))
+    const lines: string[] = []
+    const cluster = await createTestCluster({ nodes: 1, log: (...words) => lines.push(JSON.stringify(words)) })
+    t.after(() => cluster.close())
+    const map = cluster.node(1).map('m')
+    await map.set('a', 1)
+    const { append } = Kernel.prototype
+    t.mock.method(Kernel.prototype, 'append', function (this: Kernel, entry: typeof ENTRY) {
+      append.call(this, { ...entry, term: { ...entry.term } })
+    })
+    process.env[STRICT_VARIABLE] = '0'
+    await map.set('a', 2)
+    await map.set('a', 3)
+    assert.equal(lines.filter(line => /maps.* is violated: an entry is appended outside its term/.test(line)).length, 1)
+    process.env[STRICT_VARIABLE] = '1'
+    await assert.rejects(map.set('a', 4), { code: 'CS_ERR_LIBRARY', message: /appended outside its term/ })
+  })
 
   it('refuses files whose commit index is beyond the end of their log', () => {
     const fields = new FieldWriter()
