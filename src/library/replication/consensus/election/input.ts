@@ -66,7 +66,7 @@ export interface NoChoice {
  * Why no log can be chosen yet, and the nodes that the choice waits for.
  * - `answers`: members have not reported yet.
  * - `voters`: no majority of the voters is present.
- * - `memory`: a majority is present, but too many have restarted and may have lost committed entries.
+ * - `memory`: a majority is present, but too many may have lost committed entries, by a restart or with a directory.
  * - `disk`: too few voters have completed a required disk write.
  * - `nodes`: no replica here holds a state, and one of these nodes may.
  * - `unread`: these nodes have a directory that no replica has read, and that may have the latest state.

@@ -49,6 +49,7 @@ export function winsOverUnrelated(a: StatusReport, b: StatusReport, reports: rea
   return first.lowestNode < second.lowestNode
 }
 
+/** The rank only chooses between states. The winner still needs its quorum, for which `votesFor` alone decides. */
 function rankOf(own: StatusReport, reports: readonly StatusReport[]): Rank {
   const possible = reports.filter(report => !remembers(report) || !areUnrelated(report.log, own.log))
   const holders = possible.filter(remembers)

@@ -188,7 +188,10 @@ export class Kernel {
     this.promise(nextTerm(ring, [this]))
   }
 
-  /** Promises to take part in no term of an earlier ring than `term`. The report says when that is on disk. */
+  /**
+   * Promises to take part in no term of an earlier ring than `term`. The report says when that is on disk. The promise
+   * becomes part of `seen`, even after a restart, and each election opens a term above all that its members have seen.
+   */
   promise(term: Term): void {
     const promised = { ...term, round: LAST_ROUND }
     if (compareTerms(promised, this.#promised) <= 0) return
@@ -337,8 +340,8 @@ export class Kernel {
     const { rules } = context
     const log = this.#log
     if (!this.#hasTermLog) return undefined
-    // While the ring fails, a command may reach only one side of a partition. If that side acknowledged it, the other
-    // could continue without it.
+    // `isCertain`: all nodes of the ring have the entries so far. While the ring fails, one may reach only one side of
+    // a partition. If that side acknowledged it, the other could continue without it.
     // rule: commit-only-safe
     if (!context.isCertain) return undefined
     // Stored lengths come from other members, and may be wrong, so the end of the log is a limit too.

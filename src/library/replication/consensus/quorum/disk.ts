@@ -73,6 +73,7 @@ function waitForDirectories(needed: number, best: StatusReport, input: ChoiceInp
   // it.
   // rule: unreadable-batch-abstains
   const intact = counting.filter(report => hasBatchesOf(best, report))
+  // If all voters have a directory here, and none has the batch intact, it counts as torn, and is dropped.
   const unheard = votersWithout(lost, reports.filter(hasDirectory))
   if (areTooMany(votersWithout(voters, intact)) && unheard.length > 0)
     return waitForVoters('damaged', unheard, best, input)
