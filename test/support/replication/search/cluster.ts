@@ -296,8 +296,8 @@ export class Cluster {
   }
 
   /** Forms a new ring for each side. The first one has the cluster's quorum. */
-  reform(sides: readonly (readonly number[])[], end: RingEnd | readonly RingEnd[], frozen?: number): void {
-    this.network.reform(sides, this.running, end, frozen)
+  reform(sides: readonly (readonly number[])[], end: RingEnd | readonly RingEnd[], freezes = false): void {
+    this.network.reform(sides, this.running, end, freezes)
     this.#allowRecoveries()
   }
 

@@ -54,7 +54,13 @@ export type Fact =
   | Passed
   | { readonly kind: 'entered'; readonly view: string }
   | { readonly kind: 'removed'; readonly incarnation: number; readonly term: Term }
-  | { readonly kind: 'command'; readonly incarnation: number; readonly number: number; readonly term: Term }
+  | {
+      readonly kind: 'command'
+      readonly index: number
+      readonly incarnation: number
+      readonly number: number
+      readonly term: Term
+    }
   | { readonly kind: 'level'; readonly level: number }
   | Election
   | Commit

@@ -31,7 +31,7 @@ interface Ring {
   /** The number of latest messages that some node may lack. */
   readonly unproven: number
   readonly isQuorate: boolean
-  /** Its node is paused, or still gathers. It orders nothing, and its members never learn of it. */
+  /** Its nodes are paused, or still gather. It orders nothing, and its members never learn of it. */
   readonly isFrozen?: boolean
 }
 
@@ -256,13 +256,13 @@ export class Network {
 
   /**
    * Forms a new ring for each side. The first side has the cluster's quorum. `running` lists the used slots. `ends` may
-   * differ from side to side. The node `frozen`, a side of its own, gets no ring until the next call.
+   * differ from side to side. With `freezes`, the second side learns nothing until the next call.
    */
   reform(
     sides: readonly (readonly number[])[],
     running: readonly number[],
     ends: RingEnd | readonly RingEnd[],
-    frozen?: number,
+    freezes = false,
   ): void {
     const { nodes: nodeOf, service, splits = false } = this.#mode
     const rings = sides.map((nodes, i): Ring => {
@@ -274,15 +274,15 @@ export class Network {
         members,
         unproven: 0,
         isQuorate: i === 0 || splits || !service?.followsQuorum,
-        isFrozen: nodes[0] === frozen,
+        isFrozen: freezes && i === 1,
       }
     })
     this.#inboxes = this.#inboxes.map((inbox, slot) => {
       const ring = rings.find(({ members }) => members.includes(slot))
       if (ring === undefined) return undefined
+      if (ring.isFrozen) return inbox
       const end = typeof ends === 'string' ? ends : ends[rings.indexOf(ring)]!
-      const left = inbox && this.#leaving(inbox, nodeOf[slot]!, ring, end)
-      return ring.isFrozen ? left && { ...left, current: 0 } : this.#entering(left ?? EMPTY, ring)
+      return this.#entering(inbox === undefined ? EMPTY : this.#leaving(inbox, nodeOf[slot]!, ring, end), ring)
     })
     this.#rings = rings.toSorted((a, b) => a.nodes[0]! - b.nodes[0]!)
     // A new ring starts with the full list of members.

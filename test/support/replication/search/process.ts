@@ -150,7 +150,8 @@ export class ReplicaProcess {
       const position = `entry ${each.index} of state ${kernel.log.stateId[0]}`
       const entry = `kind ${kind}, number ${number} of ${from.incarnation}, term ${termText(term)}`
       this.#facts.push({ kind: 'committed', position, entry })
-      if (kind === EntryKind.COMMAND) this.#facts.push({ kind: 'command', incarnation: from.incarnation, number, term })
+      if (kind === EntryKind.COMMAND)
+        this.#facts.push({ kind: 'command', index: each.index, incarnation: from.incarnation, number, term })
       for (const { incarnation } of each.loggedMembers?.left ?? [])
         this.#facts.push({ kind: 'removed', incarnation, term })
       const { log } = kernel

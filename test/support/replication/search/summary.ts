@@ -38,6 +38,8 @@ export interface Summary {
   readonly awaitsStats: boolean
   readonly featureLevel: number
   readonly mayDepart: boolean
+  /** It would close after a brief wait for absent voters. */
+  readonly isLastCopy: boolean
   readonly isDeparting: boolean
   readonly hasDeparted: boolean
   /** It reports a reason for blocking for which the manual advises a forced recovery. */
@@ -99,6 +101,9 @@ export function summarize(
     },
     get mayDepart() {
       return !own.isDeparting && replica.handover === 'done'
+    },
+    get isLastCopy() {
+      return replica.handover === 'last'
     },
     get isDeparting() {
       return own.isDeparting

@@ -1,7 +1,7 @@
 // Clean restarts, one at a time and as fast as the replicas allow, while rings change and steps are delayed. The
 // promise (docs/internals/replication/elections.md#departures): no write or lock is lost, and no recovery is needed.
 
-import { DEPART } from '../inputs.js'
+import { DEPART, typeOf } from '../inputs.js'
 import { endFaults, type Move } from '../moves.js'
 import { RING_ENDS } from '../network.js'
 import { SingleHistory } from './scenario.js'
@@ -19,20 +19,32 @@ export class Handovers extends SingleHistory {
     return []
   }
 
-  /**
-   * The assumptions: the previous replica has left, this one has been ready since it has started, and the others have
-   * read what it has read. Otherwise the next ring may leave them with an uncommitted change of voters.
-   */
   protected mayClose(slot: number): boolean {
     const { cluster } = this
-    const isBusy = (each: number) =>
-      cluster.summary(each)!.isDeparting ||
-      cluster.network.unreadEvents(each).some(({ kind }) => kind === 'message') ||
-      (!this.setup.mode.hasDisks && cluster.network.nextDecision(each) !== undefined)
-    if (!this.runs(slot)) return false
-    if (cluster.summary(slot)!.isServing) this.#wasReady.add(slot)
-    return this.#wasReady.has(slot) && !cluster.running.some(isBusy) && cluster.summary(slot)!.mayDepart
+    const { network } = cluster
+    const summary = cluster.summary(slot)
+    if (summary === undefined) return false
+    if (summary.isServing) this.#wasReady.add(slot)
+    // One at a time: the previous replica has left, and this one knows.
+    if (cluster.running.some(each => cluster.summary(each)!.isDeparting) || this.#hasUnread(slot, /LEAVE/)) return false
+    if (this.setup.mode.service && (!this.#wasReady.has(slot) || cluster.running.some(this.#lags))) return false
+    if (summary.mayDepart || this.setup.mode.hasDisks) return summary.mayDepart
+    // The last copy in memory waits only for replicas that it does not know of.
+    const areAllPresent = network.sides.length === 1 && this.setup.slots.every(each => network.isCurrent(each))
+    return areAllPresent && network.nextEvent(slot) === undefined && summary.isLastCopy
   }
+
+  #hasUnread(slot: number, types: RegExp): boolean {
+    return this.cluster.network.unreadEvents(slot).some(event => event.kind === 'message' && types.test(typeOf(event)))
+  }
+
+  /**
+   * The assumptions for a service, whose voters may change: a replica closes only if it has been ready, and the others
+   * have learned of its commits. Otherwise the next ring may leave them with a change that needs a forced recovery.
+   */
+  readonly #lags = (slot: number) =>
+    this.#hasUnread(slot, /ENTRY|STORED|READY|CHUNK/) ||
+    (!this.setup.mode.hasDisks && this.cluster.network.nextDecision(slot) !== undefined)
 
   protected close(slot: number): void {
     this.#wasReady.delete(slot)

@@ -10,10 +10,15 @@ import type { Move } from '../moves.js'
 import { BOOKKEEPING } from '../process.js'
 import { ForkingHistory, onlyIf } from './scenario.js'
 
+/** Long enough to miss an election. */
+const BUSY_SECONDS = 3
+
 /** docs/how-to/two-nodes.md: a side that has stored data wins over one that has not, and the state stays on disk. */
 export class SplitBrain extends ForkingHistory {
   /** The slot that has submitted each write. */
   readonly #writers = new Map<string, number>()
+  /** The slots that have reported a loss, and are about to load the state of the other side. */
+  readonly #discarding = new Set<number>()
 
   override get calls(): readonly Move[] {
     const { cluster } = this
@@ -23,7 +28,15 @@ export class SplitBrain extends ForkingHistory {
   }
 
   override get moves(): readonly (readonly Move[])[] {
-    return [this.faults.filter(({ name }) => name.includes('|')), this.calls]
+    const { cluster } = this
+    const beBusy = (slot: number) => {
+      cluster.paused = 0
+      cluster.setStalled(slot, true)
+      for (let i = 0; i < BUSY_SECONDS; i++) cluster.passSecond()
+      cluster.setStalled(slot, false)
+    }
+    const busy = this.each('keep busy', 'stalls', this.runs, beBusy)
+    return [this.faults.filter(({ name }) => name.includes('|')), this.calls, busy]
   }
 
   protected override onInput(input: Input, slot: number): void {
@@ -39,7 +52,8 @@ export class SplitBrain extends ForkingHistory {
 
   protected override onFact(fact: Fact, slot: number): void {
     super.onFact(fact, slot)
-    if (fact.kind === 'restored') this.#checkMerge(slot, fact.before, fact.applied)
+    if (fact.kind === 'lost') this.#discarding.add(slot)
+    if (fact.kind === 'restored' && this.#discarding.delete(slot)) this.#checkMerge(slot, fact.before, fact.applied)
     if (fact.kind === 'elected' && !fact.needsDisks)
       throw new Violation(`durability: ${this.setup.names[slot]} continues the state in memory only`)
   }

@@ -1,5 +1,5 @@
 // Completeness across takeovers. The checker compares the terms of one state id, and a takeover starts another. In: the
-// elections and commits of all replicas. It throws at the first violation, before a write has to be lost for it.
+// elections and commits of all replicas. It throws when a term commits without an earlier write.
 
 import { type Checker, Violation } from '../checker.js'
 import type { Commit, Election, Fact } from '../facts.js'
@@ -7,11 +7,14 @@ import { ringSeqOf, termText } from '../inputs.js'
 
 export class TakeoverCommits {
   readonly #elections = new Map<string, Election>()
-  /** The terms that have committed, with their longest commits. */
+  /** The terms that have committed, each with its log up to the last committed write. */
   readonly #terms = new Map<Election, Commit>()
+  /** By slot: the index of the last write that it has committed. */
+  readonly #writtenAt: number[] = []
   #hasRecovered = false
 
-  check(fact: Fact, checker: Checker): void {
+  check(fact: Fact, slot: number, checker: Checker): void {
+    if (fact.kind === 'command') this.#writtenAt[slot] = fact.index
     if (fact.kind === 'elected') {
       this.#hasRecovered ||= fact.isRecovery
       if (!this.#elections.has(termText(fact.term))) this.#elections.set(termText(fact.term), fact)
@@ -21,16 +24,17 @@ export class TakeoverCommits {
     // The manual: a node records on disk that it is alone before it acknowledges a write, even one of the locks.
     if (!election.keepsVoters && election.base.length > 0 && election.needsDisks && !election.isRecovery)
       checker.checkStored('takeover', { ...fact, voters: election.voters, length: election.base.length + 1 })
-    if (fact.length > (this.#terms.get(election)?.length ?? 0)) this.#terms.set(election, fact)
+    const written = { ...fact, length: this.#writtenAt[slot] ?? 0 }
+    if (written.length >= (this.#terms.get(election)?.length ?? 0)) this.#terms.set(election, written)
     if (this.#hasRecovered) return
     for (const [other, commit] of this.#terms) {
       checkOrder(election, commit)
-      checkOrder(other, fact)
+      checkOrder(other, written)
     }
   }
 }
 
-/** A term that commits has all that was committed in earlier rings. */
+/** A term that commits has all writes that were committed in earlier rings. */
 function checkOrder(election: Election, commit: Commit): void {
   if (ringSeqOf(commit.term) >= ringSeqOf(election.term) || election.base.length >= commit.length) return
   const entry = `entry ${commit.length}, which term ${termText(commit.term)} commits`

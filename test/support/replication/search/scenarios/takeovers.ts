@@ -7,7 +7,7 @@ import { Violation } from '../checker.js'
 import type { Fact } from '../facts.js'
 import { type Input, inputOf } from '../inputs.js'
 import { votersOf } from '../modes.js'
-import type { Move } from '../moves.js'
+import { fault, type Move, partitionsOf } from '../moves.js'
 import { onlyIf, SingleHistory } from './scenario.js'
 import { TakeoverCommits } from './takeover-commits.js'
 
@@ -23,9 +23,11 @@ export class Takeovers extends SingleHistory {
   #mayBeOutOfSync = false
   /** A node still gathers its ring, and has not paused. */
   #isGathering = false
+  /** The slots whose process has been ready. */
+  readonly #wasReady = new Set<number>()
   /** The voter that is about to lose all its peers. */
   #survivor: number | undefined
-  readonly #failoverShare = this.prng.pick([0, 0, 0, 0.1])
+  readonly #failoverShare = this.prng.pick([0, 0, 0.5])
 
   get #voters(): readonly number[] {
     const { mode, slots } = this.setup
@@ -34,12 +36,15 @@ export class Takeovers extends SingleHistory {
 
   override get faults(): readonly Move[] {
     const { cluster } = this
-    const { nodes, hasDisks } = this.setup.mode
+    const { nodes, hasDisks, service } = this.setup.mode
     const { network } = cluster
     const sicken = (slot: number, kind: (typeof DISK_FAULTS)[number]) => {
       cluster.countChange()
       this.#mayBeOutOfSync = true
       this.#sick.add(slot)
+      // The end of the ring may leave a takeover only in the log of the sick replica. The locks then recover.
+      if (service!.commitsInMemory && cluster.checker.recoveries === 'none')
+        cluster.checker = cluster.checker.withRecoveries('complete')
       cluster.input(slot, inputOf({ kind }))
     }
     const isHealthy = (slot: number) => this.runs(slot) && !this.#sick.has(slot)
@@ -49,6 +54,10 @@ export class Takeovers extends SingleHistory {
       return !this.#isGathering
     }
     const changesRings = ({ name }: Move) => /^(ring|cut)/.test(name)
+    const isWhole = () => network.sides.length === 1
+    const isolations = partitionsOf(this.setup)
+      .slice(1)
+      .map(sides => fault(`isolate ${sides[1]!.join('')}`, isWhole, () => this.#isolate(sides)))
     return [
       ...super.faults.filter(move => !changesRings(move)),
       ...onlyIf(mayChangeRings, super.faults.filter(changesRings)),
@@ -56,24 +65,19 @@ export class Takeovers extends SingleHistory {
         this.each(kind, 'faults', isHealthy, slot => sicken(slot, kind)),
       ),
       ...this.each('vote for', 'faults', lacksVote, slot => network.moveQuorum(nodes[slot]!)),
-      ...onlyIf(
-        mayChangeRings,
-        this.each('isolate', 'faults', this.runs, slot => this.#isolate(slot)),
-      ),
+      ...onlyIf(mayChangeRings, isolations),
     ]
   }
 
-  /**
-   * The other nodes form a ring, of which this one learns nothing. Unless it has paused, its next ring has them all.
-   */
-  #isolate(slot: number): void {
+  /** One side forms a ring, of which the other learns nothing. Unless that has paused, its next ring has all nodes. */
+  #isolate(sides: readonly (readonly number[])[]): void {
     const { cluster } = this
     const { nodes, reads } = this.setup.mode
-    cluster.countChange()
     this.#isGathering = reads !== 'pauses'
     this.#mayBeOutOfSync = true
-    if (!this.#isGathering) cluster.input(slot, inputOf({ kind: 'pause' }))
-    cluster.reform([nodes.filter(node => node !== nodes[slot]), [nodes[slot]!]], 'safe', nodes[slot])
+    for (const slot of this.#isGathering ? [] : cluster.running)
+      if (sides[1]!.includes(nodes[slot]!)) cluster.input(slot, inputOf({ kind: 'pause' }))
+    cluster.reform(sides, 'safe', true)
   }
 
   #repair(slot: number): void {
@@ -96,17 +100,19 @@ export class Takeovers extends SingleHistory {
   }
 
   protected override onInput(input: Input, slot: number): void {
-    if (input.kind === 'kill') this.#sick.delete(slot)
+    if (input.kind === 'kill') for (const slots of [this.#sick, this.#wasReady]) slots.delete(slot)
     if (input.kind === 'ring') this.#rings[slot] = input.ring.seq
     if (input.kind === 'quorum') this.#decisions.set(`${slot} ${input.ringSeq}`, input.isQuorate)
   }
 
   protected override onFact(fact: Fact, slot: number): void {
     super.onFact(fact, slot)
-    this.#commits.check(fact, this.cluster.checker)
-    if (fact.kind !== 'advanced') return
-    if (this.#decisions.get(`${slot} ${this.#rings[slot]}`) === false)
+    this.#commits.check(fact, slot, this.cluster.checker)
+    if (fact.kind === 'advanced' && this.#decisions.get(`${slot} ${this.#rings[slot]}`) === false)
       throw new Violation(`quorum: ${this.setup.names[slot]} commits in a ring that it knows to be inquorate`)
+    // The worst time for a failover is when a replica has just become ready.
+    if (this.#failoverShare === 0 || this.#wasReady.has(slot) || !this.cluster.summary(slot)?.isServing) return
+    this.#wasReady.add(slot)
     if (!this.cluster.past.isFounded || this.isOver || !this.prng.chance(this.#failoverShare)) return
     this.#survivor = slot
     this.isOver = true

@@ -1,6 +1,6 @@
 // The promises of views (docs/internals/replication/commits.md#views), checked at each message instead of after the
-// further faults that would lose a write. A message that counts as safe has reached all members, which agree on who
-// they are, and all deliver it in that view. No view id is used twice, and a command of a removed replica is void.
+// further faults that would lose a write. A message that counts as safe has reached all members, and all deliver it in
+// that view. No view id is used twice, and a command of a removed replica is void.
 
 import type { Member } from '../../../../../src/library/core/events.js'
 import { includesMember } from '../../../../../src/library/core/members.js'
@@ -22,8 +22,6 @@ class Reader {
   /** After an overflow, it ignores an extension of a view that lists it. */
   hasRejoined = false
 }
-
-const namesOf = (members: readonly Member[]) => members.map(({ nodeId, pid }) => `${nodeId}/${pid}`).join(' ')
 
 export class Views extends SingleHistory {
   readonly #readers: Reader[] = []
@@ -59,7 +57,7 @@ export class Views extends SingleHistory {
     else if (fact.kind === 'entered') {
       if (views.has(fact.view)) throw new Violation(`views: ${name} starts view ${fact.view} twice`)
       views.add(fact.view)
-    } else if (fact.kind === 'command' && this.setup.mode.service === undefined) {
+    } else if (fact.kind === 'command' && this.cluster.checker.recoveries === 'none') {
       const sentIn = this.#commands.get(`${fact.incarnation} ${fact.number}`) ?? fact.term
       const isBetween = (term: Term) => compareTerms(sentIn, term) < 0 && compareTerms(term, fact.term) <= 0
       if (this.#removals.some(({ incarnation, term }) => incarnation === fact.incarnation && isBetween(term)))
@@ -77,9 +75,6 @@ export class Views extends SingleHistory {
     if (reader.messages.has(message)) reader.messages.set(message, view)
     if (!isSafe || this.#sent.get(message) !== 1) return
     if (reader.isRingEnding && !isAgreed(mode, slot)) throw fail('whose ring has failed')
-    const known = this.#safe.get(message)
-    if (known?.view === view && namesOf(known.members) !== namesOf(members))
-      throw fail(`among ${namesOf(members)} instead of ${namesOf(known.members)}`)
     this.#safe.set(message, { view, members })
     for (const other of isAgreed(mode, slot) ? slots : []) {
       if (includesMember(members, memberOf(mode, other)) && this.cluster.network.unreadEvents(other).includes(message))
