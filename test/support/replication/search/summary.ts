@@ -37,6 +37,7 @@ export interface Summary {
   /** It has asked for the statistics of its daemon. */
   readonly awaitsStats: boolean
   readonly featureLevel: number
+  readonly committed: number
   readonly mayDepart: boolean
   /** It would close after a brief wait for absent voters. */
   readonly isLastCopy: boolean
@@ -95,6 +96,9 @@ export function summarize(
     },
     get awaitsStats() {
       return stats?.isAwaited === true
+    },
+    get committed() {
+      return replica.logProgress.committed
     },
     get featureLevel() {
       return replica.status.featureLevel

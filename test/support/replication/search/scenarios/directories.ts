@@ -7,7 +7,7 @@ import { Violation } from '../checker.js'
 import type { Commit, Fact } from '../facts.js'
 import { type Input, inputOf } from '../inputs.js'
 import { isAgreed } from '../modes.js'
-import { endFaults, type Move } from '../moves.js'
+import { endFaults, type Move, move } from '../moves.js'
 import { ForkingHistory, SingleHistory } from './scenario.js'
 
 function checkNotEmpty(fact: Fact, name: string): void {
@@ -138,9 +138,19 @@ export class UnreadDirectories extends ForkingHistory {
       cluster.start(slot)
       this.#launch(slot, true)
     }
-    const isMarked = (slot: number) => !this.runs(slot) && this.#marked.includes(slot)
-    const clients = this.each('start a client on', undefined, isMarked, startClient)
-    const maySwap = this.#marked.length > 1 && !setup.mode.service!.followsQuorum
+    const { followsQuorum } = setup.mode.service!
+    // The assumption: no client gets in sync as a voter. It could take over, and continue the state in memory only.
+    const isAlone = () => cluster.running.every(slot => !cluster.summary(slot)!.keepsState)
+    const mayStart = (slot: number) => !this.runs(slot) && this.#marked.includes(slot) && (!followsQuorum || isAlone())
+    const killAll = move(
+      'kill all',
+      'faults',
+      () => cluster.running.length > 0,
+      () => this.stop(setup.slots),
+    )
+    const clients = this.each('start a client on', undefined, mayStart, startClient)
+    if (followsQuorum) return [clients, clients, [killAll]]
+    const maySwap = this.#marked.length > 1
     const swap = (slot: number) => this.#swap(slot)
     return [clients, clients, maySwap ? this.each('change the directory of', 'faults', () => true, swap) : []]
   }

@@ -27,7 +27,9 @@ export class Handovers extends SingleHistory {
     if (summary.isServing) this.#wasReady.add(slot)
     // One at a time: the previous replica has left, and this one knows.
     if (cluster.running.some(each => cluster.summary(each)!.isDeparting) || this.#hasUnread(slot, /LEAVE/)) return false
-    if (this.setup.mode.service && (!this.#wasReady.has(slot) || cluster.running.some(this.#lags))) return false
+    // The assumption: an operator stops no replica that is still starting.
+    if (!this.#wasReady.has(slot)) return false
+    if (this.setup.mode.service && cluster.running.some(each => this.#lags(each, summary.committed))) return false
     if (summary.mayDepart || this.setup.mode.hasDisks) return summary.mayDepart
     // The last copy in memory waits only for replicas that it does not know of.
     const areAllPresent = network.sides.length === 1 && this.setup.slots.every(each => network.isCurrent(each))
@@ -39,12 +41,15 @@ export class Handovers extends SingleHistory {
   }
 
   /**
-   * The assumptions for a service, whose voters may change: a replica closes only if it has been ready, and the others
-   * have learned of its commits. Otherwise the next ring may leave them with a change that needs a forced recovery.
+   * The assumption for a service, whose voters may change: the others have learned of the commits of a replica that
+   * closes. Otherwise the next ring may leave them with an uncommitted change that needs a forced recovery.
    */
-  readonly #lags = (slot: number) =>
-    this.#hasUnread(slot, /ENTRY|STORED|READY|CHUNK/) ||
-    (!this.setup.mode.hasDisks && this.cluster.network.nextDecision(slot) !== undefined)
+  #lags(slot: number, committed: number): boolean {
+    const { nodes, nonVoter } = this.setup.mode
+    const summary = this.cluster.summary(slot)!
+    const isBehind = nodes[slot] !== nonVoter && summary.keepsState && summary.committed < committed
+    return isBehind || this.#hasUnread(slot, /ENTRY|CHUNK/)
+  }
 
   protected close(slot: number): void {
     this.#wasReady.delete(slot)

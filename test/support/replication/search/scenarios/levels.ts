@@ -24,8 +24,8 @@ export class Upgrade extends Scenario {
   readonly #upgraded = new Set<number>()
   readonly #released = new Set<number>()
   #isFinalized = false
-  /** A server may be unable to write the marker of its host. */
-  readonly #hasMarkers = this.prng.chance(0.5)
+  /** A server may be unable to write its marker. After a takeover, though, nothing else shows that it exists. */
+  readonly #hasMarkers = this.prng.chance(0.5) || this.setup.mode.service!.followsQuorum === true
 
   override start(): void {
     for (const slot of this.setup.slots) {

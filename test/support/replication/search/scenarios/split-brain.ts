@@ -20,6 +20,14 @@ export class SplitBrain extends ForkingHistory {
   /** The slots that have reported a loss, and are about to load the state of the other side. */
   readonly #discarding = new Set<number>()
 
+  /**
+   * The assumption: a write in flight reaches both sides or none. It has the term of the common writes, so it would not
+   * make its side win.
+   */
+  override get faults(): readonly Move[] {
+    return super.faults.filter(({ name }) => !/\|.* lost/.test(name))
+  }
+
   override get calls(): readonly Move[] {
     const { cluster } = this
     const open = (slot: number) => cluster.input(slot, inputOf({ kind: 'write', command: BOOKKEEPING }))

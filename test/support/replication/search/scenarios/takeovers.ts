@@ -153,7 +153,7 @@ export class Takeovers extends SingleHistory {
   }
 }
 
-/** One node loses its disk, perhaps with the only copy of a write. The others then wait for a forced recovery. */
+/** One node loses its disk once, perhaps with the only copy of a write. The others then wait for a forced recovery. */
 export class LostDisk extends SingleHistory {
   readonly #slot = this.prng.pick(this.setup.slots)
 
@@ -162,6 +162,6 @@ export class LostDisk extends SingleHistory {
       this.changeDisk(slot, 'replace')
       this.cluster.needsOperator = true
     }
-    return [this.each('replace disk', 'faults', slot => slot === this.#slot, replace)]
+    return [this.each('replace disk', 'faults', slot => slot === this.#slot && !this.cluster.needsOperator, replace)]
   }
 }
