@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Fixture, PLAIN_ENGINE } from '../../support/coordination/history/fixture.js'
-import type { Focus } from '../../support/coordination/history/setup.js'
+import { type Focus, PROCEDURES } from '../../support/coordination/history/setup.js'
 import { WholeNodeHistory } from '../../support/whole-nodes/history.js'
 
 const FOCUS: Focus = {
@@ -25,6 +25,14 @@ describe('a history of whole nodes', () => {
       assert.deepEqual(stories[0], stories[1])
     })
   }
+
+  it('with an operator is the same for the same seed', async () => {
+    const stories: string[][] = [[], []]
+    for (const story of stories)
+      await new WholeNodeHistory(1, line => story.push(line), { procedures: PROCEDURES }).run()
+    assert.ok(stories[0]!.some(line => line.includes('procedure')))
+    assert.deepEqual(stories[0], stories[1])
+  })
 })
 
 describe('seven nodes on links of 2 Mbit/s, with a token timeout of a second', () => {

@@ -31,7 +31,7 @@ export interface EngineNodeOptions {
   readonly touched: () => void
   /** The services of a new ring are synchronising, or have finished. */
   readonly synchronised: () => void
-  readonly occurred: (event: ProtocolEvent | 'elections' | 'transfers') => void
+  readonly occurred: (event: ProtocolEvent | 'elections' | 'snapshots' | 'transfers' | 'departures') => void
 }
 
 export class EngineNode implements Daemon {
@@ -41,6 +41,8 @@ export class EngineNode implements Daemon {
   process: SimulatedProcess | undefined
   /** True if its last ring has completed the synchronisation of the services. */
   isSynchronised = false
+  /** The delay of the replies and events of its services other than groups, such as quorum decisions. */
+  replyMs = 0
   readonly #options: EngineNodeOptions
   readonly #pauses: PauseRecord
   #markedAt = Number.NEGATIVE_INFINITY
@@ -133,14 +135,14 @@ export class EngineNode implements Daemon {
     })
   }
 
-  #post(act: () => void): void {
-    this.#options.scheduler.after(0, this.process, act)
+  #post(act: () => void, ms = 0): void {
+    this.#options.scheduler.after(ms, this.process, act)
   }
 
   /** Groups already get their events in tasks of the process. This does the same for the other services. */
   #separateThreads({ connection: { services, peers } }: InlineNode): void {
     const [takeResponse, takePeers] = [services.take.bind(services), peers!.take.bind(peers)]
-    services.take = message => this.#post(() => takeResponse(message))
+    services.take = message => this.#post(() => takeResponse(message), this.replyMs)
     peers!.take = message => this.#post(() => takePeers(message))
   }
 
@@ -160,6 +162,8 @@ export class EngineNode implements Daemon {
     const type = versionOf(bytes) === 2 ? bytes[3] : undefined
     if (type === GroupMessage.STATUS) occurred('election reports')
     else if (type === GroupMessage.OPEN) occurred('elections')
+    else if (type === GroupMessage.MARKER) occurred('snapshots')
+    else if (type === GroupMessage.LEAVE) occurred('departures')
     else if (type === GroupMessage.CHUNK) {
       const chunk = decodeGroupMessage(bytes)
       if (chunk?.type === GroupMessage.CHUNK && chunk.offset === 0) occurred('transfers')

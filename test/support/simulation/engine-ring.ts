@@ -38,7 +38,7 @@ export class EngineRing implements Ring {
   readonly #queue = new EventSchedule()
   readonly #network: Network
   readonly #hosts: readonly SimHost[]
-  readonly #setups: readonly EngineNodeOptions['setup'][]
+  readonly #setups: EngineNodeOptions['setup'][]
   /** The latest run on each host. */
   readonly #nodes: EngineNode[] = []
   /** Nodes reach each other if they have the same entry, or none. */
@@ -61,6 +61,11 @@ export class EngineRing implements Ring {
       const create: ConstructorParameters<typeof SimHost>[3] = (_, services) => this.#nodes[i]!.createEngine(services)
       return new SimHost(i, nodeIds, nodeConfig(setup), create, this.#network, prng, events)
     })
+  }
+
+  /** Takes effect at the next start of that node. Its nodes and timeouts must not change. */
+  configure(description: TestDescription): void {
+    this.#setups[description.nodeId - 1] = testSetup(description)
   }
 
   start(nodeId: number): EngineNode {

@@ -9,9 +9,12 @@ import type { Tell } from '../coordination/history/stage.js'
 import { SharingHistory } from '../coordination/sharing-history.js'
 import { SessionHistory } from '../sessions/history.js'
 import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
+import { OperationHistory } from './operations/history.js'
 import { RecoveryHistory } from './recoveries.js'
 
-/** The share of histories whose clients are network clients, and not the embedded nodes themselves. */
+/** The share of histories in which an operator restarts, repairs and rebuilds the cluster. */
+const OPERATIONS = 0.25
+/** The share of the others whose clients are network clients, and not the embedded nodes themselves. */
 const SESSIONS = 0.25
 /** The share of those in which a recovery is forced. */
 const RECOVERIES = 0.25
@@ -47,10 +50,15 @@ const FAULTS: readonly FaultName[] = [
 ]
 
 export class WholeNodeHistory {
-  readonly #history: SharingHistory | SessionHistory | RecoveryHistory
+  readonly #history: SharingHistory | SessionHistory | RecoveryHistory | OperationHistory
 
   /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
+    const isUnfocused = Object.keys(focus).length === 0
+    if (focus.procedures !== undefined || (isUnfocused && new Prng(seed, 'operations').chance(OPERATIONS))) {
+      this.#history = new OperationHistory(seed, tell, focus)
+      return
+    }
     const prng = new Prng(seed, 'whole nodes')
     const { hasSessions = prng.chance(SESSIONS) } = focus
     const recoveries = new Prng(seed, 'recoveries')

@@ -2,6 +2,7 @@
 
 import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-groups.js'
 import type { BackupOrigin } from '../../../../src/library/backup/counter-floors.js'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { bytesOf } from '../../../../src/library/codecs/snapshot-view.js'
 import { clock } from '../../../../src/library/coordination/common/clock.js'
 import { loadedReplicas } from '../../../../src/library/coordination/lifecycle/service-replica.js'
@@ -11,32 +12,40 @@ import { SimulatedFiles } from '../../replication/simulated-files.js'
 import { restoredState } from '../whole-backups.js'
 import type { Host } from './deployment.js'
 import type { Fixture } from './fixture.js'
+import type { Stage } from './stage.js'
 
 export interface FixtureBackup extends BackupOrigin {
   readonly state: Uint8Array
 }
 
 export function backUp(fixture: Fixture, host: Host): Promise<FixtureBackup> {
-  return fixture.on(host, async cluster => {
-    const replica = loadedReplicas(cluster).get(fixture.stage.setup.services[0]!)!
-    return { state: bytesOf(replica.openSnapshot()).slice(), takenAt: clock(), featureLevel: replica.level }
-  })
+  return fixture.on(host, async cluster => backupOf(fixture.stage, cluster))
+}
+
+/** To be called in the process of that cluster. */
+export function backupOf({ setup }: Stage, cluster: Cluster): FixtureBackup {
+  const replica = loadedReplicas(cluster).get(setup.services[0]!)!
+  return { state: bytesOf(replica.openSnapshot()).slice(), takenAt: clock(), featureLevel: replica.level }
 }
 
 /** Stops all hosts, empties their disks, restores on one, and starts them all. */
 export async function restore(fixture: Fixture, host: Host, backup: FixtureBackup): Promise<void> {
-  const { setup, now } = fixture.stage
-  const service = setup.services[0]!
   fixture.stopAll()
   for (const { disks } of fixture.hosts) disks.clear()
+  await restoreOn(fixture.stage, host, backup)
+  await fixture.start()
+}
+
+/** Replaces the directory of a stopped host. */
+export async function restoreOn({ setup, now }: Stage, host: Host, backup: FixtureBackup): Promise<void> {
+  const service = setup.services[0]!
   const files = new SimulatedFiles()
   host.disks.set(service, files)
-  const restoredAt = Math.max((host.clockStartMs + now) * 1000, backup.takenAt) + 1
+  const restoredAt = Math.max(Math.floor((host.clockStartMs + now) * 1000), backup.takenAt) + 1
   const identity = {
     name: `${SHARED_GROUP_PREFIX}${service}`,
     directoryId: { nodeId: host.nodeId, pid: 1, incarnation: 1 },
   }
-  const image = restoredImage(restoredState(service, backup.state, restoredAt, backup), restoredAt)
+  const image = restoredImage(restoredState(service, backup.state, restoredAt, backup), restoredAt, backup.featureLevel)
   await createWithImage(files.mount(true), identity, image)
-  await fixture.start()
 }

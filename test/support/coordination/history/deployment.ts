@@ -112,6 +112,8 @@ export class Host implements SimulatedHost {
   monotonicRate = 1
   /** Until this time, the host's processes may not have noticed that their monotonic clocks were suspended. */
   suspendedUntil = Number.NEGATIVE_INFINITY
+  /** Until this time, its disks complete no sync. */
+  disksHangUntil = 0
   daemon: Daemon | undefined
   ringResizedAt = 0
   /** True if its disk has the state of a voter, and cannot have a torn batch, with which it would not count. */
@@ -252,15 +254,18 @@ export class Deployment {
     if (!isServer) this.#addClient(host, cluster)
   }
 
-  #mountDisks({ disks, nodeId }: Host, cluster: Cluster): void {
+  #mountDisks(host: Host, cluster: Cluster): void {
+    const { disks, nodeId } = host
     const { prng } = this.#options
     const syncMs = this.#setup.engine?.syncMs
     const mount = (files: SimulatedFiles): StorageFiles => {
       if (syncMs === undefined) return files.mount(true)
-      const { process } = this.hosts[nodeId - 1]!.keeper!
-      return files.mount(false, () =>
-        this.#scheduler.after(prng.exponential(syncMs), process, () => files.work(prng, 1)),
-      )
+      const { process } = host.keeper!
+      const work = (): unknown =>
+        this.#scheduler.now < host.disksHangUntil
+          ? this.#scheduler.at(host.disksHangUntil, process, work)
+          : files.work(prng, 1)
+      return files.mount(false, () => this.#scheduler.after(prng.exponential(syncMs), process, work))
     }
     storageOf(cluster).isResponsibleFor = () => syncMs !== undefined
     storageOf(cluster).open = (service, name, batchMs) => {
@@ -413,12 +418,20 @@ export class Deployment {
   }
 }
 
-function describe(setup: Setup, { usesFastPath, heldLevel }: EngineSetup): EngineRingOptions['description'] {
+export function describe(
+  setup: Setup,
+  { usesFastPath, heldLevel, follows }: EngineSetup,
+): EngineRingOptions['description'] {
+  const quorum = {
+    ...(heldLevel !== undefined && { max_feature_level: heldLevel }),
+    ...(follows !== undefined && { shared_state: 'follow' }),
+    ...(follows !== undefined && follows !== 'no provider' && { provider: 'corosync_votequorum', [follows]: 1 }),
+  }
   return {
     nodes: setup.nodes.map(nodeId => ({ nodeId, sharedState: setup.voters.includes(nodeId) })),
     token: setup.tokenMs,
     removeSlowNodes: setup.removesSlowNodes,
     totem: { token_coefficient: 0, fast_path: usesFastPath ? 'yes' : 'no' },
-    ...(heldLevel !== undefined && { quorum: { max_feature_level: heldLevel } }),
+    ...(Object.keys(quorum).length > 0 && { quorum }),
   }
 }

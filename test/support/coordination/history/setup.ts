@@ -15,11 +15,20 @@ type EngineFaultName = 'blockRepeatedly' | 'hang' | 'pauseRepeatedly' | 'loss' |
 
 export type FaultName = (typeof FAULTS)[number] | EngineFaultName
 
+/** The steps of ../../whole-nodes/operations/. */
+export const PROCEDURES = [
+  ...['rollingRestart', 'crashes', 'restartBesideHang', 'slowSnapshots', 'outage', 'splitBrain', 'sickDisks'],
+  ...['forcedRecovery', 'rebuild', 'strayBackup'],
+] as const
+export type ProcedureName = (typeof PROCEDURES)[number]
+
 /** The settings of a history on the real engine. */
 export interface EngineSetup {
   readonly usesFastPath: boolean
   /** `quorum.max_feature_level`. */
   readonly heldLevel: number | undefined
+  /** The services follow the cluster's quorum, which has this option of votequorum, or no provider. */
+  readonly follows?: 'auto_tie_breaker' | 'two_node' | 'no provider' | undefined
   /** The protocol events at which faults start, and whether they start only at the first of a series. */
   readonly triggers: readonly ProtocolEvent[]
   readonly skipsSeries: boolean
@@ -74,6 +83,8 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   readonly engineFocus?: Partial<EngineSetup>
   /** For ../../whole-nodes/recoveries.ts. Servers list each other, and some clients use that list. */
   readonly hasRecoveries?: boolean
+  /** For ../../whole-nodes/operations/, which draws each step from these. */
+  readonly procedures?: readonly ProcedureName[]
   /** For ../../sessions/site.ts. */
   readonly isTolerable?: boolean
   /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */

@@ -131,10 +131,9 @@ export class Stage {
     for (const [start, awaited] of this.#triggers) if (awaited === event) start(this.deployment.hosts[nodeId! - 1])
   }
 
-  /** Waits for the next protocol event of a random kind. Resolves with its host, if it has occurred on one. */
-  async nextEvent(): Promise<Host | undefined> {
+  /** Waits for the next protocol event of one kind. Resolves with its host, if it has occurred on one. */
+  async nextEvent(event: string = this.prng.pick(this.setup.engine!.triggers)): Promise<Host | undefined> {
     const { prng, scheduler, setup } = this
-    const event = prng.pick(setup.engine!.triggers)
     const host = await new Promise<Host | undefined>(resolve => {
       const start = (host?: Host): void => {
         if (!this.#triggers.delete(start)) return
