@@ -1,6 +1,7 @@
 // Runs histories for histories.ts, and answers with their decisions. All of src/ comes from the build that the argument
 // names, including the simulator, which reads internals. The harnesses in test/ are those of this checkout.
 
+import crypto from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import nodeModule from 'node:module'
 import { pathToFileURL } from 'node:url'
@@ -30,6 +31,13 @@ const resolve: Resolve = (specifier, context, next) => {
 const { registerHooks } = nodeModule as { registerHooks?: (hooks: { resolve: Resolve }) => void }
 if (registerHooks === undefined) throw new Error('the part `campaigns` needs Node.js 22.15 or later')
 registerHooks({ resolve })
+
+// The marks of lock holders are random, and are part of commands.
+let draws = 0
+const randomBytes = (outputLength: number): Buffer =>
+  crypto.createHash('shake256', { outputLength }).update(String(draws++)).digest()
+Object.assign(crypto, { randomBytes })
+nodeModule.syncBuiltinESMExports()
 
 const { ConsensusCore } = await import('../../../../src/library/replication/consensus/core.js')
 const { HISTORY_KINDS } = await import('../../../../src/sim/replicas/campaign.js')

@@ -5,10 +5,10 @@ import { Violation } from '../search/checker.js'
 import { Cluster, Setup } from '../search/cluster.js'
 import type { ReplicaCode } from '../search/code.js'
 import { describeInput } from '../search/inputs.js'
-import { MODES } from '../search/modes.js'
 import { cpuSeconds, searchRandomly, searchSystematically } from '../search/plan.js'
 import { ReplicaProcess } from '../search/process.js'
 import { type ProcessState, ProcessStates, type Transition } from '../search/process-states.js'
+import { ALL_MODES } from '../search/scenarios/modes.js'
 import { Draws, replicaOn } from './made-up.js'
 import { StagedCore } from './staged-core.js'
 import { type Comparison, differenceOf, takeTrace, textOf } from './trace.js'
@@ -65,16 +65,17 @@ export function compareSearch(ours: ReplicaCode, theirs: ReplicaCode, seconds: n
     throw new Violation('the builds differ')
   }
 
-  const modes = Object.entries(MODES)
+  const modes = Object.entries(ALL_MODES)
   const began = cpuSeconds()
   const deadlineOf = (share: number): number => began + (seconds * share) / modes.length
   let summary = `${modes.length} modes`
   try {
     for (const [i, [name, mode]] of modes.entries()) {
       mergesStates = false
-      const random = searchRandomly(mode, [ours], deadlineOf(i + 0.5))
+      const random = searchRandomly(mode, [ours], deadlineOf(i + (mode.scenario ? 1 : 0.5)))
       mergesStates = true
-      const finding = random ?? searchSystematically(mode, [ours], deadlineOf(i + 1), () => {})
+      const finding =
+        random ?? (mode.scenario ? undefined : searchSystematically(mode, [ours], deadlineOf(i + 1), () => {}))
       if (finding === undefined) continue
       const replay = `npm run campaign elections -- ${name} --replay '${finding.history}'`
       if (difference !== undefined) return { decisions, summary, difference: `${replay}\n${difference}` }

@@ -23,7 +23,7 @@ export const OUTPUTS = (
   'differed conflicted leaderTimedOut refusedOlder halted violated'
 ).split(' ')
 const SHOWN_BYTES = 1024
-const SHOWN_LINES = 200
+const SHOWN_LINES = 40
 
 const observed = new WeakSet<object>()
 let lines: string[] = []
