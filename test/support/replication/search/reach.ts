@@ -81,7 +81,7 @@ export const REACHED_RULES: Readonly<Record<string, Reach>> = {
   'sync-needs-entry-after-pause': ['pause-two', 1189, /\|/],
   'out-of-sync-needs-all-directories': ['quorum-unread', 20],
   'takeover-keeps-level': ['quorum-upgrade', 28, /kill/],
-  'new-directories-wait-for-quorum': ['replace-quorum', 637],
+  'new-directories-wait-for-quorum': ['replace-quorum', 1319],
   'stored-report-needs-quorum': ['replace-quorum', 275],
   'last-directory-waits': ['replace-three', 31],
   'half-of-the-directories-suffice': ['replace-two', 2],

@@ -15,7 +15,7 @@ import { cpuSeconds, replayHistory, searchBounds, searchRandomly } from './plan.
 import { REACHED_RULES, type Reach } from './reach.js'
 import { ALL_MODES } from './scenarios/modes.js'
 
-export const MUTATIONS: readonly Change[] = [
+const MUTATIONS: readonly Change[] = [
   ...[...BROKEN_JOINING_RULES, ...BROKEN_RULES, ...BROKEN_VIEW_RULES, ...BROKEN_OPERATOR_RULES].map(
     each => each.change,
   ),
@@ -25,8 +25,7 @@ export const MUTATIONS: readonly Change[] = [
 ]
 
 /** Some mutations first disable the rule for openings, which would hide their own. */
-export const ruleOf = (change: Change) =>
-  (change.find(({ rule }) => !rule.endsWith('needs-whole-view')) ?? change[0]!).rule
+const ruleOf = (change: Change) => (change.find(({ rule }) => !rule.endsWith('needs-whole-view')) ?? change[0]!).rule
 
 /** Counts the rules that the search catches, and those that only the campaign of whole nodes does. */
 export function describeReach(): string {

@@ -38,6 +38,7 @@ export interface Summary {
   readonly awaitsStats: boolean
   readonly featureLevel: number
   readonly committed: number
+  readonly votersMayChange: boolean
   readonly mayDepart: boolean
   /** It would close after a brief wait for absent voters. */
   readonly isLastCopy: boolean
@@ -99,6 +100,9 @@ export function summarize(
     },
     get committed() {
       return replica.logProgress.committed
+    },
+    get votersMayChange() {
+      return kernelOf(core).log.votersMayChange
     },
     get featureLevel() {
       return replica.status.featureLevel

@@ -37,10 +37,7 @@ export class Damage extends SingleHistory {
   /** Without a majority of the directories, the replicas may wait for an operator. */
   override finish(): void {
     if (this.#damaged.size <= 1) this.recover()
-    else {
-      endFaults(this.cluster)
-      this.cluster.run()
-    }
+    else this.tryToWrite()
   }
 }
 

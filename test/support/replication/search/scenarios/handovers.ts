@@ -1,7 +1,7 @@
 // Clean restarts, one at a time and as fast as the replicas allow, while rings change and steps are delayed. The
 // promise (docs/internals/replication/elections.md#departures): no write or lock is lost, and no recovery is needed.
 
-import { DEPART, typeOf } from '../inputs.js'
+import { DEPART, type Input, typeOf } from '../inputs.js'
 import { endFaults, type Move } from '../moves.js'
 import { RING_ENDS } from '../network.js'
 import { SingleHistory } from './scenario.js'
@@ -46,13 +46,21 @@ export class Handovers extends SingleHistory {
    */
   #lags(slot: number, committed: number): boolean {
     const { nodes, nonVoter } = this.setup.mode
+    const { network } = this.cluster
     const summary = this.cluster.summary(slot)!
-    const isBehind = nodes[slot] !== nonVoter && summary.keepsState && summary.committed < committed
-    return isBehind || this.#hasUnread(slot, /ENTRY|CHUNK/)
+    // A non-voter follows a takeover that it has yet to read, unless the previous voter is still a member for it.
+    const isLeaving =
+      nodes.some(node => network.hasQueued(node)) || network.unreadEvents(slot).some(({ kind }) => kind === 'members')
+    const willFollow =
+      nodes[slot] === nonVoter && network.isCurrent(slot) && !isLeaving && this.#hasUnread(slot, /OPEN/)
+    return (summary.keepsState && summary.committed < committed && !willFollow) || this.#hasUnread(slot, /ENTRY|CHUNK/)
+  }
+
+  protected override onInput({ kind }: Input, slot: number): void {
+    if (kind === 'kill') this.#wasReady.delete(slot)
   }
 
   protected close(slot: number): void {
-    this.#wasReady.delete(slot)
     this.cluster.input(slot, DEPART)
   }
 
@@ -60,13 +68,17 @@ export class Handovers extends SingleHistory {
   override get faults(): readonly Move[] {
     const { cluster } = this
     const { network } = cluster
-    const { nodes } = this.setup.mode
+    const { nodes, service } = this.setup.mode
     const leave = (slot: number, end: (typeof RING_ENDS)[number]) => {
       const others = network.sides.filter(side => !side.includes(nodes[slot]!))
       const rest = network.sideOf(nodes[slot]!).filter(node => node !== nodes[slot])
       cluster.reform([rest, ...others, [nodes[slot]!]], end)
     }
-    const mayLeave = (slot: number) => !this.runs(slot) && network.sideOf(nodes[slot]!).length > 1
+    // The assumption: the others have read a takeover before its node leaves. They would otherwise report a loss.
+    const mayLeave = (slot: number) =>
+      !this.runs(slot) &&
+      network.sideOf(nodes[slot]!).length > 1 &&
+      !(service?.followsQuorum && cluster.running.some(each => this.#hasUnread(each, /OPEN/)))
     return [
       ...this.wholeRings,
       ...RING_ENDS.flatMap(end => this.each(`stop (${end}) node`, 'faults', mayLeave, slot => leave(slot, end))),
@@ -91,7 +103,11 @@ export class Handovers extends SingleHistory {
 /** The same, and each replica returns with an empty disk. The operator goes on as soon as it has started. */
 export class DiskReplacements extends Handovers {
   protected override mayClose(slot: number): boolean {
-    return this.cluster.retired.size === 0 && super.mayClose(slot)
+    const { cluster } = this
+    // The assumption: a takeover has left no other replica with an uncommitted change, which would bar a new disk.
+    const isChanging = (each: number) => each !== slot && cluster.summary(each)!.votersMayChange
+    const mustWait = this.setup.mode.service!.followsQuorum && cluster.running.some(isChanging)
+    return cluster.retired.size === 0 && super.mayClose(slot) && !mustWait
   }
 
   protected override close(slot: number): void {

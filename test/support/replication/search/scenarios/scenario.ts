@@ -11,6 +11,7 @@ import { Ledger } from '../ledger.js'
 import {
   CHECK_MAJORITY,
   callsOf,
+  endFaults,
   fault,
   faultsOf,
   finish,
@@ -89,6 +90,16 @@ export class Scenario {
     this.setup.trace?.('all faults end')
     finish(this.cluster)
     return this.cluster.running.map(slot => this.cluster.summary(slot)!.applied).find(applied => applied !== '')!
+  }
+
+  /** Ends all faults where the replicas may wait for an operator. If they continue, the checker sees from what. */
+  protected tryToWrite(): void {
+    const { cluster } = this
+    this.setup.trace?.('all faults end')
+    endFaults(cluster)
+    cluster.run()
+    for (const slot of cluster.running) cluster.write(slot)
+    cluster.run()
   }
 
   /** A move for each slot, named `VERB NODE`. */

@@ -153,15 +153,24 @@ export class Takeovers extends SingleHistory {
   }
 }
 
-/** One node loses its disk once, perhaps with the only copy of a write. The others then wait for a forced recovery. */
+/**
+ * One node loses its disk, perhaps with the only copy of a write. The others may wait, but never continue without it.
+ */
 export class LostDisk extends SingleHistory {
   readonly #slot = this.prng.pick(this.setup.slots)
 
   override get moves(): readonly (readonly Move[])[] {
-    const replace = (slot: number) => {
-      this.changeDisk(slot, 'replace')
-      this.cluster.needsOperator = true
-    }
-    return [this.each('replace disk', 'faults', slot => slot === this.#slot && !this.cluster.needsOperator, replace)]
+    return [
+      this.each(
+        'replace disk',
+        'faults',
+        slot => slot === this.#slot,
+        slot => this.changeDisk(slot, 'replace'),
+      ),
+    ]
+  }
+
+  override finish(): void {
+    this.tryToWrite()
   }
 }
