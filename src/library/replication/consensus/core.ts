@@ -41,6 +41,7 @@ import {
   type ResumeMarker,
   type ResumeRequest,
   type TransferMarker,
+  type WireStatus,
 } from './messages.js'
 import { withBaseLevelCopy } from './older/base-level.js'
 import { isCompetingTerm, isEarlierTerm, isRivalOpening, mayHaveTwoLogs } from './older/double-terms.js'
@@ -53,6 +54,7 @@ import { StalledVoters } from './stalled-voters.js'
 import { Certainty } from './status/certainty.js'
 import { statusReportOf } from './status/codec.js'
 import { ownStatus, reportedLevels } from './status/own-status.js'
+import { AnnouncedRecoveries, announcedRecoveriesOf } from './status/recoveries.js'
 import { remembers, type StatusReport } from './status/report.js'
 import { compareTerms, type Term } from './term.js'
 import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
@@ -113,6 +115,7 @@ export class ConsensusCore implements ReplicaContext {
   #election: Election | undefined
   #term: OpenTerm | undefined
   readonly #electionTimeout: ElectionTimeout = new ElectionTimeout(this)
+  readonly #recoveries = new AnnouncedRecoveries()
   readonly #control: Uint8Array[] = []
   #chunkNext = false
   #haveDisksTimedOut = false
@@ -495,6 +498,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#mustReportRelease ||= members.length > before - left.length
     this.comparison.membersLeft(left)
     this.lineage.membersLeft(left)
+    this.#recoveries.membersLeft(left)
     this.interrupted.membersLeft(left)
     this.sent.withdraw(left)
     // The next ring starts with the full member list.
@@ -605,8 +609,8 @@ export class ConsensusCore implements ReplicaContext {
       return
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
-    if (message.type === GroupMessage.STATUS)
-      this.#status(statusReportOf(sender, message.term.round, message, this.lineage.announcedBy(sender)))
+    if (message.type === GroupMessage.STATUS) this.#status(this.#reportIn(message, sender))
+    else if (message.type === GroupMessage.RECOVERIES) this.#recoveries.hear(sender, message)
     else if (message.type === GroupMessage.HISTORY) this.lineage.hear(sender, message.root)
     else if (message.type === GroupMessage.CHECKSUM) this.#hearChecksum(sender, message)
     else if (message.type === GroupMessage.CONFLICT) this.#hearConflict(sender, message)
@@ -674,6 +678,12 @@ export class ConsensusCore implements ReplicaContext {
     this.#election = new Election(this, ring)
     this.kernel.startRound(ring)
     this.reportStatus()
+  }
+
+  #reportIn(status: WireStatus, sender: ReplicaId): StatusReport {
+    const historyRoot = this.lineage.announcedBy(sender)
+    const histories = this.#recoveries.historiesOf(sender, status.stateId)
+    return statusReportOf(sender, status.term.round, status, { historyRoot, histories })
   }
 
   #status(report: StatusReport): void {
@@ -809,6 +819,9 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   #sendStatus(ring: Term, request: OwnRequest, inTerm = this.#term !== undefined): void {
-    for (const message of withBaseLevelCopy(ownStatus(this, ring, inTerm, request))) this.send(message)
+    const status = ownStatus(this, ring, inTerm, request)
+    const recoveries = this.rules.allowsMerges ? undefined : announcedRecoveriesOf(status, this.kernel.log)
+    if (recoveries !== undefined) this.send(recoveries)
+    for (const message of withBaseLevelCopy(status)) this.send(message)
   }
 }

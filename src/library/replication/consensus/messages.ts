@@ -26,6 +26,7 @@
 //   STORED_REQUEST 53  length f64
 //   RESUME         54  counter u32, previous counter u32
 //   RESUME_REQUEST 55  counter u32, donor 12
+//   RECOVERIES     56  state id 8, histories (8 each)
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -33,6 +34,7 @@
 import { DIRECT_RECEIPT_TYPE } from '../../../base/wire/cpg-safety-ipc.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { hasRule } from './feature-rules.js'
+import { readHistories, writeHistories } from './features.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
 import { readStatusFields, type StatusFields, writeStatusFields } from './status/codec.js'
@@ -68,6 +70,7 @@ export const GroupMessage = {
   STORED_REQUEST: 53,
   RESUME: 54,
   RESUME_REQUEST: 55,
+  RECOVERIES: 56,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -245,6 +248,13 @@ export interface HistoryMessage extends Header {
   readonly root: number
 }
 
+/** The histories of the log in the sender's next report, if it has more than one. */
+export interface RecoveriesMessage extends Header {
+  readonly type: typeof GroupMessage.RECOVERIES
+  readonly stateId: Fingerprint
+  readonly histories: readonly Fingerprint[]
+}
+
 /** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
 export interface ReleaseMessage extends Header, Pick<StatusFields, 'supportedLevel' | 'heldBack'> {
   readonly type: typeof GroupMessage.RELEASE
@@ -262,6 +272,7 @@ export type AnyGroupMessage =
   | ConflictMessage
   | DiskMessage
   | HistoryMessage
+  | RecoveriesMessage
   | ReleaseMessage
   | WireStatus
   | OpenMessage
@@ -368,6 +379,10 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
     case GroupMessage.HISTORY:
       fields.u53(message.root)
       break
+    case GroupMessage.RECOVERIES:
+      fields.fingerprint(message.stateId)
+      writeHistories(fields, message.histories)
+      break
     case GroupMessage.CONFLICT:
       writeReplicaId(fields, message.other)
       break
@@ -433,6 +448,8 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
     }
     case GroupMessage.HISTORY:
       return { type, ...header, root: fields.u53() }
+    case GroupMessage.RECOVERIES:
+      return { type, ...header, stateId: fields.fingerprint(), histories: readHistories(fields) }
     case GroupMessage.CONFLICT:
       return { type, ...header, other: readReplicaId(fields) }
     case GroupMessage.SYNC:

@@ -5,7 +5,7 @@ import type { ReplicaContext } from '../context.js'
 import { reportedLog } from '../status/codec.js'
 import { isBackup, remembers, type StatusReport } from '../status/report.js'
 import { sameFingerprint } from '../term.js'
-import { isOfLaterEra, isOnePrimary, outlasts, winsMerge } from './precedence.js'
+import { isOnePrimary, outranksTermOf, winsMerge } from './precedence.js'
 
 export function outranksOpenTerm(report: StatusReport, { group, kernel, lineage, rules }: ReplicaContext): boolean {
   const { log, replica, request } = report
@@ -15,7 +15,7 @@ export function outranksOpenTerm(report: StatusReport, { group, kernel, lineage,
   const own = reportedLog(kernel.log)
   // Suppose that 3 has continued after a forced recovery, and 1 and 2 return first. Without a new election, they would
   // overwrite the state of 3 when it joins.
-  if (outlasts(log, own) || isOfLaterEra(log, own)) return true
+  if (outranksTermOf(log, own, rules)) return true
   const mayMerge = rules.allowsTakeoverAt(level) || (rules.hasPrimary && !isOnePrimary(log, own))
   const isOtherSide = mayMerge && !sameFingerprint(log.stateId, own.stateId)
   // rule: late-side-restarts-election

@@ -30,6 +30,8 @@ function supersedes(a: StatusReport, b: StatusReport, reports: readonly StatusRe
     if (winsOverUnrelated(a, b, reports)) return true
     if (winsOverUnrelated(b, a, reports)) return false
   }
+  if (hasRecoveredFrom(a.log, b.log, rules)) return true
+  if (hasRecoveredFrom(b.log, a.log, rules)) return false
   if (outlasts(a.log, b.log)) return true
   if (outlasts(b.log, a.log)) return false
   if (rules.hasPrimary && isOnePrimary(a.log, b.log)) return false
@@ -41,6 +43,24 @@ function supersedes(a: StatusReport, b: StatusReport, reports: readonly StatusRe
   // rule: state-of-voters-wins
   if (!isDurableLog(b.log)) return a.log.point.term.era >= b.log.point.term.era || isOrphaned(b.log, reports)
   return false
+}
+
+/** True if log `a` must not give way to `b`, whose term has opened without the replica of `a`. */
+export function outranksTermOf(a: ReportedLog, b: ReportedLog, rules: ReplicaQuorum): boolean {
+  return isOfLaterEra(a, b) || hasRecoveredFrom(a, b, rules) || (outlasts(a, b) && !hasRecoveredFrom(b, a, rules))
+}
+
+/**
+ * True if `a` has committed a recovery from the history that `b` still has. The era of that recovery is not enough: 2
+ * is recovered alone in era 1, and commits a write. 3 hears its report, and loses it again. 1 and 3 then open a later
+ * term of era 1 with their old log, which would win. Where both sides may have quorum, their writes decide instead.
+ */
+function hasRecoveredFrom(a: ReportedLog, b: ReportedLog, { allowsMerges }: ReplicaQuorum): boolean {
+  if (allowsMerges || !sameFingerprint(a.root, b.root)) return false
+  if (!hasRule(Math.min(a.level, b.level), 'recordedRecoveries')) return false
+  const abandoned = a.histories?.slice(0, a.isRecovering ? -2 : -1) ?? []
+  // rule: recovery-outranks-later-terms
+  return abandoned.some(id => sameFingerprint(id, b.histories?.at(-1) ?? b.root))
 }
 
 /** An unused state, a non-voter's copy or an interrupted recovery can be dropped without a forced recovery. */
@@ -68,7 +88,7 @@ export function outlasts(a: ReportedLog, b: ReportedLog): boolean {
  * True if log `a` has continued as another state in a later era, as after a forced recovery. Any election that includes
  * its replica opens a term of at least that era, so `b` comes from an election that the replica has missed.
  */
-export function isOfLaterEra(a: ReportedLog, b: ReportedLog): boolean {
+function isOfLaterEra(a: ReportedLog, b: ReportedLog): boolean {
   // rule: later-era-restarts-election
   return !sameFingerprint(a.stateId, b.stateId) && a.point.term.era > b.point.term.era
 }

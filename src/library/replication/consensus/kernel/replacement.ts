@@ -3,7 +3,7 @@
 // These functions are pure; kernel.ts applies their results.
 
 import type { HaltReason, ReplicaContext } from '../context.js'
-import { isDispensable, isOfLaterEra, isOnePrimary, outlasts, winsMerge } from '../election/precedence.js'
+import { isDispensable, isOnePrimary, outlasts, outranksTermOf, winsMerge } from '../election/precedence.js'
 import { areUnrelated } from '../election/unrelated.js'
 import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
 import type { ReadonlyLog } from '../log.js'
@@ -34,14 +34,14 @@ export type ReplacementVerdict =
 type Facts = Pick<ReplicaContext, 'kernel' | 'comparison' | 'lineage' | 'options' | 'rules'>
 
 export function verdictOnOffer(offer: OfferedLog, facts: Facts): ReplacementVerdict {
-  const { kernel, lineage, options } = facts
+  const { kernel, lineage, options, rules } = facts
   const { log } = offer
   const merge = lineage.mergeWith(log, offer.historyRoot)
   if (merge === 'refuse') return { kind: 'refuse donor' }
   if (merge === 'keep') return { kind: 'keep' }
   const isDefeated = merge === 'yield'
   const [own, given] = [reportedLog(kernel.log), reportedLog(log)]
-  if (!isDefeated && kernel.remembers && (outlasts(own, given) || isOfLaterEra(own, given))) return { kind: 'keep' }
+  if (!isDefeated && kernel.remembers && outranksTermOf(own, given, rules)) return { kind: 'keep' }
   const reason = conflictWith(offer, facts)
   if (reason !== undefined) return { kind: 'conflict', reason }
   // rule: longer-history-is-kept

@@ -99,7 +99,7 @@ export function statusReportOf(
   replica: ReplicaId,
   round: number,
   status: StatusFields,
-  historyRoot: number | undefined,
+  announced: Pick<ReportedLog, 'historyRoot' | 'histories'>,
 ): StatusReport {
   const { seen, directoryId, promised, supportedLevel, heldBack, hasUnreadState, wasDurable } = status
   const { inTerm, hasTransfer, asks, answered, forcesRecovery, isTakeover } = status
@@ -107,7 +107,7 @@ export function statusReportOf(
   return {
     replica,
     standing: standingOf(status),
-    log: { ...logOf(status), historyRoot },
+    log: { ...logOf(status), ...announced },
     seen,
     directoryId,
     promised,
@@ -170,7 +170,7 @@ export function logFieldsOf(log: ReadonlyLog, unreadable?: LogBound): LogFields 
 
 /** A log as an election would see it. */
 export function reportedLog(log: ReadonlyLog): ReportedLog {
-  return logOf(logFieldsOf(log))
+  return { ...logOf(logFieldsOf(log)), histories: log.features.histories }
 }
 
 export function writeStatusFields(fields: FieldWriter, status: StatusFields): void {

@@ -54,6 +54,8 @@ export interface ReportedLog {
   readonly stateId: Fingerprint
   /** The state's first id, which is kept when it continues under another one. NO_FINGERPRINT if it is unknown. */
   readonly root: Fingerprint
+  /** The root, and each id under which the state has continued after a possible loss. Undefined if there is none. */
+  readonly histories?: readonly Fingerprint[] | undefined
   /** The history of the primary component to which the log belongs, if the replica has announced one. */
   readonly historyRoot?: number | undefined
   /** The cluster id: the time of the restore from a backup, or 0. */

@@ -49,6 +49,15 @@ const SAMPLES: readonly AnyGroupMessage[] = [
     details: undefined,
   },
   {
+    type: GroupMessage.RECOVERIES,
+    ...header,
+    stateId: [5, 6],
+    histories: [
+      [3, 4],
+      [5, 6],
+    ],
+  },
+  {
     type: GroupMessage.OPEN,
     ...header,
     isNew: false,
