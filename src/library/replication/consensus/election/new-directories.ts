@@ -6,7 +6,7 @@
 
 import type { ReplicaContext } from '../context.js'
 import { compareAddresses, NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
-import { blockingOf, majorityOf } from '../voters.js'
+import { blockingOf, countVoters, majorityOf } from '../voters.js'
 
 /** The other voters whose replicas have a directory and are not closing. */
 interface OtherDirectories {
@@ -59,7 +59,14 @@ export function awaitsNewDirectories(context: ReplicaContext): boolean {
 /** True if new directories of the absent voters can be recorded with this replica, but not without it. */
 export function hasLastNeededDirectory(context: ReplicaContext): boolean {
   const others = otherDirectories(context)
-  return others !== undefined && others.recorded + others.writing === blockingOf(context.kernel.log.voters) - 1
+  if (others === undefined) return false
+  const { voters } = context.kernel.log
+  const known = others.recorded + others.writing
+  // 3 has a new directory, and the view has excluded 2, whose event loop is blocked. 2 is about to return, and can
+  // record that directory only together with 1.
+  const excluded = others.unrecorded > 0 ? countVoters(voters, new Set(context.options.excluded?.())) : 0
+  const needed = blockingOf(voters) - 1
+  return known <= needed && needed <= known + excluded
 }
 
 /** True if all voters are present, and so many have new directories that only an election can record them. */
