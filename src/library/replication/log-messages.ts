@@ -31,7 +31,7 @@ const CONFLICT_WARNING_MS = 60_000
 export function lossMessage(name: string, loss: WriteLoss): string {
   switch (loss.kind) {
     case 'discarded':
-      return `The replica '${name}' has discarded acknowledged writes that the state of the other nodes lacks, in up to ${loss.entries} log entries.`
+      return `The replica '${name}' has discarded acknowledged writes that the state of the other nodes lacks, in up to ${loss.entries} log entries. cause='${loss.cause}'`
     case 'recovered':
       return `The replicas '${name}' continue from the best remaining copy. The last acknowledged writes may be lost.`
     case 'emptied':

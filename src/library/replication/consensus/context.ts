@@ -8,6 +8,7 @@ import type { SilentHolders } from './election/silent-holders.js'
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage, StoredState } from './journal.js'
 import type { Kernel } from './kernel/kernel.js'
+import type { ReplacementLoss } from './kernel/losses.js'
 import type { CommittedEntry } from './log.js'
 import type { AnyGroupMessage } from './messages.js'
 import type { TransferPhase } from './open-term.js'
@@ -89,7 +90,7 @@ export interface ConsensusOutput {
  * gone, and a new one has started.
  */
 export type WriteLoss =
-  | { readonly kind: 'discarded'; readonly entries: number }
+  | { readonly kind: 'discarded'; readonly entries: number; readonly cause: ReplacementLoss }
   | { readonly kind: 'recovered' | 'emptied' }
 
 /**

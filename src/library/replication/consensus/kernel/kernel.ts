@@ -377,7 +377,7 @@ export class Kernel {
     const { output, self } = options
     const own = this.#log
     // rule: report-discarded-writes
-    if (verdict.loss !== undefined) output.lost?.({ kind: 'discarded', entries: verdict.loss.writes })
+    if (verdict.loss !== undefined) output.lost?.({ kind: 'discarded', ...verdict.loss })
     this.#keepFiles(log, verdict.loss !== undefined)
     const hasState = this.#hasAppliedAllOf(log)
     if (!keepsState(self)) log.forgetData()

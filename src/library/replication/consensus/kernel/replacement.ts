@@ -21,7 +21,10 @@ export interface OfferedLog {
 }
 
 export type ReplacementVerdict =
-  | { readonly kind: 'replace'; readonly loss: { readonly name: ReplacementLoss; readonly writes: number } | undefined }
+  | {
+      readonly kind: 'replace'
+      readonly loss: { readonly cause: ReplacementLoss; readonly entries: number } | undefined
+    }
   /** The replica asks again after a timeout, and its report may then start an election. */
   | { readonly kind: 'keep' }
   /** This log would win an election against the donor's. */
@@ -52,8 +55,8 @@ export function verdictOnOffer(offer: OfferedLog, facts: Facts): ReplacementVerd
 
   // Logs of one state id have the same committed entries, or `conflictWith` would have objected.
   if (sameFingerprint(own.stateId, given.stateId)) return { kind: 'replace', loss: undefined }
-  const writes = kernel.log.writesMissingIn(log, /* rule: report-tail-from-disk */ mustReportTail(log, facts))
-  return { kind: 'replace', loss: writes > 0 ? { name: lossTo(log, facts), writes } : undefined }
+  const entries = kernel.log.writesMissingIn(log, /* rule: report-tail-from-disk */ mustReportTail(log, facts))
+  return { kind: 'replace', loss: entries > 0 ? { cause: lossTo(log, facts), entries } : undefined }
 }
 
 function lossTo(log: ReadonlyLog, { kernel, rules }: Facts): ReplacementLoss {
