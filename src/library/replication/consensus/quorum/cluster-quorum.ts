@@ -3,11 +3,11 @@
 // without it. An election needs such a replica, or else every voter, because any of them may have continued alone.
 // If both sides of a partition have quorum, nothing overlaps, and ../election/precedence.ts decides their merge.
 
-import { votersWithout, waitOn } from '../election/input.js'
+import { type ChoiceInput, holdersOfLog, votersWithout, waitOn } from '../election/input.js'
 import { withoutReadDirectory } from '../election/unread-directories.js'
 import { hasRule } from '../feature-rules.js'
 import type { ReadonlyLog } from '../log.js'
-import { assures, isDurableLog } from '../status/report.js'
+import { assures, hasDirectory, isDurableLog, remembers, type StatusReport } from '../status/report.js'
 import type { ElectionQuorum, PartitionArbiter } from './rule.js'
 
 export const CLUSTER_QUORUM: ElectionQuorum & PartitionArbiter = {
@@ -27,8 +27,15 @@ export const CLUSTER_QUORUM: ElectionQuorum & PartitionArbiter = {
     return log.point.length
   },
 
-  verdictOn({ log }, { reports, isQuorate, recovery }) {
+  verdictOn(best, input) {
+    const { reports, isQuorate, recovery } = input
+    const { log } = best
     if (!isQuorate) return waitOn('quorum', [])
+    // The server of 1 is down, and a client there is in sync. If it took over alone, it would acknowledge writes of a
+    // durable state from its memory, and lose them in a restart.
+    // rule: takeover-needs-directory
+    if (recovery === 'takeover' && isDurableLog(log) && !hasVotingDirectory(best, input))
+      return waitOn('unread', withoutReadDirectory(log.voters, reports))
     if (recovery !== undefined || reports.some(report => assures(report, 'isInSync'))) return undefined
     // A majority is not enough here. For example, 1 of three has the quorum device's vote, writes and dies. 2 and 3 get
     // the quorum, and would continue without the write.
@@ -42,6 +49,12 @@ export const CLUSTER_QUORUM: ElectionQuorum & PartitionArbiter = {
     if (unread.length > 0) return waitOn('unread', unread)
     return undefined
   },
+}
+
+/** True if a node that could vote after a takeover has a directory: a configured voter, or a holder of the log. */
+function hasVotingDirectory(best: StatusReport, { reports, voters }: ChoiceInput): boolean {
+  const nodes = [...voters, ...holdersOfLog(best, reports.filter(remembers)).map(({ nodeId }) => nodeId)]
+  return reports.some(report => hasDirectory(report) && nodes.includes(report.replica.nodeId))
 }
 
 /** True while a durable log has a takeover that is not known to be committed. */
