@@ -6,6 +6,7 @@ import { BROKEN_DIRECT_REPORT_RULES } from '../sim/replica-rules/direct-report-r
 import { BROKEN_DIVERGENCE_RULES } from '../sim/replica-rules/divergence-rules.js'
 import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
 import { BROKEN_LEADER_RULES } from '../sim/replica-rules/leader-rules.js'
+import { skip } from '../support/mutants/edits.js'
 import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
 import { Setup } from '../support/replication/search/cluster.js'
@@ -79,6 +80,20 @@ for (const [name, mode] of Object.entries(MODES)) {
 describe(`the promises of the manual hold in ${SCENARIO_SEEDS} random event schedules`, () => {
   for (const [name, mode] of Object.entries(SCENARIO_MODES))
     it(`of the mode '${name}'`, () => assert.equal(searchSeeds(mode, [code], 1, SCENARIO_SEEDS), undefined))
+})
+
+describe('a scenario of the search detects an injected bug in which', () => {
+  for (const [words, rule, name, seed] of [
+    ['a client without a directory takes over a durable state', 'takeover-needs-directory', 'quorum-unread', 408],
+    ['a voter waits for good for a disk that was replaced', 'replaced-disk-allows-takeover', 'lost-disk', 140],
+  ] as const) {
+    it(words, async () => {
+      const mode = SCENARIO_MODES[name]!
+      const finding = searchSeeds(mode, [await loadCode(undefined, mutate(skip(rule)))], seed, 2000)
+      assert.ok(finding)
+      assert.equal(searchSeeds(mode, [code], Number(finding.history), 1), undefined)
+    })
+  }
 })
 
 describe('replicas that send storage acknowledgements directly to each other stay safe and become ready', () => {

@@ -8,6 +8,7 @@
 
 import type { ConsensusCore } from '../consensus/core.js'
 import { hasRule } from '../consensus/feature-rules.js'
+import { sameReplica } from '../consensus/replica-id.js'
 import { assures } from '../consensus/status/report.js'
 import type { Term } from '../consensus/term.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
@@ -215,6 +216,8 @@ export class QuorumFollower {
     // rule: sick-disk-allows-takeover
     if (core.isQuorate && this.#waitsForSickDisks) return true
     const kind = core.blockingReason?.kind
+    // rule: replaced-disk-allows-takeover
+    if (core.isQuorate && kind === 'disk' && this.#waitsForReplacedDisks) return true
     if (!core.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
     // No takeover is needed if the voters that are still receiving the state will complete the majority.
     return !core.follows || !this.#hasMajority
@@ -237,6 +240,24 @@ export class QuorumFollower {
     // rule: committed-write-needs-no-takeover
     if (mayLag && journal.storedLength <= committed) return false
     return journal.storedLength >= openedAt && journal.storedLength > group.storedLength(voters, directoryIds)
+  }
+
+  /**
+   * True if a majority needs a voter that has a new directory, which only a majority could record. For example, 1 has
+   * announced 2 as a voter again, and 2 returns with another disk before that takes effect.
+   */
+  get #waitsForReplacedDisks(): boolean {
+    const { group, kernel, follows } = this.#core
+    const { voters, directoryIds } = kernel.log
+    const replaced = group
+      .withoutStored(voters, directoryIds)
+      .filter(voter =>
+        group.stored.some(
+          ({ replica, directoryId }) =>
+            replica.nodeId === voter && !directoryIds.some(recorded => sameReplica(recorded, directoryId)),
+        ),
+      )
+    return follows && voters.length - replaced.length < majorityOf(voters)
   }
 
   get #hasMajority(): boolean {

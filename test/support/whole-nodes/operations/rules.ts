@@ -88,10 +88,6 @@ export const OPERATION_RULES: readonly BrokenRule[] = [
   ]),
   ...rulesOf(['sickDisks'], onDisks(3), [['message-resets-election-timeout', /accuses a process that responds/, 7]]),
   ...rulesOf(['sickDisks'], onDisks(2, { follows: 'two_node' }), [['sick-disk-allows-takeover', NOT_SERVING, 1]]),
-  ...rulesOf(['forcedRecovery'], onDisks(3), [
-    ['forced-recovery-starts-era', LOST, 1],
-    ['later-era-restarts-election', LOST, 1],
-  ]),
   ...rulesOf(['rebuild'], onDisks(3), [
     ['refuse-other-cluster', NOT_STOPPED, 1],
     ['refuse-old-cluster', NOT_STOPPED, 3],

@@ -136,9 +136,7 @@ export class UnreadDirectories extends ForkingHistory {
       this.#launch(slot, true)
     }
     const { followsQuorum } = setup.mode.service!
-    // The assumption: no client gets in sync as a voter. It could take over, and continue the state in memory only.
-    const isAlone = () => cluster.running.every(slot => !cluster.summary(slot)!.keepsState)
-    const mayStart = (slot: number) => !this.runs(slot) && this.#marked.includes(slot) && (!followsQuorum || isAlone())
+    const mayStart = (slot: number) => !this.runs(slot) && this.#marked.includes(slot)
     const killAll = move(
       'kill all',
       'faults',

@@ -51,6 +51,7 @@ export const SCENARIO_MODES: Readonly<Record<string, Mode>> = {
   'split-brain': { ...split, ...two },
   'split-client': { ...split, ...nonVoter, diskless: 3 },
   'forced-recovery': { ...maps, ...founded, scenario: ForcedRecovery },
+  'forced-application': { ...MODES.durable, ...founded, scenario: ForcedRecovery },
   'forced-half': { ...maps, nodes: [1, 2, 3, 4], ...founded, scenario: ForcedRecovery },
   'two-clusters': { ...maps, ...five, scenario: TwoClusters },
   'two-quorums': { ...quorum, splits: true, scenario: TwoClusters },

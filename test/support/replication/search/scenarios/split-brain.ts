@@ -106,18 +106,20 @@ export class ForcedRecovery extends ForkingHistory {
   }
 
   /**
-   * The assumption: the absent replicas open no term in the era of the recovery, which would win. They may after a
-   * restart within one ring, or if they hear a recovered replica and then lose it again.
+   * The assumption for an application's state, which records no histories: the absent replicas open no term in the era
+   * of the recovery. They may after a restart within one ring, or if they hear a recovered replica and lose it again.
    */
+  readonly #mayDisturb = () => this.#recovered === undefined || this.setup.mode.service !== undefined
+
   override get faults(): readonly Move[] {
     return onlyIf(
-      () => this.#recovered === undefined,
+      this.#mayDisturb,
       super.faults.filter(({ name }) => /^(ring|cut)/.test(name)),
     )
   }
 
   override get timers(): readonly Move[] {
-    return onlyIf(() => this.#recovered === undefined, super.timers)
+    return onlyIf(this.#mayDisturb, super.timers)
   }
 
   override get moves(): readonly (readonly Move[])[] {

@@ -172,5 +172,9 @@ export class LostDisk extends SingleHistory {
 
   override finish(): void {
     this.tryToWrite()
+    const { cluster } = this
+    for (let second = 0; second < 5; second++) cluster.passSecond()
+    const blocked = cluster.running.find(slot => cluster.summary(slot)!.reason.endsWith('waits for disk'))
+    if (blocked !== undefined) throw new Violation(`outage: ${this.setup.names[blocked]} waits for healthy disks`)
   }
 }
