@@ -820,7 +820,7 @@ export class ConsensusCore implements ReplicaContext {
 
   #sendStatus(ring: Term, request: OwnRequest, inTerm = this.#term !== undefined): void {
     const status = ownStatus(this, ring, inTerm, request)
-    const recoveries = this.rules.allowsMerges ? undefined : announcedRecoveriesOf(status, this.kernel.log)
+    const recoveries = this.rules.commitsOnDisk ? announcedRecoveriesOf(status, this.kernel.log) : undefined
     if (recoveries !== undefined) this.send(recoveries)
     for (const message of withBaseLevelCopy(status)) this.send(message)
   }

@@ -47,18 +47,23 @@ function supersedes(a: StatusReport, b: StatusReport, reports: readonly StatusRe
 
 /** True if log `a` must not give way to `b`, whose term has opened without the replica of `a`. */
 export function outranksTermOf(a: ReportedLog, b: ReportedLog, rules: ReplicaQuorum): boolean {
-  return isOfLaterEra(a, b) || hasRecoveredFrom(a, b, rules) || (outlasts(a, b) && !hasRecoveredFrom(b, a, rules))
+  return outlasts(a, b) || isOfLaterEra(a, b) || hasRecoveredFrom(a, b, rules)
 }
 
 /**
  * True if `a` has committed a recovery from the history that `b` still has. The era of that recovery is not enough: 2
  * is recovered alone in era 1, and commits a write. 3 hears its report, and loses it again. 1 and 3 then open a later
- * term of era 1 with their old log, which would win. Where both sides may have quorum, their writes decide instead.
+ * term of era 1 with their old log, which would win.
+ *
+ * This applies only to commits on disk. In memory, recoveries are automatic, and may have missed the replicas that
+ * remember. Where both sides may have quorum, their writes decide instead.
  */
-function hasRecoveredFrom(a: ReportedLog, b: ReportedLog, { allowsMerges }: ReplicaQuorum): boolean {
-  if (allowsMerges || !sameFingerprint(a.root, b.root)) return false
-  if (!hasRule(Math.min(a.level, b.level), 'recordedRecoveries')) return false
-  const abandoned = a.histories?.slice(0, a.isRecovering ? -2 : -1) ?? []
+function hasRecoveredFrom(a: ReportedLog, b: ReportedLog, rules: ReplicaQuorum): boolean {
+  if (rules.allowsMerges || !rules.commitsOnDisk || !isDurableLog(a) || !isDurableLog(b)) return false
+  if (!sameFingerprint(a.root, b.root) || !hasRule(Math.min(a.level, b.level), 'recordedRecoveries')) return false
+  // Earlier recoveries may be uncommitted too.
+  if (a.isRecovering) return false
+  const abandoned = a.histories?.slice(0, -1) ?? []
   // rule: recovery-outranks-later-terms
   return abandoned.some(id => sameFingerprint(id, b.histories?.at(-1) ?? b.root))
 }
