@@ -6,7 +6,7 @@ import { BROKEN_DIRECT_REPORT_RULES } from '../sim/replica-rules/direct-report-r
 import { BROKEN_DIVERGENCE_RULES } from '../sim/replica-rules/divergence-rules.js'
 import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
 import { BROKEN_LEADER_RULES } from '../sim/replica-rules/leader-rules.js'
-import { skip } from '../support/mutants/edits.js'
+import { BROKEN_SCENARIO_RULES } from '../sim/replica-rules/scenario-rules.js'
 import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
 import { Setup } from '../support/replication/search/cluster.js'
@@ -83,13 +83,10 @@ describe(`the promises of the manual hold in ${SCENARIO_SEEDS} random event sche
 })
 
 describe('a scenario of the search detects an injected bug in which', () => {
-  for (const [words, rule, name, seed] of [
-    ['a client without a directory takes over a durable state', 'takeover-needs-directory', 'quorum-unread', 408],
-    ['a voter waits for good for a disk that was replaced', 'replaced-disk-allows-takeover', 'lost-disk', 140],
-  ] as const) {
+  for (const { words, mode: name, firstSeed, change } of BROKEN_SCENARIO_RULES) {
     it(words, async () => {
       const mode = SCENARIO_MODES[name]!
-      const finding = searchSeeds(mode, [await loadCode(undefined, mutate(skip(rule)))], seed, 2000)
+      const finding = searchSeeds(mode, [await loadCode(undefined, mutate(change))], firstSeed, 2000)
       assert.ok(finding)
       assert.equal(searchSeeds(mode, [code], Number(finding.history), 1), undefined)
     })

@@ -15,6 +15,7 @@ import { BROKEN_MEMBERSHIP_RULES } from '../../sim/replica-rules/membership-rule
 import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js'
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
+import { BROKEN_SCENARIO_RULES } from '../../sim/replica-rules/scenario-rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
 import { SEARCH_RULES } from '../../support/availability/search/rules.js'
 import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
@@ -50,6 +51,7 @@ describe('the mutation testing markers in src/', () => {
         change,
       })),
       BROKEN_MEMBERSHIP_RULES,
+      BROKEN_SCENARIO_RULES,
       TIMED_RULES,
       SESSION_RULES,
       WHOLE_NODE_RULES,

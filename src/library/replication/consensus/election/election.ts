@@ -117,7 +117,7 @@ export class Election {
     this.review()
   }
 
-  /** Decides again. Call this also when the cluster's quorum, the host reports or the conflicts have changed. */
+  /** Decides again. Call this too when the cluster's quorum, the host reports or the conflicts have changed. */
   review(): void {
     const { group, options, silentHolders, isCertain } = this.#context
     const { members } = group

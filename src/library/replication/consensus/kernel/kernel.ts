@@ -169,7 +169,7 @@ export class Kernel {
     if (remembers) this.rewrite()
   }
 
-  /** Stores the whole log anew, as after a failure of the disk. */
+  /** Stores the whole log again, as after a failure of the disk. */
   rewrite(): void {
     this.#context.journal.replace(this.#log)
   }
@@ -279,7 +279,7 @@ export class Kernel {
     this.#isDamaged = false
   }
 
-  /** The transfer has ended before this replica had appended its whole backlog. */
+  /** The transfer was interrupted before this replica had appended its whole backlog. */
   stopFollowing(): void {
     this.#hasTermLog = false
   }

@@ -52,7 +52,7 @@ export function openingOf(request: TermRequest, self: ReplicaId, log: ReadonlyLo
   }
 }
 
-/** What a replica knows when it reads the first OPEN of a round. */
+/** The facts that a replica has when it reads the first OPEN of a round. */
 export interface OpeningFacts {
   /** OPEN names this replica as a holder, or this replica has sent the OPEN of a new state. */
   readonly isHolder: boolean

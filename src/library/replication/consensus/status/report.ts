@@ -25,7 +25,7 @@ export interface StatusReport {
   readonly request: StatusRequest
 }
 
-/** What a replica knows about the entries that its node has held. */
+/** The knowledge of a replica about the entries that its node has held. */
 export type ReplicaStanding =
   /** It has held its log without interruption, so it has every entry that its node has accepted. */
   | ({ readonly kind: 'continuous' } & Assurances)
@@ -42,7 +42,7 @@ export type ReplicaStanding =
   /** Several of the above, as for a damaged replica that then sees a state being created. */
   | { readonly kind: 'mixed'; readonly parts: readonly ReplicaStanding[] }
 
-/** What a replica with a log knows about the other replicas (certainty.ts). */
+/** The conclusions of a replica with a log about the other replicas (certainty.ts). */
 export interface Assurances {
   /** No majority can have committed anything without this replica. */
   readonly isSure: boolean
