@@ -35,6 +35,15 @@ describe('a history of whole nodes', () => {
   })
 })
 
+describe('a node that is blocked for 7 s while it asks a new replica for the service time', () => {
+  it('serves calls soon afterwards', async () => {
+    const story: string[] = []
+    await new WholeNodeHistory(2496, line => story.push(line)).run()
+    assert.ok(story.some(line => line.includes('blocks for 7000 ms')))
+    assert.ok(!story.some(line => line.includes('the other replicas have not replied')))
+  })
+})
+
 describe('seven nodes on links of 2 Mbit/s, with a token timeout of a second', () => {
   it('form a ring again, although the messages to recover take longer than that', () => {
     const nodes = [1, 2, 3, 4, 5, 6, 7]

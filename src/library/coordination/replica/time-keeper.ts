@@ -226,6 +226,9 @@ export class TimeKeeper implements MachineObserver {
         break
       }
       const mayGetReply = this.#isLive && this.#driver.algorithm.established.length > 1
+      // A reply to a late request would be repeated anyway. The delay may also have been a block of this process, and
+      // must not lengthen the wait below beyond the timeout of the calls.
+      if (mayGetReply && questions === 1 && this.#timers.now() - askedAt > REPLY_MS) continue
       const isOver = (): boolean => this.#readings > before || !mayGetReply || !this.#isLive
       // rule: reply-waits-on-slow-ring
       const replyMs = Math.max(REPLY_MS, REPLY_COMMITS * (this.#timers.now() - askedAt))

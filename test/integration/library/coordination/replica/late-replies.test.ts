@@ -202,11 +202,14 @@ describe('a clock reading that is queued for a blocked replica', () => {
     return fixture.play(async () => {
       await fixture.on(a, cluster => cluster.map('m').set('first', 1))
       // One of these falls between the question of the new replica and the reply.
-      for (let startedMs = 1; startedMs < 30; startedMs++) {
+      const blocks = [REPLY_MS - 500, REPLY_MS + 1000].flatMap(ms =>
+        Array.from({ length: 29 }, (_, i) => [i + 1, ms] as const),
+      )
+      for (const [startedMs, blockMs] of blocks) {
         deployment.killKeeper(c)
         await deployment.start(c)
         await fixture.sleep(startedMs)
-        await fixture.block(c, 3000)
+        await fixture.block(c, blockMs)
         await fixture.on(c, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
         const entry = await fixture.on(a, cluster => cluster.map('m').getEntry('key'))
         assert.ok(entry!.ttlMs! > TTL_MS - 500, `${entry!.ttlMs} ms are left after a block at ${startedMs} ms`)
