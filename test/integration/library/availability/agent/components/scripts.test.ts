@@ -138,7 +138,8 @@ describe('a component with start and stop scripts', { timeout: 240_000 }, () => 
     writeFileSync(join(folder, 'stuck'), '')
     await order('lock')
     await Promise.race([is('termination_failed'), until(() => readdirSync(join(folder, 'run')).length === 0)])
-    const records = () => readdirSync(join(folder, 'run')).length
+    // The guard rewrites the record during each retry, through a temporary file.
+    const records = () => readdirSync(join(folder, 'run')).filter(name => name.endsWith('.json')).length
     // The second retry follows only if the first one has failed, too.
     await until(() => lines('stops') >= 4 || records() === 0)
     assert.equal(records(), 1)
