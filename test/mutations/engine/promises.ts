@@ -51,6 +51,6 @@ export const PROMISES: readonly Mutation[] = [
     words: 'a direct receipt does not wait until the records before it are safe',
     on: 'promised',
     within: 10,
-    change: rewrite('direct-receipt-waits-for-safe-records', 'this.#deliverAt(0, nodeId, pid, buf, off, len)'),
+    change: rewrite('direct-receipt-waits-for-safe-records', 'this.#tell(receipt)'),
   },
 ]

@@ -37,8 +37,15 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
     'waits until the log records before it': [
       [
         'a command is committed before it is safe',
-        rewrite('direct-receipt-waits-for-safe-records', 'this.#deliverAt(0, nodeId, pid, buf, off, len)'),
+        rewrite('direct-receipt-waits-for-safe-records', 'this.#tell(receipt)'),
       ],
+    ],
+    'overtakes a held record': [
+      ['a receipt follows a record that is not safe', skip('held-events-follow-direct-receipts')],
+      ['a replica without a disk never counts an early receipt', skip('overtaking-receipt-is-repeated')],
+    ],
+    'does not overtake the join': [
+      ['a receipt overtakes a membership event', force('direct-receipt-follows-membership', false)],
     ],
     'is delivered only to connections': [['every replica gets direct receipts', skip('direct-receipt-needs-flag')]],
     'is dropped during a membership change': [

@@ -34,6 +34,10 @@ export class KeptEvents {
     return this.#end - this.#first
   }
 
+  get hasOnlyMessages(): boolean {
+    return this.#others.length === 0
+  }
+
   /** The oldest event's position in the total order. */
   get position(): number {
     return this.#records[this.#first * FIELDS]!

@@ -14,6 +14,12 @@ import type { CpgListener, CpgMembershipChange, CpgPartialType } from './types.j
 /** Direct receipts have no flow control, so they are dropped while this many events are held. */
 export const KEPT_FOR_DIRECT_MAX = 4096
 
+interface Receipt {
+  readonly nodeId: number
+  readonly pid: number
+  readonly bytes: Uint8Array
+}
+
 export class SafeDelivery implements CpgListener {
   readonly #listener: CpgListener
   /** Returns the current event's position in the total order. */
@@ -26,6 +32,12 @@ export class SafeDelivery implements CpgListener {
    * wait for it.
    */
   #unsafeRecord = 0
+  /** The same for the records that the listener has received. It may be too high, up to `#unsafeRecord`. */
+  #deliveredRecord = 0
+  /** Direct receipts that wait for `#deliveredRecord`. No held event is released before them. */
+  readonly #receipts: Receipt[] = []
+  /** The last direct receipt that has overtaken held events. It may report one of them, so it is repeated after them. */
+  #overtaker: Receipt | undefined
   #isCertain = true
   /** True once the listener has been notified that earlier messages may be missing. */
   #isTorn = false
@@ -52,21 +64,62 @@ export class SafeDelivery implements CpgListener {
     // rule: direct-receipt-only-while-certain
     if (!this.#isCertain) return
     // rule: held-direct-receipts-are-bounded
-    if (this.#kept.length >= KEPT_FOR_DIRECT_MAX) return
+    if (this.#kept.length + this.#receipts.length >= KEPT_FOR_DIRECT_MAX) return
+    // rule: direct-receipt-follows-membership
+    if (!this.#kept.hasOnlyMessages) this.#kept.message(this.#unsafeRecord, nodeId, pid, buf, off, len)
+    else if (this.#kept.isEmpty && this.#deliveredRecord === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
+    // Do not use `slice`, which does not copy when `buf` is a Buffer.
+    else this.#overtake({ nodeId, pid, bytes: new Uint8Array(buf.subarray(off, off + len)) })
+  }
+
+  /**
+   * A direct receipt has no place in the order, so it waits only for the records that the listener has. Suppose that
+   * five nodes write in turn. If the receipts of node 1's record waited behind the held record of node 2, they would
+   * also wait until that is safe, and node 1 would miss the next visit of the token.
+   */
+  #overtake(receipt: Receipt): void {
+    // rule: overtaking-receipt-is-repeated
+    if (!this.#kept.isEmpty) this.#overtaker = receipt
     // rule: direct-receipt-waits-for-safe-records
-    this.#deliverAt(this.#unsafeRecord, nodeId, pid, buf, off, len)
+    if (this.#deliveredRecord > 0) this.#receipts.push(receipt)
+    else this.#tell(receipt)
+  }
+
+  #tell({ nodeId, pid, bytes }: Receipt): void {
+    this.#listener.deliver(nodeId, pid, bytes, 0, bytes.length)
+  }
+
+  /** Holds a membership or ring event. The sender of a receipt may not be a member after it. */
+  #keepOther(tell: (listener: CpgListener) => void): void {
+    const receipt = this.#overtaker
+    this.#overtaker = undefined
+    if (receipt !== undefined) this.#kept.other(this.#unsafeRecord, () => this.#tell(receipt))
+    this.#kept.other(this.#position(), tell)
   }
 
   /** Position 0 is always safe, so such a message is released together with the event before it. */
   #deliverAt(position: number, nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
-    if (this.#kept.isEmpty && position === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
-    else this.#kept.message(position, nodeId, pid, buf, off, len)
+    if (this.#kept.isEmpty && this.#receipts.length === 0 && position === 0) {
+      this.#deliveredRecord = this.#unsafeRecord
+      this.#listener.deliver(nodeId, pid, buf, off, len)
+    } else this.#kept.message(position, nodeId, pid, buf, off, len)
   }
 
   /** Releases the events up to `position`, which every node of the ring now has. */
   safeReached(position: number): void {
     if (this.#unsafeRecord <= position) this.#unsafeRecord = 0
+    if (this.#deliveredRecord <= position) this.#deliveredRecord = 0
+    if (this.#receipts.length > 0) {
+      // rule: held-events-follow-direct-receipts
+      if (this.#deliveredRecord > 0) return
+      for (const receipt of this.#receipts.splice(0)) this.#tell(receipt)
+    }
+    if (this.#kept.isEmpty || this.#kept.position > position) return
+    this.#deliveredRecord = this.#unsafeRecord
     while (!this.#kept.isEmpty && this.#kept.position <= position) this.#kept.tellNext(this.#listener)
+    const overtaker = this.#overtaker
+    this.#overtaker = undefined
+    if (overtaker !== undefined) this.#overtake(overtaker)
   }
 
   /**
@@ -119,13 +172,13 @@ export class SafeDelivery implements CpgListener {
   }
 
   membershipChanged(change: CpgMembershipChange): void {
-    if (this.#isCertain) this.#kept.other(this.#position(), listener => listener.membershipChanged(change))
+    if (this.#isCertain) this.#keepOther(listener => listener.membershipChanged(change))
     else this.#listener.membershipChanged(change)
   }
 
   /** Called when the new ring is synchronised, so that all its nodes are at the same position. */
   ringChanged(ring: RingIdentity, members: readonly number[]): void {
-    if (this.#isCertain) this.#kept.other(this.#position(), listener => listener.ringChanged(ring, members))
+    if (this.#isCertain) this.#keepOther(listener => listener.ringChanged(ring, members))
     else {
       this.#isCertain = true
       this.#listener.ringChanged(ring, members)

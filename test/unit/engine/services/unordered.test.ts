@@ -234,6 +234,42 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
     assert.deepEqual(world.one.look(), ['2:20 direct 1'])
   })
 
+  it('overtakes a held record, and is repeated once that record is safe', () => {
+    const world = new World()
+    const { cpg, queue } = world.nodes[0]!
+    const order = (number: number) => {
+      world.two.mcast(record(number))
+      world.run()
+      return queue.position
+    }
+    const [zeroth, first] = [order(0), order(1)]
+    world.receive(packet('g', 20, direct(1)))
+    const second = order(2)
+    world.receive(packet('g', 20, direct(2)))
+    cpg.safeReached(zeroth)
+    assert.deepEqual(world.one.look(), ['2:20 record 0', '2:20 record 1'])
+    cpg.safeReached(first)
+    assert.deepEqual(world.one.look(), ['2:20 direct 1', '2:20 direct 2', '2:20 record 2'])
+    cpg.safeReached(second)
+    assert.deepEqual(world.one.look(), ['2:20 direct 2'])
+  })
+
+  it('does not overtake the join of its sender, and is not repeated after its leave', () => {
+    const world = new World()
+    const late = new Replica(world.nodes[1]!, 21)
+    late.join('g')
+    world.run()
+    world.receive(packet('g', 21, direct(1)))
+    world.settle()
+    assert.deepEqual(world.one.look().slice(1), ['2:21 direct 1'])
+    late.mcast('unsafe')
+    world.run()
+    world.receive(packet('g', 21, direct(2)))
+    late.leave('g')
+    world.settle()
+    assert.deepEqual(world.one.look().slice(0, -1), ['2:21 direct 2', '2:21 says unsafe', '2:21 direct 2'])
+  })
+
   it('is delivered only to connections that have opted in', () => {
     const world = new World()
     const others = [world.join(1, 11, true, false), world.join(1, 12, false, true)]
@@ -263,11 +299,11 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
 
   it('is dropped while too many events await safe delivery', () => {
     const world = new World()
-    world.two.mcast('unsafe')
+    world.two.mcast(record(1))
     world.run()
     for (let number = 0; number < KEPT_FOR_DIRECT_MAX + 5; number++) world.receive(packet('g', 20, direct(number)))
     world.settle()
-    assert.equal(world.one.look().length, KEPT_FOR_DIRECT_MAX)
+    assert.equal(world.one.look().length, 1 + KEPT_FOR_DIRECT_MAX)
   })
 
   it('does not corrupt a fragmented message that is in progress', () => {
@@ -284,9 +320,10 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
     assert.deepEqual(world.one.look(), [
       '2:20 says part 1 of 2: a',
       '2:20 direct 1',
-      '2:20 says part 3 of 2: b',
       '2:20 direct 2',
+      '2:20 says part 3 of 2: b',
       '2:20 says 4000 bytes',
+      '2:20 direct 2',
     ])
   })
 
