@@ -20,10 +20,12 @@ import type { Discarded, ReplicaHealth, ReplicaOutput, ReplicaState, Replication
 import { type ReplicaPresence, replicasGroup } from './presence.js'
 import { AdaptiveReportTimer } from './report-timer.js'
 import type { ReplicaDirectory } from './storage/directory.js'
+import { ReplicaTicks } from './ticks.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
 const QUORUM_TIMEOUT_MS = 10_000
 const STEP_SLICES = new FeatureKey<TimeSlices>()
+const TICKS = new FeatureKey<ReplicaTicks>()
 const FLUSH_POLL_MS = 5
 /** Membership events arrive through another group than a probe, so they get this long to be read after it. */
 const PROBE_GRACE_MS = 5
@@ -104,6 +106,7 @@ export class ReplicaDriver<Result> implements Leaver {
     this.front = options.create(this.#output(cluster))
     this.#timeouts = new ReplicaTimeouts(this.front, {
       timers: cluster.context.timers,
+      ticks: cluster.context.feature(TICKS, () => new ReplicaTicks(this.timers)),
       get quorumTimeoutMs(): number {
         return options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS
       },

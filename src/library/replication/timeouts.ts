@@ -5,13 +5,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Member } from '../core/events.js'
 import type { Timer, Timers } from '../core/timers.js'
 import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
+import type { ReplicaTicks } from './ticks.js'
 
 /** A replica that takes longer to reply is excluded until it replies, unless it may hold the state. */
 const ANSWER_MS = 1000
 /** The majority algorithm gets a short first timeout, because its own rules decide which replicas it must wait for. */
 const FIRST_ANSWER_MS = 100
-/** A process that stalls for one to two of these intervals is excluded until it resumes. */
-const CONFIRMATION_MS = 1000
 /** After this many timeouts, the log names the replicas that have not replied. */
 const REPORT_AT = 5
 /** After this time, the log says why nothing is committed. */
@@ -21,6 +20,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 
 export interface ReplicaTimeoutsOptions {
   readonly timers: Timers
+  readonly ticks: ReplicaTicks
   /** How long commands wait for a quorum. */
   readonly quorumTimeoutMs: number
   /** The members that are replicas, as far as that is known. */
@@ -38,7 +38,6 @@ export class ReplicaTimeouts {
   #answers: Timer | undefined
   #late = 0
   #quorum: Timer | undefined
-  #confirmations: Timer | undefined
   #trouble: Timer | undefined
   /** True if a warning was logged and the replicas have not recovered since. */
   #isReported = false
@@ -107,18 +106,11 @@ export class ReplicaTimeouts {
   }
 
   #watchConfirmations(state: ReplicaState): void {
-    if (state === 'closed') this.#confirmations?.cancel()
-    else if (this.#core.confirmationsTimedOut !== undefined) {
-      this.#confirmations ??= this.#after(CONFIRMATION_MS, () => this.#confirmationsTimedOut())
-    }
+    if (state === 'closed') this.#options.ticks.delete(this.#tick)
+    else if (this.#core.confirmationsTimedOut !== undefined) this.#options.ticks.add(this.#tick)
   }
 
-  async #confirmationsTimedOut(): Promise<void> {
-    this.#confirmations = this.#after(CONFIRMATION_MS, () => this.#confirmationsTimedOut())
-    // After a busy period, confirmations may be waiting to be read.
-    await nextTurn()
-    this.#core.confirmationsTimedOut?.()
-  }
+  readonly #tick = (): void => this.#core.confirmationsTimedOut?.()
 
   #watchQuorum(ms: number): void {
     if (ms > MAX_TIMER_MS) return

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
 import type { ReplicaState, ReplicationAlgorithm } from '../../../../src/library/replication/machine/types.js'
+import { ReplicaTicks } from '../../../../src/library/replication/ticks.js'
 import { ReplicaTimeouts } from '../../../../src/library/replication/timeouts.js'
 
 interface Shown {
@@ -17,6 +18,7 @@ describe('the log output of a blocked replica', () => {
     const lines: string[] = []
     const timeouts = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
       timers: SYSTEM_TIMERS,
+      ticks: new ReplicaTicks(SYSTEM_TIMERS),
       quorumTimeoutMs: 10_000,
       replicas: () => undefined,
       report: (level, words) => lines.push(`${level}: ${words}`),
@@ -52,6 +54,7 @@ describe('a replica without a quorum', () => {
     for (const quorumTimeoutMs of [10_000, 3e9, Number.POSITIVE_INFINITY]) {
       const timeouts = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
         timers: SYSTEM_TIMERS,
+        ticks: new ReplicaTicks(SYSTEM_TIMERS),
         quorumTimeoutMs,
         replicas: () => undefined,
         report: () => {},
