@@ -510,7 +510,10 @@ function readNodeIds(buf: Uint8Array, off: number, count: number, little: boolea
 /** Reads the values behind a probe, at most two for each possible processor. */
 function readValues(buf: Uint8Array, off: number, len: number, little: boolean): number[] | undefined {
   const length = Math.min(Math.floor(len / NODE_ID_LENGTH), 2 * PROCESSOR_COUNT_MAX)
-  return length === 0 ? undefined : Array.from({ length }, (_, i) => readU32(buf, off + i * NODE_ID_LENGTH, little))
+  if (length === 0) return undefined
+  const values: number[] = []
+  for (let i = 0; i < length; i++) values.push(readU32(buf, off + i * NODE_ID_LENGTH, little))
+  return values
 }
 
 function writeNodeIds(buf: Uint8Array, off: number, ids: readonly Processor[], little: boolean): number {

@@ -249,6 +249,14 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     return this.#hasEarlyReceipts && this.#member.hasDirectReceipts === true
   }
 
+  /**
+   * See `MemberConnection.deferReceipts`. Call it only from `onEvent`.
+   * @internal
+   */
+  deferReceipts(count: number): void {
+    if (this.#state !== 'ended') this.#member.deferReceipts?.(count)
+  }
+
   // The methods below are for the cluster handle that created the group.
 
   /**

@@ -48,6 +48,11 @@ export interface MemberConnection {
   readonly rejoins?: boolean
   /** After a join with JOIN_DIRECT_RECEIPTS: true if the node has accepted that flag. */
   readonly hasDirectReceipts?: boolean
+  /**
+   * The next `count` direct receipts need not wake this thread, and may wait for a later event. Call `next` afterwards,
+   * because receipts may have arrived under the previous count.
+   */
+  deferReceipts?(count: number): void
   /** True once the node has released the membership. Unread events may remain. */
   readonly ended: boolean
   /** Why the connection was lost, if a result code is not specific enough. */

@@ -156,6 +156,11 @@ export class MailboxClient {
     }
   }
 
+  /** See MemberConnection. */
+  deferReceipts(count: number): void {
+    Atomics.store(this.#control, MailboxWord.QUIET_RECEIPTS, count)
+  }
+
   /** True once the membership is closed and the service has released it. Unread events may remain. */
   get ended(): boolean {
     return Atomics.load(this.#control, MailboxWord.ENDED) !== 0

@@ -44,6 +44,10 @@ export class MemoryMemberConnection implements MemberConnection {
     return this.#mailbox.mcastSafely(bytes)
   }
 
+  deferReceipts(count: number): void {
+    this.#mailbox.deferReceipts(count)
+  }
+
   get ended(): boolean {
     return this.#mailbox.ended
   }

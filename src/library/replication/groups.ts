@@ -110,6 +110,7 @@ export class ReplicaGroups {
     else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
     else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
     else front.uncertain?.(event.nodes, event.torn)
+    this.#messages?.deferReceipts(this.#algorithms.algorithm.idleReceipts ?? 0)
     if (event.type === 'ring') this.#algorithms.ringChanged(event.ring.seq, event.members)
     // Any later event ends the delay, such as the first message of a replica that has a call waiting.
     if (this.#delay !== undefined) this.#endDelay()

@@ -6,6 +6,7 @@
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
 import {
+  isDirectReceipt,
   JOIN_DIRECT_RECEIPTS,
   JOIN_EARLY_RECEIPTS,
   JOIN_SAFELY,
@@ -221,8 +222,16 @@ class LocalMember implements CpgListener {
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#ended) return
+    const isWritten = this.#write(EventKind.DELIVER, nodeId, pid, 0, buf, off, len)
+    if (isWritten && isDirectReceipt(buf, off, len) && this.#takeQuietReceipt()) return
     if (nodeId === this.#nodeId && pid === this.#pid) this.#isAnswered = true
-    this.#tell(EventKind.DELIVER, nodeId, pid, 0, buf, off, len)
+    this.#noteChange()
+  }
+
+  #takeQuietReceipt(): boolean {
+    const word = MailboxWord.QUIET_RECEIPTS
+    return Atomics.load(this.#control, word) > 0 && Atomics.sub(this.#control, word, 1) > 0
   }
 
   deliverPartial(
@@ -311,15 +320,21 @@ class LocalMember implements CpgListener {
   #tell(kind: number, a: number, b: number, c: number, buf: Uint8Array, off: number, len: number): void {
     if (this.#ended) return
     this.#noteChange()
+    this.#write(kind, a, b, c, buf, off, len)
+  }
+
+  /** Returns false if the event had to be queued. */
+  #write(kind: number, a: number, b: number, c: number, buf: Uint8Array, off: number, len: number): boolean {
     if (this.#queue.length === 0) {
       const written = this.#events.write(kind, a, b, c, buf, off, len, 0)
-      if (written === len) return
+      if (written === len) return true
       this.#written = Math.max(written, 0)
     }
     this.#queuedBytes += len + QUEUED_EVENT_OVERHEAD
     if (this.#queuedBytes > this.#maxQueuedBytes + this.#ungrownBytes) this.#disconnect()
     else this.#queue.push({ kind, a, b, c, bytes: buf.slice(off, off + len) })
     this.#flush()
+    return false
   }
 
   /**

@@ -79,6 +79,11 @@ export const MailboxWord = {
    * executive.
    */
   LARGEST_RING: 17,
+  /**
+   * How many direct receipts the executive may add without a wake-up. The user's thread sets it before it looks for
+   * events, and the executive counts it down after it has written one, so one of them sees the change of the other.
+   */
+  QUIET_RECEIPTS: 18,
 } as const
 
 /** A flag in field `a` of MCAST and PARTIAL requests: notify the sender when every node has the message. */

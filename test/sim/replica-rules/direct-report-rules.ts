@@ -135,4 +135,9 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     'a health check of the voters requests their acknowledgements only once',
     skip('probe-requests-reports'),
   ],
+  [
+    'the disk acknowledgement that completes a majority does not wake the replica',
+    'only commands, and one acknowledgement a second, pass through the ring',
+    rewrite('last-missing-report-wakes-replica', 'return missing'),
+  ],
 ]

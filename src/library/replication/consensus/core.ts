@@ -269,6 +269,11 @@ export class ConsensusCore implements ReplicaContext {
     return this.#term?.direct.uncommittedLength ?? 0
   }
 
+  /** How many further direct reports may stay unread until the next event. */
+  get idleReports(): number {
+    return this.#term?.direct.idleReports ?? 0
+  }
+
   /** True if a direct report has completed the last commit. */
   get hasCommittedDirectly(): boolean {
     return this.#term?.direct.hasCommitted === true

@@ -286,6 +286,8 @@ export interface ReplicationAlgorithm<Result> {
   confirmByMessage?(): void
   /** Called after a join if the engine accepts direct receipts (JOIN_DIRECT_RECEIPTS). Events may precede the call. */
   useDirectReceipts?(): void
+  /** How many further direct receipts may stay unread until the next event. Only an event can lower it. */
+  readonly idleReceipts?: number
   forceRecovery?(): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
 }

@@ -594,6 +594,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#core.usesDirectReports = true
   }
 
+  get idleReceipts(): number {
+    return this.#core.idleReports
+  }
+
   membershipChanged(
     everyone: readonly Member[],
     left: readonly MemberChange[] = [],

@@ -1,6 +1,7 @@
 // One process with the shipped replica and a model of its disk. It is a deterministic function of its inputs. Its state
 // machine records the commands that it has applied. Out: messages, and facts for the checker.
 
+import assert from 'node:assert/strict'
 import type { Member, MemberChange } from '../../../../src/library/core/events.js'
 import { includesMember } from '../../../../src/library/core/members.js'
 import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
@@ -237,6 +238,7 @@ export class ReplicaProcess {
       case 'message': {
         const bytes = input.bytes.slice()
         this.#received?.set(bytes, input)
+        if (replica.idleReceipts > 0 && typeOf(input) === 'DIRECT_STORED') return this.#deliverIdle(input.from, bytes)
         return replica.messageDelivered(input.from, bytes)
       }
       case 'members':
@@ -319,6 +321,16 @@ export class ReplicaProcess {
       default:
         return undefined
     }
+  }
+
+  /** A node would not wake the replica for this report. */
+  #deliverIdle(from: Member, bytes: Uint8Array): void {
+    const replica = this.#replica
+    const observe = () => [replica.logProgress.committed, this.#core.awaitedLength]
+    const [before, idle] = [observe(), replica.idleReceipts]
+    replica.messageDelivered(from, bytes)
+    assert.deepEqual(observe(), before, 'a report that may stay unread has an effect')
+    assert.ok(replica.idleReceipts >= idle - 1, 'a later report that may stay unread is needed')
   }
 
   #completeWrites(count: number, withPromises: boolean): void {

@@ -1,14 +1,21 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
+import { DIRECT_RECEIPT_TYPE } from '../../../../src/base/wire/cpg-safety-ipc.js'
 import type { CpgConnection, CpgListener } from '../../../../src/engine/services/cpg/types.js'
 import { MailboxPool, POOLED_BYTES_MAX, POOLED_MEMORIES_MAX } from '../../../../src/library/embedded/mailbox-pool.js'
 import { Mailboxes, type MailboxHost } from '../../../../src/library/embedded/mailboxes.js'
 import { LocalMembers } from '../../../../src/runtime/executive/local-members.js'
-import { MailboxWord, mailboxLayout, type SharedMemory } from '../../../../src/runtime/executive/mailbox.js'
+import {
+  MAILBOX_RING_BYTES_MIN,
+  MailboxWord,
+  mailboxLayout,
+  type SharedMemory,
+} from '../../../../src/runtime/executive/mailbox.js'
 import { BELL_IDS_MAX, BELLS_BYTES, mailboxBells } from '../../../../src/runtime/executive/mailbox-bell.js'
 
 const BYTE = new Uint8Array([1])
+const RECEIPT = new Uint8Array([0x52, 0x4d, 2, DIRECT_RECEIPT_TYPE])
 
 /** Both sides of a node, whose service returns each message to its sender while it has room. */
 function node(count: number) {
@@ -82,6 +89,29 @@ describe('the shared-memory mailboxes between client threads and an embedded nod
       return turn()
     })
     assert.deepEqual(served.flat(), [0, 1, 2, 0, 1, 2])
+  })
+
+  it('wake the client for any event but the direct receipts that it has deferred, and lose none of those', () => {
+    const { members, turn } = node(1)
+    const member = members[0]!
+    const wakes = (bytes: Uint8Array) => {
+      member.mcast(bytes, true)
+      return turn().length > 0
+    }
+    assert.equal(wakes(RECEIPT), true)
+    member.deferReceipts!(2)
+    assert.deepEqual([RECEIPT, BYTE, RECEIPT, RECEIPT].map(wakes), [false, true, false, true])
+    const lengths = Array.from({ length: 6 }, () => (member.next() as { data: Uint8Array } | undefined)?.data.length)
+    assert.deepEqual(lengths, [4, 4, 1, 4, 4, undefined])
+  })
+
+  it('wake the client when deferred receipts have filled its buffer', () => {
+    const { members, turn } = node(1)
+    members[0]!.deferReceipts!(1e6)
+    let receipts = 0
+    do members[0]!.mcast(RECEIPT, true)
+    while (turn().length === 0 && ++receipts < MAILBOX_RING_BYTES_MIN)
+    assert.ok(receipts > 1 && receipts < MAILBOX_RING_BYTES_MIN)
   })
 
   it('are reused for later CPG group members, once the node has released their memory', () => {

@@ -7,6 +7,7 @@ import type { StoredLog } from '../group.js'
 import type { DirectStoredMessage } from '../messages.js'
 import { type ReplicaId, sameReplica } from '../replica-id.js'
 import type { Fingerprint } from '../term.js'
+import { majorityOf } from '../voters.js'
 
 interface DirectReport extends StoredLog {
   readonly fingerprint: Fingerprint
@@ -57,6 +58,23 @@ export class DirectReports {
     if (!usesDirectReports || !rules.waitsForDisks || point.length <= committed) return 0
     // rule: every-entry-has-a-timeout
     return this.isSteady ? point.length : 0
+  }
+
+  /**
+   * How many further direct reports can neither commit an entry nor start a timer. With three voters, that is the first
+   * report of a new entry, and the third.
+   */
+  get idleReports(): number {
+    const { group, kernel } = this.#context
+    const { committed, point, voters } = kernel.log
+    if (!this.hasCommitted) return 0
+    if (point.length <= committed) return group.stored.length
+    // Counting a replica twice, or one that does not vote, only makes the result smaller.
+    let missing = majorityOf(voters)
+    for (const { length } of group.stored) if (length > committed) missing--
+    for (const { length } of this.#reports) if (length > committed) missing--
+    // rule: last-missing-report-wakes-replica
+    return Math.max(0, missing - 1)
   }
 
   hear(replica: ReplicaId, { directoryId, length, fingerprint }: DirectStoredMessage): void {
