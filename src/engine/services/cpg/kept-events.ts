@@ -15,6 +15,8 @@ const KEPT_BYTES = 2 << 20
 /** The record kinds other than message fragments, which use the CpgPartial values 1 to 3. */
 const WHOLE = 0
 const OTHER = 4
+/** A replicated record. Its own position takes the place of the total length. */
+const REPLICATED = 5
 
 export class KeptEvents {
   #records = new Float64Array(FIRST_RECORDS * FIELDS)
@@ -47,6 +49,11 @@ export class KeptEvents {
     this.#add(position, WHOLE, nodeId, pid, len, buf, off, len)
   }
 
+  /** Adds a replicated record, which waits only for the events before it. `position` is returned by `tellNext`. */
+  record(position: number, nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    this.#add(0, REPLICATED, nodeId, pid, position, buf, off, len)
+  }
+
   piece(
     position: number,
     type: CpgPartialType,
@@ -65,18 +72,19 @@ export class KeptEvents {
     this.#add(position, OTHER, 0, 0, 0, this.#bytes, 0, 0)
   }
 
-  /** Delivers the oldest event to the listener and removes it. */
-  tellNext(listener: CpgListener): void {
+  /** Delivers the oldest event to the listener and removes it. Returns its position if it is a record, or else 0. */
+  tellNext(listener: CpgListener): number {
     const records = this.#records
     const at = this.#first++ * FIELDS
     const [kind, nodeId, pid, total] = [records[at + 1]!, records[at + 2]!, records[at + 3]!, records[at + 4]!]
     const [off, len] = [records[at + 5]!, records[at + 6]!]
     const bytes = this.#bytes
-    if (kind === WHOLE) listener.deliver(nodeId, pid, bytes, off, len)
+    if (kind === WHOLE || kind === REPLICATED) listener.deliver(nodeId, pid, bytes, off, len)
     else if (kind === OTHER) this.#others.shift()!(listener)
     else listener.deliverPartial(nodeId, pid, kind as CpgPartialType, total, bytes, off, len)
     this.#bytesFirst = off + len
     if (this.isEmpty) this.#startAgain()
+    return kind === REPLICATED ? total : 0
   }
 
   #startAgain(): void {

@@ -32,12 +32,14 @@ export class SafeDelivery implements CpgListener {
    * wait for it.
    */
   #unsafeRecord = 0
-  /** The same for the records that the listener has received. It may be too high, up to `#unsafeRecord`. */
+  /** The same for the records that the listener has received. */
   #deliveredRecord = 0
   /** Direct receipts that wait for `#deliveredRecord`. No held event is released before them. */
   readonly #receipts: Receipt[] = []
-  /** The last direct receipt that has overtaken held events. It may report one of them, so it is repeated after them. */
+  #heldRecords = 0
+  /** The last direct receipt that has overtaken held records. It may report them, so it is repeated after them. */
   #overtaker: Receipt | undefined
+  #overtakenRecords = 0
   #isCertain = true
   /** True once the listener has been notified that earlier messages may be missing. */
   #isTorn = false
@@ -67,7 +69,7 @@ export class SafeDelivery implements CpgListener {
     if (this.#kept.length + this.#receipts.length >= KEPT_FOR_DIRECT_MAX) return
     // rule: direct-receipt-follows-membership
     if (!this.#kept.hasOnlyMessages) this.#kept.message(this.#unsafeRecord, nodeId, pid, buf, off, len)
-    else if (this.#kept.isEmpty && this.#deliveredRecord === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
+    else if (this.#heldRecords === 0 && this.#deliveredRecord === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
     // Do not use `slice`, which does not copy when `buf` is a Buffer.
     else this.#overtake({ nodeId, pid, bytes: new Uint8Array(buf.subarray(off, off + len)) })
   }
@@ -79,7 +81,12 @@ export class SafeDelivery implements CpgListener {
    */
   #overtake(receipt: Receipt): void {
     // rule: overtaking-receipt-is-repeated
-    if (!this.#kept.isEmpty) this.#overtaker = receipt
+    if (this.#heldRecords > 0) this.#overtaker = receipt
+    this.#overtakenRecords = this.#heldRecords
+    this.#pass(receipt)
+  }
+
+  #pass(receipt: Receipt): void {
     // rule: direct-receipt-waits-for-safe-records
     if (this.#deliveredRecord > 0) this.#receipts.push(receipt)
     else this.#tell(receipt)
@@ -99,10 +106,19 @@ export class SafeDelivery implements CpgListener {
 
   /** Position 0 is always safe, so such a message is released together with the event before it. */
   #deliverAt(position: number, nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
-    if (this.#kept.isEmpty && this.#receipts.length === 0 && position === 0) {
+    if (this.#kept.isEmpty && position === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
+    else this.#kept.message(position, nodeId, pid, buf, off, len)
+  }
+
+  #deliverRecord(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    this.#unsafeRecord = this.#position()
+    if (this.#kept.isEmpty && this.#receipts.length === 0) {
       this.#deliveredRecord = this.#unsafeRecord
       this.#listener.deliver(nodeId, pid, buf, off, len)
-    } else this.#kept.message(position, nodeId, pid, buf, off, len)
+    } else {
+      this.#heldRecords++
+      this.#kept.record(this.#unsafeRecord, nodeId, pid, buf, off, len)
+    }
   }
 
   /** Releases the events up to `position`, which every node of the ring now has. */
@@ -114,12 +130,17 @@ export class SafeDelivery implements CpgListener {
       if (this.#deliveredRecord > 0) return
       for (const receipt of this.#receipts.splice(0)) this.#tell(receipt)
     }
-    if (this.#kept.isEmpty || this.#kept.position > position) return
-    this.#deliveredRecord = this.#unsafeRecord
-    while (!this.#kept.isEmpty && this.#kept.position <= position) this.#kept.tellNext(this.#listener)
+    while (!this.#kept.isEmpty && this.#kept.position <= position) {
+      const record = this.#kept.tellNext(this.#listener)
+      if (record === 0) continue
+      if (record > position) this.#deliveredRecord = record
+      this.#heldRecords--
+      this.#overtakenRecords--
+    }
     const overtaker = this.#overtaker
+    if (overtaker === undefined || this.#overtakenRecords > 0) return
     this.#overtaker = undefined
-    if (overtaker !== undefined) this.#overtake(overtaker)
+    this.#pass(overtaker)
   }
 
   /**
@@ -140,10 +161,8 @@ export class SafeDelivery implements CpgListener {
     if (this.hasEarlyReceipts && nodeId !== this.#nodeId && isReadBarrier(buf, off, len)) return
     const kind = this.#isCertain && this.hasEarlyReceipts ? earlyKindOf(buf, off, len) : undefined
     if (kind !== undefined) {
-      if (kind === 'record') this.#unsafeRecord = this.#position()
-      // rule: receipt-waits-for-safe-records
-      const position = kind === 'receipt' ? this.#unsafeRecord : 0
-      this.#deliverAt(position, nodeId, pid, buf, off, len)
+      if (kind === 'record') this.#deliverRecord(nodeId, pid, buf, off, len)
+      else this.#deliverAt(/* rule: receipt-waits-for-safe-records */ this.#unsafeRecord, nodeId, pid, buf, off, len)
       return
     }
     // rule: hold-until-safe

@@ -254,6 +254,29 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
     assert.deepEqual(world.one.look(), ['2:20 direct 2'])
   })
 
+  it('delays no ordered event beyond the delivered records, and is repeated only once', () => {
+    const world = new World()
+    const { cpg, queue } = world.nodes[0]!
+    const order = (...messages: Buffer[]) => {
+      for (const bytes of messages) world.two.mcast(bytes)
+      world.run()
+      return queue.position
+    }
+    const first = order(record(1), message(41, 1))
+    const second = order(record(2), message(41, 2))
+    world.receive(packet('g', 20, direct(2)))
+    const third = order(record(3), message(41, 3))
+    const seen = [first, second, third].map(position => {
+      cpg.safeReached(position)
+      return world.one.look().map(line => line.slice('2:20 '.length))
+    })
+    assert.deepEqual(seen, [
+      ['record 1', 'direct 2', 'receipt 1', 'record 2'],
+      ['direct 2', 'receipt 2', 'record 3'],
+      ['receipt 3'],
+    ])
+  })
+
   it('does not overtake the join of its sender, and is not repeated after its leave', () => {
     const world = new World()
     const late = new Replica(world.nodes[1]!, 21)
@@ -263,11 +286,17 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
     world.settle()
     assert.deepEqual(world.one.look().slice(1), ['2:21 direct 1'])
     late.mcast('unsafe')
+    late.mcast(record(2))
     world.run()
     world.receive(packet('g', 21, direct(2)))
     late.leave('g')
     world.settle()
-    assert.deepEqual(world.one.look().slice(0, -1), ['2:21 direct 2', '2:21 says unsafe', '2:21 direct 2'])
+    assert.deepEqual(world.one.look().slice(0, -1), [
+      '2:21 direct 2',
+      '2:21 says unsafe',
+      '2:21 record 2',
+      '2:21 direct 2',
+    ])
   })
 
   it('is delivered only to connections that have opted in', () => {
@@ -323,7 +352,6 @@ describe("a replica's storage acknowledgement that is sent outside the total ord
       '2:20 direct 2',
       '2:20 says part 3 of 2: b',
       '2:20 says 4000 bytes',
-      '2:20 direct 2',
     ])
   })
 
