@@ -159,7 +159,8 @@ describe('a scripted replication test detects an injected bug in which', () => {
   for (const [words, history, change] of BROKEN_DIRECT_REPORT_RULES) {
     it(words, async () => {
       const mutant = await loadCode(undefined, mutate(change))
-      assert.throws(() => DIRECT_REPORT_HISTORIES[history](mutant), { name: 'AssertionError' })
+      // The assertion is the script's, or that of a process about reports that may stay unread.
+      assert.throws(() => DIRECT_REPORT_HISTORIES[history](mutant), /AssertionError/)
     })
   }
 
