@@ -4,7 +4,7 @@
 const { closeSync, existsSync, openSync, readFileSync, readSync } = require('node:fs')
 const { basename, join, sep } = require('node:path')
 const { pathToFileURL } = require('node:url')
-const { Script } = require('node:vm')
+const { compileFunction, Script } = require('node:vm')
 
 const ROOT = join(__dirname, '..')
 const CHUNKS = join(ROOT, 'dist', 'exports')
@@ -20,7 +20,9 @@ const SIGNAL_STATUS = 128
 /** Node.js 21 to 22.2 lack `process.getBuiltinModule`, which 20.19 has. */
 const NODE_NEEDED = 'corosync-ts needs Node.js 20.19, or 22.3 or newer'
 
-const hasCache = existsSync(CACHE)
+const PARAMETERS = ['module', 'exports', 'require', '__filename']
+
+let usesCache = existsSync(CACHE)
 /** The exports and the source maps of chunks, by file name. */
 const loaded = new Map()
 const sourceMaps = new Map()
@@ -117,12 +119,41 @@ function chunkOf(name) {
  * @type {(chunk: string, text: string, cachedData?: Buffer) => Script}
  */
 function scriptOf(chunk, text, cachedData) {
-  return new Script(`(function (module, exports, require, __filename) {${text}\n})`, { filename: chunk, cachedData })
+  return new Script(`(function (${PARAMETERS.join(', ')}) {${text}\n})`, { filename: chunk, cachedData })
 }
 
 /** @type {(chunk: string) => string} */
 function read(chunk) {
   return readAhead.get(chunk) ?? readFileSync(CHUNKS + sep + chunk, 'utf8')
+}
+
+/** @type {(chunk: string, text: string) => Function} */
+function compile(chunk, text) {
+  const code = usesCache ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined
+  // A script needs a copy of the text, but only its cache can have the code of all functions.
+  if (code === undefined) return compileFunction(text, PARAMETERS, { filename: chunk })
+  return scriptOf(chunk, text, code).runInThisContext()
+}
+
+/**
+ * The exports of a chunk that is loaded when the first of them is read (scripts/deferred-modules.mjs).
+ * @type {(specifier: string) => object}
+ */
+function defer(specifier) {
+  return (
+    loaded.get(specifier.slice(2)) ??
+    Object.create(
+      new Proxy(
+        {},
+        {
+          get(_, name, namespace) {
+            const exported = load(specifier)
+            return Object.assign(Object.setPrototypeOf(namespace, Object.prototype), exported)[name]
+          },
+        },
+      ),
+    )
+  )
 }
 
 /**
@@ -133,11 +164,10 @@ function load(specifier) {
   if (!specifier.startsWith('./')) return require(specifier)
   const chunk = specifier.slice(2)
   if (!loaded.has(chunk)) {
-    const module = { exports: {}, reachable: [] }
-    const text = read(chunk)
-    const script = scriptOf(chunk, text, hasCache ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined)
+    const module = { exports: {}, reachable: [], defer }
+    const run = compile(chunk, read(chunk))
     readAhead.delete(chunk)
-    script.runInThisContext()(module, module.exports, load, CHUNKS + sep + chunk)
+    run(module, module.exports, load, CHUNKS + sep + chunk)
     loaded.set(chunk, module.exports)
     for (const name of module.reachable) if (!loaded.has(name)) readAhead.set(name, read(name))
   }
@@ -178,4 +208,9 @@ module.exports = (names, run) => {
   }
 }
 
-Object.assign(module.exports, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf })
+/** From now on, loading a chunk needs no disk. */
+function stopUsingCache() {
+  usesCache = false
+}
+
+Object.assign(module.exports, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf, stopUsingCache })

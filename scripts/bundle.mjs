@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import start from '../bin/start.cjs'
 import { toCommonJs } from './commonjs.mjs'
+import { boundaries, isDeferred } from './deferred-modules.mjs'
 import { INTERNAL_MODULES, withPlainMembers } from './private-members.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -27,6 +28,8 @@ const SPLIT_BUNDLE = {
   target: 'node20',
   logLevel: 'warning',
 }
+
+const RE_EXPORTED_CONSTANTS = /^library\/saforum\/(amf|ckpt|evt|msg)\/types\.js$/
 
 /** It has no file in bin/, which the archive of the client lacks. */
 const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread-program' }
@@ -82,14 +85,48 @@ function originalNames(text, inputs) {
 
 /**
  * The chunks that a chunk may load, at once or on demand.
- * @param {string} name
- * @param {import('esbuild').Metafile} metafile
+ * @param {string[]} names
+ * @param {Map<string, { code: string }>} chunks
  * @returns {string[]}
  */
-function reachableChunks(name, { outputs }) {
-  const reached = new Set([`exports/${name}`])
-  for (const each of reached) for (const { path, external } of outputs[each].imports) if (!external) reached.add(path)
-  return ['location.cjs', ...reached].map(path => basename(path))
+function reachableChunks(names, chunks) {
+  const reached = new Set(names)
+  for (const each of reached)
+    for (const [, name] of chunks.get(each).code.matchAll(/require\("\.\/([\w-]+\.cjs)"\)/g))
+      if (chunks.has(name)) reached.add(name)
+  return [...reached]
+}
+
+/**
+ * @param {string} name a chunk
+ * @param {import('esbuild').Metafile} metafile
+ * @param {boolean} hasPrograms
+ * @returns {import('./commonjs.mjs').ImportRules}
+ */
+function importRules(name, { outputs }, hasPrograms) {
+  const modulesOf = specifier => Object.keys(outputs[posix.join('exports', specifier)]?.inputs ?? {})
+  return {
+    isDeferred: specifier => hasPrograms && isDeferred(modulesOf(name), modulesOf(specifier)),
+    runsEntry: specifier => modulesOf(specifier).includes(outputs[`exports/${name}`].entryPoint),
+  }
+}
+
+/**
+ * Provides the entry points `boundary:N`, which only make esbuild split chunks.
+ * @param {string[][]} imports the modules of each
+ * @returns {import('esbuild').Plugin}
+ */
+function boundaryPlugin(imports) {
+  return {
+    name: 'boundaries',
+    setup({ onResolve, onLoad }) {
+      onResolve({ filter: /^boundary:/ }, ({ path }) => ({ path: path.split(':')[1], namespace: 'boundary' }))
+      onLoad({ filter: /./, namespace: 'boundary' }, ({ path }) => ({
+        contents: imports[Number(path)].map(module => `import './${module}'\n`).join(''),
+        resolveDir: dist,
+      }))
+    },
+  }
 }
 
 /**
@@ -118,6 +155,8 @@ async function forBundlers(entryPoints) {
 function moduleText(path) {
   const text = readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*/m, '')
   const name = relative(join(dist, 'src'), path).replaceAll(sep, '/')
+  // If a namespace re-exports an inlined constant from another chunk, esbuild omits its import.
+  if (RE_EXPORTED_CONSTANTS.test(name)) return text.replace(/^export const /gm, 'export var ')
   return INTERNAL_MODULES.some(pattern => pattern.test(name)) ? withPlainMembers(text) : text
 }
 
@@ -129,15 +168,18 @@ function moduleText(path) {
  * @returns {Promise<void>}
  */
 export async function bundle(folder, entryPoints, programs) {
+  const hasPrograms = programs.length > 0
+  const entries = [
+    LEASE_THREAD,
+    ...[...entryPoints, ...programs].map(name => ({
+      in: `src/${name}.js`,
+      out: basename(start.chunkOf(name), '.cjs'),
+    })),
+  ]
+  const splits = hasPrograms ? boundaries(dist) : []
   const { outputFiles, metafile } = await build({
     ...SPLIT_BUNDLE,
-    entryPoints: [
-      LEASE_THREAD,
-      ...[...entryPoints, ...programs].map(name => ({
-        in: `src/${name}.js`,
-        out: basename(start.chunkOf(name), '.cjs'),
-      })),
-    ],
+    entryPoints: [...entries, ...splits.map((_, i) => ({ in: `boundary:${i}`, out: `boundary-${i}` }))],
     outExtension: { '.js': '.cjs' },
     metafile: true,
     // Constants of other modules become plain numbers.
@@ -147,6 +189,7 @@ export async function bundle(folder, entryPoints, programs) {
     sourcemap: 'external',
     sourcesContent: false,
     plugins: [
+      boundaryPlugin(splits),
       {
         name: 'compiled modules',
         setup: ({ onLoad }) => onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: moduleText(path) })),
@@ -155,20 +198,20 @@ export async function bundle(folder, entryPoints, programs) {
   })
   const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
   const files = { ...LOCATION, ...(await forBundlers(entryPoints)) }
-  const loadedBy = specifier =>
-    (metafile.outputs[posix.join('exports', specifier)]?.imports ?? [])
-      .filter(({ kind, external }) => kind === 'import-statement' && !external)
-      .map(({ path }) => `./${basename(path)}`)
-  for (const name of [...texts.keys()].filter(each => each.endsWith('.cjs'))) {
-    const { code, map } = toCommonJs(texts.get(name), texts.get(`${name}.map`), loadedBy)
+  const convert = name =>
+    toCommonJs(texts.get(name), texts.get(`${name}.map`), importRules(name, metafile, hasPrograms))
+  const chunks = new Map([...texts.keys()].filter(name => name.endsWith('.cjs')).map(name => [name, convert(name)]))
+  const entryChunks = entries.map(({ out }) => `${out}.cjs`)
+  for (const name of reachableChunks(entryChunks, chunks)) {
+    const { code, map } = chunks.get(name)
     let text = code + originalNames(texts.get(name), Object.keys(metafile.outputs[`exports/${name}`].inputs))
     // On the first line, so that the source map stays valid.
     if (metafile.outputs[`exports/${name}`].entryPoint) text = text.replace('\n', ' require("./location.cjs");\n')
     if (programs.map(start.chunkOf).includes(name))
-      text += `module.reachable = ${JSON.stringify(reachableChunks(name, metafile))};\n`
+      text += `module.reachable = ${JSON.stringify(['location.cjs', ...reachableChunks([name], chunks)])};\n`
     // start.cjs uses this hash to check that a code cache belongs to the chunk.
     files[name] = `${text}//${createHash('sha256').update(text).digest('hex').slice(0, 16)}`
-    if (map !== undefined && programs.length > 0) files[`${name}.map`] = map
+    if (map !== undefined && hasPrograms) files[`${name}.map`] = map
   }
   for (const name of entryPoints) {
     const names = metafile.outputs[`exports/${name}.cjs`].exports.map(each => `  ${each},\n`).join('')

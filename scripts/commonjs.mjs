@@ -1,18 +1,20 @@
 // Converts a chunk of esbuild from an ES module to CommonJS. Imports become constants, where esbuild's own conversion
 // would call a getter at each use. This needs chunks to have no import cycles, and modules no `export let`.
+// A module must not rely on the side effects of one that it imports.
 import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { parse } from 'acorn'
 import { recursive, simple } from 'acorn-walk'
+import { useNamespaces } from './deferred-modules.mjs'
 
 /**
  * @param {import('acorn').ImportDeclaration} node
- * @returns {string} the equivalent statement, as a line; empty if there is nothing to do
+ * @returns {string} the equivalent statement, as a line
  */
 function importLine({ source, specifiers }) {
   const isBuiltin = source.value.startsWith('node:')
   // An application that is bundled as an ES module cannot `require` a built-in module.
   const loaded = `${isBuiltin ? 'process.getBuiltinModule' : 'require'}(${source.raw})`
-  if (specifiers.length === 0) return isBuiltin ? '' : `${loaded};\n`
+  if (specifiers.length === 0) return `${loaded};\n`
   const named = specifiers.filter(({ imported }) => imported).map(({ imported, local }) => property(imported, local))
   const targets = specifiers.filter(({ imported }) => !imported).map(({ local }) => local.name)
   if (named.length > 0) targets.push(`{ ${named.join(', ')} }`)
@@ -50,12 +52,42 @@ function lineStarts(segments) {
 }
 
 /**
+ * @typedef {object} ImportRules
+ * @property {(specifier: string) => boolean} isDeferred
+ * @property {(specifier: string) => boolean} runsEntry true if that chunk has the module of this entry point
+ */
+
+/**
+ * Turns the deferred imports into namespaces. Only the `module` of bin/start.cjs can defer: it has read the chunks
+ * ahead, whereas the `require` of an application may fail later, after an upgrade or without file descriptors.
+ * @param {import('acorn').Program} program
+ * @param {string[]} lines
+ * @param {ImportRules} rules
+ * @returns {Map<import('acorn').Node, string>} the line that replaces each of these imports
+ */
+function deferImports(program, lines, { isDeferred }) {
+  const exported = program.body.flatMap(node => (node.type === 'ExportNamedDeclaration' ? node.specifiers : []))
+  const isExported = ({ local }) => exported.some(each => each.local.name === local.name)
+  const statements = new Map()
+  const properties = new Map()
+  for (const node of program.body.filter(({ type }) => type === 'ImportDeclaration')) {
+    const { source, specifiers } = node
+    if (specifiers.length === 0 || !isDeferred(source.value) || specifiers.some(isExported)) continue
+    const namespace = `$${statements.size}`
+    statements.set(node, `const ${namespace} = module.defer?.(${source.raw}) ?? require(${source.raw});\n`)
+    for (const { imported, local } of specifiers) properties.set(local.name, `${namespace}.${imported.name}`)
+  }
+  if (properties.size > 0) useNamespaces(program, lines, properties)
+  return statements
+}
+
+/**
  * @param {string} text the chunk
  * @param {string} sourceMap its source map
- * @param {(specifier: string) => string[]} loadedBy the chunks that an import loads at once, as specifiers
+ * @param {ImportRules} rules
  * @returns {{ code: string, map: string | undefined }} without a map if the chunk only re-exports
  */
-export function toCommonJs(text, sourceMap, loadedBy) {
+export function toCommonJs(text, sourceMap, rules) {
   const program = parse(text, { ecmaVersion: 'latest', sourceType: 'module', locations: true })
   const lines = text.split('\n')
   // The lines keep their numbers, so that the source map stays valid.
@@ -65,12 +97,12 @@ export function toCommonJs(text, sourceMap, loadedBy) {
   }
   let head = '"use strict";\n'
   let tail = ''
-  const loaded = new Set()
+  const deferred = deferImports(program, lines, rules)
   simple(program, {
     ImportDeclaration(node) {
-      // esbuild also lists all indirect imports. Those thousands of calls would slow the start by up to 17 ms.
-      if (node.specifiers.length > 0 || !loaded.has(node.source.value)) head += importLine(node)
-      for (const specifier of loadedBy(node.source.value)) loaded.add(specifier)
+      // esbuild also lists all indirect imports, and those whose constants it has inlined. No module needs their effects.
+      if (node.specifiers.length > 0 || rules.runsEntry(node.source.value))
+        head += deferred.get(node) ?? importLine(node)
       remove(node)
     },
     ExportNamedDeclaration(node) {

@@ -72,6 +72,44 @@ describe('the command-line programs', () => {
     assert.deepEqual(run(join(root, 'bin/corosync'), ...args), run(join(ROOT, 'bin/corosync'), ...args))
   })
 
+  it('do not compile the code of features that they have not used', () => {
+    const root = installation('deferred')
+    symlinkSync(CHUNKS, join(root, 'dist/exports'))
+    writeFileSync(
+      join(root, 'bin/list'),
+      `const vm = require('node:vm')
+       const { compileFunction } = vm
+       vm.compileFunction = (text, ...rest) => {
+         console.log(text.match(/^\\/\\/ src.*/gm)?.join('\\n'))
+         return compileFunction(text, ...rest)
+       }
+       require('./start.cjs')(['cli/standalone'], () => {})`,
+    )
+    const { stdout } = run(join(root, 'bin/list'))
+    assert.match(stdout, /library\/startup\/start\.js/)
+    assert.doesNotMatch(stdout, /daemon-ipc\/ipc-member|config\/amf\/read-model|generation-legacy|sober128/)
+  })
+
+  it('run a deferred chunk once, at its first use, even when an upgrade has removed it', () => {
+    const root = installation('late')
+    const chunks = join(root, 'dist/exports')
+    mkdirSync(chunks)
+    writeFileSync(join(chunks, 'late.cjs'), `console.log('loaded'); module.exports = { a: 1, b: 2 }`)
+    writeFileSync(
+      join(chunks, 'main.cjs'),
+      `module.exports = [module.defer('./late.cjs'), module.defer('./late.cjs')]; module.reachable = ['late.cjs']`,
+    )
+    writeFileSync(
+      join(root, 'bin/main'),
+      `require('./start.cjs')(['main'], ([first, second]) => {
+         require('node:fs').rmSync(${JSON.stringify(chunks)}, { recursive: true })
+         console.log('started')
+         console.log([first.a, first.b, second.a].join())
+       })`,
+    )
+    assert.equal(run(join(root, 'bin/main')).stdout, 'started\nloaded\n1,2,1\n')
+  })
+
   it('map positions in stack traces to the original modules', () => {
     const file = join(folder, 'bin/failing.cjs')
     writeFileSync(
