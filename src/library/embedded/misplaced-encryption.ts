@@ -146,10 +146,11 @@ function meaningOf(name: string, value: unknown, scope: Scope): Field['meaning']
     return scope === 'settings' && exact !== 'transport' ? 'perhaps encryption' : undefined
   }
   if (scope === 'other') return undefined
-  const meant = meantKey(`totem.${words}`)
   // Requiring the same first letter distinguishes a typo from a different word, such as useAuth.
-  const misspelled = SETTINGS.find(setting => meant === `totem.${setting}` && setting[0] === plain[0])
-  if (misspelled !== undefined && isAboutRing(misspelled, value, 'other')) return misspelled
+  const candidates = SETTINGS.filter(setting => setting[0] === plain[0] && isAboutRing(setting, value, 'other'))
+  // The search of all keys is slow, so it comes last.
+  const misspelled = candidates.find(setting => meantKey(`totem.${words}`) === `totem.${setting}`)
+  if (misspelled !== undefined) return misspelled
   const isLikeOption = scope === 'settings' && ['encryption', 'encrypt'].some(word => isMisspelling(name, word))
   if (isLikeOption && (namesKey(value) || couldEncrypt(value))) return 'encryption'
   if (ASKS_FOR_ENCRYPTION.test(plain)) {

@@ -65,7 +65,9 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
 
 /** False if the configuration does not provide for the service, such as maps with an old multicast file. */
 export async function isServiceConfigured(cluster: ClusterHandle, service: string): Promise<boolean> {
-  const setup = await readSetup(cluster, await ConfiguredNodes.of(cluster))
+  const configured = await ConfiguredNodes.of(cluster)
+  if ((await configured.source()) !== 'none') return true
+  const setup = await readSetup(cluster, configured)
   return setup?.list !== 'none' || commitRule(setup, traitsOf(service).kind) !== undefined
 }
 
