@@ -1,7 +1,7 @@
 // Lets V8's heap grow only under load. By default, V8 doubles the young generation whenever enough objects have
 // survived, however long that took, and lets the old one fill with garbage to several times its live size. Under a
 // light load, resident memory then rises for hours, by up to 200 MB, for no gain. In: the times of the main thread's
-// minor collections. Out: flags of V8, which apply to the whole process.
+// collections. Out: flags of V8, which apply to the whole process, and the moments to return freed memory.
 
 import { setV8Flags } from './jit.js'
 import { isNodeJs } from './runtime.js'
@@ -9,6 +9,8 @@ import { isNodeJs } from './runtime.js'
 /** A larger young generation saves time only if there are this many minor collections within BUSY_WINDOW_MS. */
 export const BUSY_COLLECTIONS = 8
 export const BUSY_WINDOW_MS = 1000
+/** Returning memory blocks the event loop, so it waits for this long a time without a minor collection. */
+export const QUIET_MS = 2000
 
 export const FRUGAL_FLAGS = ['--heap-growing-percent=30', '--semi-space-growth-factor=1']
 const DEFAULT_FLAGS = ['--heap-growing-percent=0', '--semi-space-growth-factor=2']
@@ -31,10 +33,15 @@ export class HeapGrowth {
     if (isBusy !== this.#isBusy) this.#setFlags(isBusy ? DEFAULT_FLAGS : FRUGAL_FLAGS)
     this.#isBusy = isBusy
   }
+
+  /** True if the program has allocated little of late. V8 then collects to shrink its heap, not to make room. */
+  isQuiet(atMs: number): boolean {
+    return this.#times.every(time => atMs - time > QUIET_MS)
+  }
 }
 
-/** It has the restrictions of `optimiseSooner` in jit.ts. */
-export function growHeapOnlyUnderLoad(): void {
+/** It has the restrictions of `optimiseSooner` in jit.ts. Calls `shrunk` after a full collection without load. */
+export function growHeapOnlyUnderLoad(shrunk: () => void = () => {}): void {
   if (!isNodeJs()) return
   const { constants, PerformanceObserver } = process.getBuiltinModule('node:perf_hooks')
   const growth = new HeapGrowth(setV8Flags)
@@ -42,6 +49,7 @@ export function growHeapOnlyUnderLoad(): void {
     for (const entry of list.getEntries()) {
       const { kind } = (entry as typeof entry & { readonly detail: { readonly kind: number } }).detail
       if (kind === constants.NODE_PERFORMANCE_GC_MINOR) growth.collected(entry.startTime)
+      else if (kind === constants.NODE_PERFORMANCE_GC_MAJOR && growth.isQuiet(entry.startTime)) shrunk()
     }
   }).observe({ type: 'gc' })
 }

@@ -15,8 +15,19 @@ const M_MMAP_THRESHOLD = -3
 export function tuneForMemory(bytes: number, hasNativeCode: boolean): void {
   const isSmall = bytes < AMPLE_BYTES
   if (isSmall && bytes < memoryKnownToV8()) setV8Flags(FRUGAL_FLAGS)
-  else growHeapOnlyUnderLoad()
+  else growHeapOnlyUnderLoad(hasNativeCode ? freePageReturner() : undefined)
   if (isSmall && hasNativeCode) returnLargeBlocks()
+}
+
+/** glibc returns only the end of an arena. The start, and V8's compiler threads, leave free pages within them. */
+function freePageReturner(): (() => void) | undefined {
+  try {
+    const libc = bindFunctions<{ malloc_trim(pad: number): number }>(null, { malloc_trim: ['int', ['size_t']] })
+    return () => libc.malloc_trim(0)
+  } catch {
+    // Other C libraries lack the function.
+    return undefined
+  }
 }
 
 /** Once glibc has freed a large block, it keeps later ones of that size in the arena of each thread. */
