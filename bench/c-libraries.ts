@@ -41,8 +41,8 @@ async function writeMap(): Promise<void> {
   }
 }
 
-async function startOurs(nodes: number, ...serverOptions: readonly string[]): Promise<Host> {
-  const cluster = await ServiceCluster.form(Array(nodes).fill('ours'), { totem: '' })
+async function startOurs(nodes: number, totem: string, ...serverOptions: readonly string[]): Promise<Host> {
+  const cluster = await ServiceCluster.form(Array(nodes).fill('ours'), { totem })
   testbeds.push(cluster)
   await Promise.all(cluster.testbed.hosts.map(host => startServerOn(host, ...serverOptions)))
   return cluster.host(1)
@@ -78,7 +78,8 @@ async function compileWithOurCpg(prefix: string): Promise<string> {
 }
 
 async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
-  const [memory, disk] = [await startOurs(nodes, '--memory-only'), await startOurs(nodes)]
+  const [memory, disk] = [await startOurs(nodes, '', '--memory-only'), await startOurs(nodes, '')]
+  const fastPath = await startOurs(nodes, 'fast_path: yes\n', '--memory-only')
   const program = await (await new CLibraries(memory.directory, ['-O2']).install()).compile(SOURCE, ...LIBRARIES)
   const withOurCpg = await compileWithOurCpg(disk.directory)
   const openais = OPENAIS === undefined ? undefined : await startOpenaisRing(nodes)
@@ -93,14 +94,17 @@ async function startComparisons(nodes: number): Promise<readonly Comparison[]> {
     if (code !== 0) throw new Error(`cannot set ${key}: ${stderr}`)
   }
   const [writes, pipelinedWrites, pipelinedEvents] = [ours('checkpoint'), ours('asynchronous'), ours('events')]
+  const theirWrites = openais?.('checkpoint')
   const pipelined = 'checkpoint writes, in memory, `checkpoint.pipelining`'
   return [
     ['CPG messages', memory.spawn(withOurCpg, ['cpg']), 'stock libcpg on our daemon', stockCpg],
     ['EVS messages', evs, 'openais 0.80', openais?.('evs')],
     ['EVS messages', evs, 'stock libcpg on our daemon', stockCpg],
     ['events, in memory', events, 'openais 0.80', theirEvents],
+    ['events, in memory, `fast_path: yes`', ours('events', fastPath), 'openais 0.80', theirEvents],
     ['events, in memory, `event.pipelining`', pipelinedEvents, 'openais 0.80', theirEvents],
-    ['checkpoint writes, in memory', writes, 'openais 0.80', openais?.('checkpoint')],
+    ['checkpoint writes, in memory', writes, 'openais 0.80', theirWrites],
+    ['checkpoint writes, in memory, `fast_path: yes`', ours('checkpoint', fastPath), 'openais 0.80', theirWrites],
     [pipelined, pipelinedWrites, 'openais 0.80', openais?.('asynchronous')],
     [pipelined, pipelinedWrites, 'our synchronous writes', writes],
     [pipelined, pipelinedWrites, 'our pipelined events', pipelinedEvents],
