@@ -1,7 +1,7 @@
 // The executive: runs one node on the real event loop, with its host resources and its clients. In: its setup, messages
 // from the main thread. Out: ring traffic, and reports to the main thread of new rings, explanations and its exit. It
-// blocks only on the loop's descriptors, and briefly to pace the token. The ways it can exit are in
-// docs/internals/runtime.md.
+// blocks only on the loop's descriptors, and briefly to pace the token or to hold it for a client. The ways it can
+// exit are in docs/internals/runtime.md.
 
 import { earlier } from '../../base/deadlines.js'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
@@ -25,7 +25,7 @@ import { Explanations } from './explanations.js'
 import { HOST_READINGS } from './host-readings.js'
 import { LastMessages } from './last-messages.js'
 import { type LibraryServer, servePortably, servePrograms } from './library-server.js'
-import { Lingering } from './lingering.js'
+import { LINGER_MS, Lingering } from './lingering.js'
 import { LocalMembers } from './local-members.js'
 import { LocalPrograms } from './local-programs.js'
 import { type LoopWorker, RingLoop } from './loop.js'
@@ -90,6 +90,8 @@ export class Executive {
   #lastMessages: LastMessages | undefined
   #isTuned = false
   #hasSynchronised = false
+  /** False in a ring of one node, whose token returns at no cost. */
+  #hasPeers = false
 
   constructor({ setup, bells, recording, ringIds }: WorkerData, main: MainThreadPort, log: RemoteLog) {
     this.#main = main
@@ -146,19 +148,11 @@ export class Executive {
       bells: mailboxBells(bells),
       ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
     })
-    this.#lingering = new Lingering({
-      haveAnswers: () => this.#members.notify() && this.#node.layer.sent && this.#node.ring.isAllSafe,
-      haveRequests: () => main.isRung,
-      performRequests: () => {
-        main.expectRing()
-        return this.#members.service(true)
-      },
-      clock: this.#loop.clock,
-    })
     if (setup.ipc === undefined) this.#programs = undefined
     else if (this.#loop instanceof PortableLoop)
       this.#programs = servePortably(setup.ipc, this.#node, this.#loop, log.log)
     else this.#programs = servePrograms(setup.ipc, this.#node, this.#loop, log.log)
+    this.#lingering = this.#programs === undefined ? this.#lingerForMembers() : this.#lingerForClients(this.#programs)
     this.#local = new LocalPrograms({
       services: this.#node.services,
       port: this.#node.layer.port,
@@ -320,9 +314,9 @@ export class Executive {
       tokenReceived: now => {
         this.#intervals.mark(now)
         if (!this.#isTuned) this.#tuneOnceInUse()
+        this.#lingering.tokenCame()
         // Events that this token has made safe need not wait until it is forwarded.
         if (this.#node.ring.isAllSafe) this.#programs?.announce()
-        this.#lingering.tokenCame()
       },
       deliveredEarly: () => {
         this.#members.notify()
@@ -355,6 +349,33 @@ export class Executive {
 
   // ---- clients ---------------------------------------------------------------------------------------------------
 
+  #lingerForMembers(): Lingering {
+    return new Lingering({
+      limitMs: LINGER_MS.embedded,
+      haveAnswers: () => this.#members.notify() && this.#node.layer.sent && this.#node.ring.isAllSafe,
+      haveRequests: () => this.#main.isRung,
+      performRequests: () => {
+        this.#main.expectRing()
+        return this.#members.service(true)
+      },
+      clock: this.#loop.clock,
+    })
+  }
+
+  #lingerForClients(programs: LibraryServer): Lingering {
+    const { ring, layer } = this.#node
+    return new Lingering({
+      limitMs: LINGER_MS.daemon,
+      haveAnswers: () => this.#hasPeers && ring.isAllSafe && programs.answerCaller() && layer.sent,
+      haveRequests: waitMs => programs.awaitCaller(waitMs),
+      performRequests: () => {
+        programs.serveCaller()
+        return false
+      },
+      clock: this.#loop.clock,
+    })
+  }
+
   /** Retries the client requests that the ring refused earlier. */
   #resumeRequests(): void {
     this.#members.service()
@@ -365,6 +386,7 @@ export class Executive {
   #membershipChanged({ ring, members, synchronised }: NodeMembership): void {
     this.#loop.transport.ringFormed(members.length)
     this.#peers.ringChanged(members)
+    this.#hasPeers = members.length > 1
     this.#inUseFrom = synchronised ? this.#node.ring.position + IN_USE_PACKETS : undefined
     if (synchronised) {
       if (!this.#hasSynchronised && this.#programs !== undefined) preferQuickCompiler('daemon')

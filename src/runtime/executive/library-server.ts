@@ -177,6 +177,19 @@ export class LibraryServer implements IpcOwner {
     this.#server.announceEvents()
   }
 
+  /** See `IpcServer.answerCaller`. Only the CPG service expects requests during a token visit. */
+  answerCaller(): boolean {
+    return this.#server.answerCaller('cpg')
+  }
+
+  awaitCaller(ms: number): boolean {
+    return this.#server.awaitCaller(ms)
+  }
+
+  serveCaller(): void {
+    this.#server.serveCaller()
+  }
+
   /** Refuses new clients and multicasts before the node leaves. Further calls have no effect. */
   refuse(): void {
     if (this.#leaving) return

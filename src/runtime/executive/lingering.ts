@@ -5,8 +5,11 @@
 
 import { availableParallelism } from 'node:os'
 
-/** The time that an otherwise idle client needs to send its next request, including thread switches. */
-const LINGER_MS = 0.2
+/**
+ * The time that an otherwise idle client needs to send its next request, including thread switches. A daemon's client
+ * is usually the coordination server, which first exchanges a response and a request with a third process.
+ */
+export const LINGER_MS = { embedded: 0.2, daemon: 0.5 } as const
 /** Maximum waits per token visit: enough to release one lock and request the next. */
 const ROUNDS_MAX = 2
 /**
@@ -20,10 +23,12 @@ const CREDIT_MAX = 16
 const SKIPPED_MAX = 256
 
 export interface LingeringOptions {
-  /** Whether in-process clients have been notified of responses since the last turn, and have sent no request since. */
+  /** The longest wait for one request. */
+  readonly limitMs: number
+  /** Whether clients have been notified of responses since the last turn, and have sent no request since. */
   readonly haveAnswers: () => boolean
-  /** Whether in-process clients have pending requests. */
-  readonly haveRequests: () => boolean
+  /** Whether those clients have pending requests. It may block for up to `waitMs` until they have. */
+  readonly haveRequests: (waitMs: number) => boolean
   /** Performs the pending requests so that they are sent with the token. Returns whether a client got a response. */
   readonly performRequests: () => boolean
   readonly clock: () => number
@@ -45,15 +50,17 @@ export class Lingering {
   }
 
   tokenCame(): void {
-    const { haveAnswers, haveRequests, performRequests, clock } = this.#options
+    const { limitMs, haveAnswers, haveRequests, performRequests, clock } = this.#options
     if (!this.#isUseful || !haveAnswers()) return
     if (this.#toSkip > 0) {
       this.#toSkip--
       return
     }
     for (let round = 0; round < ROUNDS_MAX; round++) {
-      for (const until = clock() + LINGER_MS; !haveRequests(); ) {
-        if (clock() < until) continue
+      const until = clock() + limitMs
+      for (let leftMs = limitMs; !haveRequests(leftMs); ) {
+        leftMs = until - clock()
+        if (leftMs > 0) continue
         this.#waitedForNothing()
         return
       }

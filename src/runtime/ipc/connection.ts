@@ -1,7 +1,7 @@
 // One client's connection to one service, over any transport: passes requests to the owner, and responses and events to
-// the client, and queues events while the client does not read. It never blocks: the server schedules it in turns. In:
-// turns. Out: calls to the owner. A subclass watches the sockets. Only the server's `reap` releases it, so that a
-// request's memory stays valid while it is being handled.
+// the client, and queues events while the client does not read. The server schedules it in turns. In: turns. Out: calls
+// to the owner. A subclass watches the sockets. Only the server's `reap` releases it, so that a request's memory stays
+// valid while it is being handled.
 
 import { DISCONNECT_ID, LEVEL_WITHOUT_MULTICASTS, RequestHeader } from '../../base/wire/ipc-transport.js'
 import type { IpcEndpoint } from './endpoint.js'
@@ -115,6 +115,8 @@ export abstract class Connection implements IpcConnection, ExpectedProgram {
 
   /** Lets the client know of the events that were written to the endpoint, as far as there is room. */
   abstract announce(): void
+  /** Blocks for at most `ms` until there is a request for `takeRequests`. Returns whether there is one. */
+  awaitRequest?(ms: number): boolean
   protected abstract eventWritten(): void
   protected responseWritten?(): void
   /** Called when the endpoint has no room for events, and when none wait any longer. */

@@ -3,7 +3,14 @@
 
 import { Epoll } from '../../base/sys/layout.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
-import { discardNotifications, isRetry, NOTIFICATION_BYTES_MAX, sendNotifications } from '../../base/sys/unix-socket.js'
+import {
+  discardNotifications,
+  isRetry,
+  NOTIFICATION_BYTES_MAX,
+  PollFor,
+  sendNotifications,
+  waitReady,
+} from '../../base/sys/unix-socket.js'
 import { type AdmittedClient, Connection, type ConnectionOwner } from './connection.js'
 import type { LibqbEndpoint } from './endpoint.js'
 import { openSharedFile, type SharedFile } from './shared-file.js'
@@ -75,6 +82,16 @@ export class LibqbConnection extends Connection {
       this.#owedBytes -= sent
     }
     this.#host.announced(this)
+  }
+
+  override awaitRequest(ms: number): boolean {
+    if (this.open && !this.hasRequest && waitReady(this.#fd, PollFor.READING, Math.ceil(ms * 1000))) {
+      // The byte of an earlier request must not end the next wait too. The loop handles the end of the stream.
+      if (discardNotifications(this.#fd) > 0) this.requestReady()
+    }
+    if (!this.hasRequest) return false
+    this.requestSeen()
+    return true
   }
 
   protected override responseWritten(): void {

@@ -1,6 +1,6 @@
 // The IPC server (spec: ipc 12 and 13): serves the connections of libqb IPC and of the stream socket in turn, within
-// common limits. In: connections from listeners, loop turns with the time. Out: calls to the owner, from `work` and
-// from descriptor handlers. It never blocks, makes no native call, and does not interpret requests.
+// common limits. In: connections from listeners, loop turns with the time. Out: calls to the owner, from `work`,
+// `serveCaller` and descriptor handlers. It blocks only in `awaitCaller`, and does not interpret requests.
 
 import { earlier } from '../../base/deadlines.js'
 import type { LogLevel } from '../../base/log-types.js'
@@ -56,6 +56,9 @@ export class IpcServer implements ListenerHost {
   /** The connections with a request that the owner could not accept. */
   readonly #held = new Set<Connection>()
   #ended: Connection[] = []
+  /** The connection that was served last, until `answerCaller` makes it the awaited one. */
+  #caller: Connection | undefined
+  #awaited: Connection | undefined
   #working = false
   /** The write budget left in this turn, in bytes. */
   #mayWriteBytes: number
@@ -156,6 +159,29 @@ export class IpcServer implements ListenerHost {
    */
   linger(clock: () => number): boolean {
     return this.#next.await(clock, this.#serve)
+  }
+
+  /**
+   * If the client that was served last uses this service and has new events, announces all events and returns true. Its
+   * next request is then likely to follow soon. Returns false for a client that `awaitCaller` cannot wait for.
+   */
+  answerCaller(service: string): boolean {
+    const caller = this.#caller
+    if (caller === undefined || !caller.isOwing || caller.service !== service || !caller.awaitRequest) return false
+    this.#caller = undefined
+    this.#awaited = caller
+    this.announceEvents()
+    return true
+  }
+
+  /** Blocks for at most `ms`, until the client of `answerCaller` has a request. Returns whether it has one. */
+  awaitCaller(ms: number): boolean {
+    return this.#awaited?.awaitRequest?.(ms) === true
+  }
+
+  /** Passes the requests of that client to the owner, and no others. */
+  serveCaller(): void {
+    if (this.#awaited !== undefined) this.#serveConnection(this.#awaited)
   }
 
   /**
@@ -314,10 +340,15 @@ export class IpcServer implements ListenerHost {
     for (let i = 0; i < turn.length; i++) {
       const connection = turn[i]!
       connection.isReady = false
-      if (connection.takeRequests()) this.ready(connection)
-      else if (connection.held) this.#held.add(connection)
+      this.#serveConnection(connection)
     }
     truncate(turn)
+  }
+
+  #serveConnection(connection: Connection): void {
+    this.#caller = connection
+    if (connection.takeRequests()) this.ready(connection)
+    else if (connection.held) this.#held.add(connection)
   }
 
   #retryWaiting(now: number): void {

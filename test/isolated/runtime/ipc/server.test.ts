@@ -317,6 +317,64 @@ describe('the IPC server', { skip: unless('binding') }, () => {
     })
   })
 
+  describe('when the ring waits for the next request of a client', () => {
+    /** Two clients, of which the first has made the last request. */
+    async function afterCall() {
+      const [caller, other] = [await connect(), await connect()]
+      caller.put(1)
+      caller.ring()
+      await until(() => owner.count('request') === 1)
+      const notify = (index: number) => owner.connections[index]!.notify(event(16), 0, 16, new Uint8Array(), 0, 0)
+      return { caller, other, notify }
+    }
+
+    it('chooses the last caller of the service once, when it has an event', async () => {
+      const { notify } = await afterCall()
+      notify(1)
+      assert.equal(server.answerCaller(service), false)
+      notify(0)
+      assert.equal(server.answerCaller('another'), false)
+      assert.equal(server.answerCaller(service), true)
+      assert.equal(server.isWanted, false, 'the events are announced')
+      notify(0)
+      assert.equal(server.answerCaller(service), false)
+    })
+
+    it('serves only that client, even before its wake-up byte', async () => {
+      const { caller, other, notify } = await afterCall()
+      notify(0)
+      server.answerCaller(service)
+      other.put(2)
+      other.ring()
+      assert.equal(server.awaitCaller(1), false)
+      caller.put(3)
+      assert.equal(server.awaitCaller(1), true)
+      server.serveCaller()
+      assert.deepEqual(owner.told.slice(-2), ['request 1 1 16', 'request 1 3 16'])
+    })
+
+    it('sleeps again after the byte of an earlier request', async () => {
+      const { caller, notify } = await afterCall()
+      notify(0)
+      server.answerCaller(service)
+      caller.ring()
+      assert.equal(server.awaitCaller(1000), false)
+      const before = performance.now()
+      assert.equal(server.awaitCaller(20), false)
+      assert.ok(performance.now() - before >= 19)
+    })
+
+    it('still notices that the client has disconnected', async () => {
+      const { caller, notify } = await afterCall()
+      notify(0)
+      server.answerCaller(service)
+      clients.splice(clients.indexOf(caller), 1)
+      caller.close()
+      assert.equal(server.awaitCaller(20), false)
+      await until(() => owner.count('disconnected 1') === 1)
+    })
+  })
+
   describe('when it sends events', () => {
     it('wakes the client with one byte per event, written once per event loop iteration', async () => {
       const client = await connect()

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Lingering } from '../../../../src/runtime/executive/lingering.js'
+import { LINGER_MS, Lingering } from '../../../../src/runtime/executive/lingering.js'
 
 /** Each visit of the token brings an answer. */
 class Visits {
@@ -14,6 +14,7 @@ class Visits {
   answerMs = 0.05
   #asked = 0
   readonly #lingering = new Lingering({
+    limitMs: LINGER_MS.embedded,
     haveAnswers: () => true,
     haveRequests: () => this.now >= this.#asked,
     performRequests: () => {
@@ -53,6 +54,24 @@ describe("briefly holding the Totem token to wait for a local client's next requ
     visits.seconds = 5
     for (const ms of visits.come(2)) assert.ok(ms >= 0.1 && ms < 0.2, `${ms}`)
     assert.equal(visits.performed, 4)
+  })
+
+  it('lets a wait that blocks last for only the rest of the limit', () => {
+    let now = 0
+    const waits: number[] = []
+    new Lingering({
+      limitMs: 1,
+      haveAnswers: () => true,
+      haveRequests: waitMs => {
+        waits.push(waitMs)
+        now += Math.min(waitMs, 0.75)
+        return false
+      },
+      performRequests: () => assert.fail('there is no request'),
+      clock: () => now,
+      cores: 2,
+    }).tokenCame()
+    assert.deepEqual(waits, [1, 0.25])
   })
 
   it('happens less and less often for a client that sends no further request', () => {
