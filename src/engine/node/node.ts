@@ -267,7 +267,11 @@ export class ClusterNode {
   expire(now: number): void {
     this.#now = now
     this.#scheduleMisses?.expire(now)
-    if (this.#loopback.pending) this.#loopback.drain(this.#received)
+    if (this.#loopback.pending) {
+      this.#loopback.drain(this.#received)
+      // Each message on an idle ring loops a hold cancel back, and would wait while every service checks its timers.
+      if (this.nextDeadline() > now) return
+    }
     if (this.#gatherWanted) {
       this.#gatherWanted = false
       this.ring.forceGather(now)

@@ -211,7 +211,8 @@ export class Executive {
       log: this.#log.log,
       shutdownRequested: reason => this.#main.leaveWanted(reason),
       heartbeat: this.#main.heartbeat,
-      pauses: new PauseRecord(setup.totem.tokenTimeoutMs, this.#main.pauseSlots),
+      // Only the application of an embedded node reads it.
+      ...(setup.ipc === undefined && { pauses: new PauseRecord(setup.totem.tokenTimeoutMs, this.#main.pauseSlots) }),
       sleepMaxMs: sleepMaxMs(setup.totem.tokenTimeoutMs),
       ...(rings && { rings }),
     })
