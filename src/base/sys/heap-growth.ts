@@ -9,8 +9,6 @@ import { isNodeJs } from './runtime.js'
 /** A larger young generation saves time only if there are this many minor collections within BUSY_WINDOW_MS. */
 export const BUSY_COLLECTIONS = 8
 export const BUSY_WINDOW_MS = 1000
-/** Returning memory blocks the event loop, so it waits for this long a time without a minor collection. */
-export const QUIET_MS = 2000
 
 export const FRUGAL_FLAGS = ['--heap-growing-percent=30', '--semi-space-growth-factor=1']
 const DEFAULT_FLAGS = ['--heap-growing-percent=0', '--semi-space-growth-factor=2']
@@ -34,14 +32,13 @@ export class HeapGrowth {
     this.#isBusy = isBusy
   }
 
-  /** True if the program has allocated little of late. V8 then collects to shrink its heap, not to make room. */
-  isQuiet(atMs: number): boolean {
-    return this.#times.every(time => atMs - time > QUIET_MS)
+  isBusyAt(atMs: number): boolean {
+    return this.#isBusy && atMs - this.#times.at(-1)! <= BUSY_WINDOW_MS
   }
 }
 
-/** It has the restrictions of `optimiseSooner` in jit.ts. Calls `shrunk` after a full collection without load. */
-export function growHeapOnlyUnderLoad(shrunk: () => void = () => {}): void {
+/** It has the restrictions of `optimiseSooner` in jit.ts. Calls `onQuiet` after collections without load. */
+export function growHeapOnlyUnderLoad(onQuiet: () => void = () => {}): void {
   if (!isNodeJs()) return
   const { constants, PerformanceObserver } = process.getBuiltinModule('node:perf_hooks')
   const growth = new HeapGrowth(setV8Flags)
@@ -49,7 +46,7 @@ export function growHeapOnlyUnderLoad(shrunk: () => void = () => {}): void {
     for (const entry of list.getEntries()) {
       const { kind } = (entry as typeof entry & { readonly detail: { readonly kind: number } }).detail
       if (kind === constants.NODE_PERFORMANCE_GC_MINOR) growth.collected(entry.startTime)
-      else if (kind === constants.NODE_PERFORMANCE_GC_MAJOR && growth.isQuiet(entry.startTime)) shrunk()
     }
+    if (!growth.isBusyAt(performance.now())) onQuiet()
   }).observe({ type: 'gc' })
 }

@@ -9,6 +9,9 @@ import { bindFunctions } from './native.js'
 const MIB = 2 ** 20
 /** From this size on, the defaults fit, and are faster under load. */
 const AMPLE_BYTES = 2048 * MIB
+const TRIM_INTERVAL_MS = 5000
+/** A trim blocks the event loop, and longer in a large heap. The interval is at least this many times its duration. */
+const TRIM_BACKOFF = 2000
 const M_TRIM_THRESHOLD = -1
 const M_MMAP_THRESHOLD = -3
 
@@ -23,7 +26,13 @@ export function tuneForMemory(bytes: number, hasNativeCode: boolean): void {
 function freePageReturner(): (() => void) | undefined {
   try {
     const libc = bindFunctions<{ malloc_trim(pad: number): number }>(null, { malloc_trim: ['int', ['size_t']] })
-    return () => libc.malloc_trim(0)
+    let dueAt = performance.now() + TRIM_INTERVAL_MS
+    return () => {
+      const startedAt = performance.now()
+      if (startedAt < dueAt) return
+      libc.malloc_trim(0)
+      dueAt = startedAt + Math.max(TRIM_INTERVAL_MS, TRIM_BACKOFF * (performance.now() - startedAt))
+    }
   } catch {
     // Other C libraries lack the function.
     return undefined

@@ -1,4 +1,4 @@
-// A program returns the free pages of the C library's heap once it is quiet.
+// A program returns the free pages of the C library's heap unless it is under load.
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -13,7 +13,7 @@ const BLOCK_BYTES = 64 << 10
 const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } }
 const skip = !(hasNativeBinding() && header.glibcVersionRuntime) && 'needs glibc'
 
-it('returns freed blocks between used ones after a full collection', { skip }, async () => {
+it('returns freed blocks between used ones after a collection', { skip }, async t => {
   const libc = bindFunctions<Record<'malloc' | 'memset' | 'free', (...args: number[]) => number>>(null, {
     malloc: ['size_t', ['size_t']],
     memset: ['size_t', ['size_t', 'int', 'size_t']],
@@ -25,6 +25,8 @@ it('returns freed blocks between used ones after a full collection', { skip }, a
   for (const block of blocks.filter((_, i) => i % 2 === 0)) libc.free(block)
   const before = process.memoryUsage.rss()
   tuneForMemory(Number.POSITIVE_INFINITY, true)
+  const later = performance.now() + 60_000
+  t.mock.method(performance, 'now', () => later)
   const returnedMib = () => (before - process.memoryUsage.rss()) / MIB
   for (let round = 0; round < 100 && returnedMib() < 40; round++) {
     collect()

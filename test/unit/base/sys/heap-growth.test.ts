@@ -2,13 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import {
-  BUSY_COLLECTIONS,
-  BUSY_WINDOW_MS,
-  FRUGAL_FLAGS,
-  HeapGrowth,
-  QUIET_MS,
-} from '../../../../src/base/sys/heap-growth.js'
+import { BUSY_COLLECTIONS, BUSY_WINDOW_MS, FRUGAL_FLAGS, HeapGrowth } from '../../../../src/base/sys/heap-growth.js'
 
 describe('the heap growth policy', () => {
   it('lets the V8 heap grow only while minor garbage collections are frequent', () => {
@@ -27,14 +21,8 @@ describe('the heap growth policy', () => {
     assert.deepEqual(areFrugal, [true])
     collect(100, BUSY_WINDOW_MS / BUSY_COLLECTIONS)
     assert.deepEqual(areFrugal, [true, false])
+    assert.deepEqual([growth.isBusyAt(now + BUSY_WINDOW_MS), growth.isBusyAt(now + BUSY_WINDOW_MS + 1)], [true, false])
     collect(1, BUSY_WINDOW_MS)
     assert.deepEqual(areFrugal, [true, false, true])
-  })
-
-  it('counts the program as quiet only some time after its last minor collection', () => {
-    const growth = new HeapGrowth(() => {})
-    for (const atMs of [0, 5000]) growth.collected(atMs)
-    assert.equal(growth.isQuiet(5000 + QUIET_MS), false)
-    assert.equal(growth.isQuiet(5001 + QUIET_MS), true)
   })
 })
