@@ -136,6 +136,21 @@ function compile(chunk, text) {
 }
 
 /**
+ * Loads a chunk from the text that was read ahead. The first use of a deferred chunk may come while the disk hangs, as
+ * when a guard must kill its processes.
+ * @type {(specifier: string) => object}
+ */
+function loadWithoutDisk(specifier) {
+  const usedCache = usesCache
+  usesCache = false
+  try {
+    return load(specifier)
+  } finally {
+    usesCache = usedCache
+  }
+}
+
+/**
  * The exports of a chunk that is loaded when the first of them is read (scripts/deferred-modules.mjs).
  * @type {(specifier: string) => object}
  */
@@ -147,7 +162,7 @@ function defer(specifier) {
         {},
         {
           get(_, name, namespace) {
-            const exported = load(specifier)
+            const exported = loadWithoutDisk(specifier)
             return Object.assign(Object.setPrototypeOf(namespace, Object.prototype), exported)[name]
           },
         },
@@ -208,9 +223,4 @@ module.exports = (names, run) => {
   }
 }
 
-/** From now on, loading a chunk needs no disk. */
-function stopUsingCache() {
-  usesCache = false
-}
-
-Object.assign(module.exports, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf, stopUsingCache })
+Object.assign(module.exports, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf })

@@ -90,19 +90,29 @@ describe('the command-line programs', () => {
     assert.doesNotMatch(stdout, /daemon-ipc\/ipc-member|config\/amf\/read-model|generation-legacy|sober128/)
   })
 
-  it('run a deferred chunk once, at its first use, even when an upgrade has removed it', () => {
+  it('run a deferred chunk once, at its first use, without reading a file', () => {
     const root = installation('late')
     const chunks = join(root, 'dist/exports')
     mkdirSync(chunks)
-    writeFileSync(join(chunks, 'late.cjs'), `console.log('loaded'); module.exports = { a: 1, b: 2 }`)
+    mkdirSync(join(root, 'dist/programs'))
+    writeFileSync(join(chunks, 'late.cjs'), `console.log('loaded'); module.exports = require('./inner.cjs')`)
+    writeFileSync(join(chunks, 'inner.cjs'), 'module.exports = { a: 1, b: 2 }')
     writeFileSync(
       join(chunks, 'main.cjs'),
-      `module.exports = [module.defer('./late.cjs'), module.defer('./late.cjs')]; module.reachable = ['late.cjs']`,
+      `module.exports = [module.defer('./late.cjs'), module.defer('./late.cjs')]; module.reachable = ['late.cjs', 'inner.cjs']`,
     )
     writeFileSync(
       join(root, 'bin/main'),
-      `require('./start.cjs')(['main'], ([first, second]) => {
-         require('node:fs').rmSync(${JSON.stringify(chunks)}, { recursive: true })
+      `const fs = require('node:fs')
+       const { openSync } = fs
+       let hasStarted = false
+       fs.openSync = (path, flags) => {
+         if (hasStarted) console.log('opened', path)
+         return openSync(path, flags)
+       }
+       require('./start.cjs')(['main'], ([first, second]) => {
+         fs.rmSync(${JSON.stringify(chunks)}, { recursive: true })
+         hasStarted = true
          console.log('started')
          console.log([first.a, first.b, second.a].join())
        })`,
