@@ -12,6 +12,8 @@ const AMPLE_BYTES = 2048 * MIB
 const TRIM_INTERVAL_MS = 5000
 /** A trim blocks the event loop, and longer in a large heap. The interval is at least this many times its duration. */
 const TRIM_BACKOFF = 2000
+/** In a larger process, the first trim after a mass delete could block long enough to cost a short lease. */
+const TRIMMED_BYTES_MAX = 256 * MIB
 const M_TRIM_THRESHOLD = -1
 const M_MMAP_THRESHOLD = -3
 
@@ -30,12 +32,21 @@ function freePageReturner(): (() => void) | undefined {
     return () => {
       const startedAt = performance.now()
       if (startedAt < dueAt) return
-      libc.malloc_trim(0)
+      if (residentBytes() <= TRIMMED_BYTES_MAX) libc.malloc_trim(0)
       dueAt = startedAt + Math.max(TRIM_INTERVAL_MS, TRIM_BACKOFF * (performance.now() - startedAt))
     }
   } catch {
     // Other C libraries lack the function.
     return undefined
+  }
+}
+
+/** Without a free file descriptor, the size is unknown. */
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss()
+  } catch {
+    return Number.POSITIVE_INFINITY
   }
 }
 

@@ -13,7 +13,7 @@ const BLOCK_BYTES = 64 << 10
 const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } }
 const skip = !(hasNativeBinding() && header.glibcVersionRuntime) && 'needs glibc'
 
-it('returns freed blocks between used ones after a collection', { skip }, async t => {
+it('returns freed blocks between used ones after a collection, unless the process is large', { skip }, async t => {
   const libc = bindFunctions<Record<'malloc' | 'memset' | 'free', (...args: number[]) => number>>(null, {
     malloc: ['size_t', ['size_t']],
     memset: ['size_t', ['size_t', 'int', 'size_t']],
@@ -25,9 +25,19 @@ it('returns freed blocks between used ones after a collection', { skip }, async 
   for (const block of blocks.filter((_, i) => i % 2 === 0)) libc.free(block)
   const before = process.memoryUsage.rss()
   tuneForMemory(Number.POSITIVE_INFINITY, true)
-  const later = performance.now() + 60_000
-  t.mock.method(performance, 'now', () => later)
-  const returnedMib = () => (before - process.memoryUsage.rss()) / MIB
+  let now = performance.now()
+  t.mock.method(performance, 'now', () => now)
+  const { rss } = process.memoryUsage
+  const large = t.mock.method(process.memoryUsage, 'rss', () => 1024 * MIB)
+  now += 60_000
+  while (large.mock.callCount() === 0) {
+    collect()
+    await pause(10)
+  }
+  assert.ok(before - rss() < 40 * MIB)
+  large.mock.mockImplementation(() => 100 * MIB)
+  now += 60_000
+  const returnedMib = () => (before - rss()) / MIB
   for (let round = 0; round < 100 && returnedMib() < 40; round++) {
     collect()
     await pause(100)
