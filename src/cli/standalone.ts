@@ -107,7 +107,7 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
     throw error
   })
   if (cluster === undefined) return
-  prepareQuickCompiler()
+  prepareQuickCompiler('services')
   tuneForMemory(memoryOf(cluster).bytes, cluster.engine !== 'dgram')
   let failure: Error | undefined
   cluster.once('end', error => {

@@ -7,12 +7,17 @@ const FLAG = '--jitless'
 /** The bytes of bytecode that a function runs between two checks for optimisation. V8's default is 67 584. */
 const INTERRUPT_BUDGET = 8000
 const MAGLEV_VERSIONS = /^2[4-6]\./
-/** Maglev compiles quickly, and TurboFan slowly. V8's defaults are 8, 400 and 500. */
-const MAGLEV_FLAGS = [
-  '--invocation-count-for-feedback-allocation=1',
-  '--invocation-count-for-maglev=20',
-  '--minimum-invocations-after-ic-update=20',
-]
+/** Maglev compiles quickly, and TurboFan slowly. V8's defaults are 400 and 500. */
+const MAGLEV_FLAGS = ['--invocation-count-for-maglev=20', '--minimum-invocations-after-ic-update=20']
+/** V8's default is 8. */
+const FEEDBACK_FLAG = '--invocation-count-for-feedback-allocation=1'
+/** After a deoptimisation, V8 waits for 600 further calls by default, which is a minute of a lightly loaded ring. */
+const NO_DELAY_FLAG = '--invocation-count-for-maglev-with-delay=0'
+/** A start that creates the services runs far more code, whose compilation would delay it. */
+const START_FLAGS = {
+  daemon: [...MAGLEV_FLAGS, NO_DELAY_FLAG],
+  services: ['--invocation-count-for-maglev=150', '--minimum-invocations-after-ic-update=100'],
+}
 /** The calls of a function before TurboFan compiles it. V8's default is 3000. */
 const TURBOFAN_CALLS = { daemon: 30_000, services: 10_000 }
 
@@ -40,16 +45,15 @@ export function optimiseSooner(): void {
  */
 export function preferQuickCompiler(program: keyof typeof TURBOFAN_CALLS): void {
   if (MAGLEV_VERSIONS.test(process.versions.node))
-    setV8Flags([...MAGLEV_FLAGS, `--invocation-count-for-turbofan=${TURBOFAN_CALLS[program]}`])
+    setV8Flags([...MAGLEV_FLAGS, FEEDBACK_FLAG, `--invocation-count-for-turbofan=${TURBOFAN_CALLS[program]}`])
 }
 
 /**
- * Goes part of the way to `preferQuickCompiler`, which would slow the start. Functions that run during the start keep
- * their first threshold until they have reached it.
+ * Goes part of the way to `preferQuickCompiler`, which would slow the start more. Functions that run during the start
+ * keep their first threshold until they have reached it, so a daemon's loop needs the lower one from its first turn.
  */
-export function prepareQuickCompiler(): void {
-  if (MAGLEV_VERSIONS.test(process.versions.node))
-    setV8Flags(['--invocation-count-for-maglev=150', '--minimum-invocations-after-ic-update=100'])
+export function prepareQuickCompiler(program: keyof typeof START_FLAGS): void {
+  if (MAGLEV_VERSIONS.test(process.versions.node)) setV8Flags(START_FLAGS[program])
 }
 
 export function setV8Flags(flags: readonly string[]): void {

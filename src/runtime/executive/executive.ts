@@ -168,7 +168,7 @@ export class Executive {
       this.#loop.addFd(main.wakerFd!, Epoll.IN, () => this.#rung())
     }
     this.#loop.attach(this.#node)
-    if (this.#programs !== undefined) prepareQuickCompiler()
+    if (this.#programs !== undefined) prepareQuickCompiler('daemon')
     // A daemon without live names has fixed addresses and no side datagrams, as the C daemon has.
     if (setup.ipc === undefined || setup.hasLiveNames) this.#peers.start()
     else this.#peers.watchNotices()
