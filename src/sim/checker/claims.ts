@@ -34,8 +34,11 @@ export interface CauseClaim {
 
 type Blame = Pick<CauseClaim, 'causes' | 'isGuess'>
 
-/** A link with no more pongs than this is still coming up. */
-const PONGS_UNTIL_UP = 3
+/**
+ * A link with no more pongs than this may still be coming up. It needs three answered pings, and the network may
+ * duplicate each of the first two, and each of their pongs.
+ */
+const PONGS_UNTIL_UP = 8
 
 const NETWORK = ['lossy', 'dropping', 'delaying', 'unlinked'] as const
 const crashed = (nodeId: number): Cause => ({ kinds: ['crashed'], nodeId })

@@ -29,6 +29,11 @@ describe('simulator scenarios with the low-latency fast path of Totem', () => {
     }
   })
 
+  it('do not count duplicate pongs of a link that is coming up as a false explanation', () => {
+    const result = runScenario(generateScenario(5126, { fastPath: true }))
+    assert.deepEqual(result.violations, [], formatFailure(result))
+  })
+
   it('can be stored in a file', () => {
     for (let seed = 1; seed <= 30; seed++) {
       const scenario = generateScenario(seed, { fastPath: true })
