@@ -34,11 +34,10 @@ export interface CauseClaim {
 
 type Blame = Pick<CauseClaim, 'causes' | 'isGuess'>
 
-/**
- * A link with no more pongs than this may still be coming up. It needs three answered pings, and the network may
- * duplicate each of the first two, and each of their pongs.
- */
-const PONGS_UNTIL_UP = 8
+/** A link with no more pongs than this is still coming up. */
+const PONGS_UNTIL_UP = 3
+/** The same for a link that has never been seen up. The network may duplicate its first two pings, and their pongs. */
+const DUPLICATE_PONGS_UNTIL_UP = 8
 
 const NETWORK = ['lossy', 'dropping', 'delaying', 'unlinked'] as const
 const crashed = (nodeId: number): Cause => ({ kinds: ['crashed'], nodeId })
@@ -176,9 +175,10 @@ function blameOfKeptOut({ nodeId, cause, isGuess }: KeptOutNode): Blame {
 }
 
 /** Any loss counts, because the metrics show even what the text leaves out. */
-export function claimsOfLink(reading: MeasuredLink, localNodeId: number): CauseClaim[] {
+export function claimsOfLink(reading: MeasuredLink, localNodeId: number, wasUp: boolean): CauseClaim[] {
   const { nodeId, link, connected, pongs, loss, avoided, avoidedLoss } = reading
-  if (connected ? loss === 0 && avoided === undefined : pongs <= PONGS_UNTIL_UP) return []
+  const isComingUp = pongs <= (wasUp ? PONGS_UNTIL_UP : DUPLICATE_PONGS_UNTIL_UP)
+  if (connected ? loss === 0 && avoided === undefined : isComingUp) return []
   const spared = avoided === undefined ? [] : [{ nodeId, link, loss: avoidedLoss }]
   const text = explainLinks([{ nodeId, name: '', links: [reading] }], spared)?.details.join()
   if (!connected) {

@@ -34,6 +34,7 @@ export class ExplanationChecker {
   #now = 0
   #nextReading = 0
   /** Whether the last event caused a log line. */
+  readonly #linksSeenUp = new Set<string>()
   #hasLogged = false
 
   constructor(scenario: Scenario, hosts: readonly SimHost[], network: Network) {
@@ -59,7 +60,11 @@ export class ExplanationChecker {
       this.#checkSickness(nodeId)
       // A link that is down is reported only for a member.
       const readings = node?.readings?.().filter(link => node.ring?.members.includes(link.nodeId) || link.connected)
-      for (const reading of readings ?? []) this.#check(nodeId, claimsOfLink(reading, nodeId))
+      for (const reading of readings ?? []) {
+        const link = `${nodeId} ${reading.nodeId} ${reading.link}`
+        if (reading.connected) this.#linksSeenUp.add(link)
+        this.#check(nodeId, claimsOfLink(reading, nodeId, this.#linksSeenUp.has(link)))
+      }
     }
   }
 
