@@ -1,7 +1,8 @@
 // Installs the packages if node_modules differs from the lock file, and compiles the sources that have changed since
 // the last build. It uses only Node.js, so that it runs in a fresh clone.
 // Packaging runs the same build, and only reads its output.
-// usage: node scripts/build.mjs [--clean]
+// usage: node scripts/build.mjs [--shipped] [--clean]
+//   --shipped   a user's build: leaves out tests and benchmarks, which need much more memory
 //   --clean     compiles everything into an empty dist/
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -22,9 +23,13 @@ import { fileURLToPath } from 'node:url'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const dist = join(root, 'dist')
-/** Written after each successful build: the state of the sources that it compiled. */
-const stamp = join(dist, '.built')
-/** The same for the bundles, which do not depend on tests. */
+/** What a build compiles, and the file that holds the state of those sources after it has succeeded. */
+const shipped = { folders: ['src', 'examples'], stamp: join(dist, '.shipped') }
+const everything = { folders: [...shipped.folders, 'test', 'bench'], stamp: join(dist, '.built') }
+const isShippedOnly = process.argv.includes('--shipped')
+/** The scopes that this build brings up to date. The first contains the others. */
+const scopes = isShippedOnly ? [shipped] : [everything, shipped]
+/** The state of the modules from which the bundles were made. */
 const bundleStamp = join(dist, '.bundled')
 /** The version of Node.js for which the code cache is valid. */
 const cacheStamp = join(dist, '.cached')
@@ -34,9 +39,8 @@ const modules = join(dist, 'src')
 /** The modules behind `exports` in package.json. */
 const entryPoints = ['index', 'client', 'sa', 'testing']
 const [chunks, types] = ['exports', 'types'].map(name => join(dist, name))
-const folders = ['src', 'test', 'bench', 'examples']
 /** The page of the timeline runs in a browser, not in Node, so it is a project of its own. */
-const projects = [root, join(root, 'src', 'sim', 'timeline', 'page')]
+const pageProject = join(root, 'src', 'sim', 'timeline', 'page', 'tsconfig.json')
 
 function run(command, args, environment = {}) {
   const env = { ...process.env, ...environment }
@@ -53,7 +57,8 @@ function filesIn(folder) {
   })
 }
 
-function sources() {
+/** @type {(scope: { folders: string[] }) => string[]} */
+function sources({ folders }) {
   return folders.flatMap(folder => filesIn(join(root, folder))).filter(file => file.endsWith('.ts'))
 }
 
@@ -73,9 +78,10 @@ function compiled(source) {
   return join(dist, relative(root, source).replace(/\.ts$/, '.js'))
 }
 
-function isBuilt() {
-  const files = sources()
-  return hasText(stamp, stateOf(files)) && files.every(source => existsSync(compiled(source)))
+/** @type {(scope: { folders: string[], stamp: string }) => boolean} */
+function isBuilt(scope) {
+  const files = sources(scope)
+  return hasText(scope.stamp, stateOf(files)) && files.every(source => existsSync(compiled(source)))
 }
 
 /** @type {(file: string, text: string) => boolean} */
@@ -110,12 +116,25 @@ function prune(folder) {
   if (readdirSync(folder).length === 0) rmdirSync(folder)
 }
 
+/**
+ * Writes a project with only the shipped folders. It shares the compiler's incremental state with tsconfig.json,
+ * because both write to dist/src: with two states, each would trust files that the other has since overwritten.
+ * @returns {string} its path
+ */
+function writeShippedProject() {
+  const file = join(dist, '.tsconfig-shipped.json')
+  const include = shipped.folders.map(folder => `../${folder}`)
+  writeFileSync(file, JSON.stringify({ extends: '../tsconfig.json', include }))
+  return file
+}
+
 function compile() {
   mkdirSync(dist, { recursive: true })
   writeFileSync(unfinished, '')
-  for (const folder of folders) prune(join(dist, folder))
+  for (const folder of everything.folders) prune(join(dist, folder))
+  const mainProject = isShippedOnly ? writeShippedProject() : join(root, 'tsconfig.json')
   let status = 0
-  for (const project of projects.filter(folder => existsSync(join(folder, 'tsconfig.json')))) {
+  for (const project of [mainProject, pageProject].filter(file => existsSync(file))) {
     status ||= run(process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', project])
   }
   rmSync(unfinished)
@@ -125,10 +144,10 @@ function compile() {
 function build() {
   console.error('corosync-ts: compiling')
   if (existsSync(unfinished)) rmSync(dist, { recursive: true })
-  rmSync(stamp, { force: true })
+  for (const { stamp } of [shipped, everything]) rmSync(stamp, { force: true })
   // Taken first: a source that changes while the compiler runs is compiled by the next build.
-  const files = sources()
-  const state = stateOf(files)
+  const files = sources(scopes[0])
+  const states = scopes.map(scope => [scope.stamp, stateOf(sources(scope))])
   compile()
   // The compiler writes only what has changed, even when its earlier output was deleted.
   if (!files.every(source => existsSync(compiled(source)))) {
@@ -136,7 +155,7 @@ function build() {
     compile()
   }
   inlinePages()
-  writeFileSync(stamp, state)
+  for (const [stamp, state] of states) writeFileSync(stamp, state)
 }
 
 /**
@@ -208,7 +227,7 @@ if (!packaged && !nested) {
     if (status !== 0) process.exit(status)
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
-  if (!isBuilt()) build()
+  if (!scopes.every(isBuilt)) build()
   if (existsSync(join(modules, 'index.js'))) {
     await refreshBundles()
     refreshCodeCache()

@@ -43,7 +43,7 @@ esac
 
 cd "$(dirname "$0")/.."
 folder=$(realpath -m "${folder:-dist}")
-[ -e dist/.built ] || fail "not built yet: run 'npm run build' first"
+[ -e dist/.shipped ] || fail "not built yet: run 'npm run build' first"
 
 if $has_libraries; then
   case $cpu in x64) triplet=x86_64-linux-gnu ;; arm64) triplet=aarch64-linux-gnu ;; esac

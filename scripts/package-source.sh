@@ -39,7 +39,7 @@ build() {
   root=$PWD/build/root
   cpu=$(node -p process.arch)
   if [ -d src ]; then
-    node scripts/build.mjs || fail "the build failed; $advice"
+    node scripts/build.mjs --shipped || fail "the build failed; $advice"
   elif [ ! -e package-lock.json ] || [ ! -d node_modules ]; then
     dependencies=build/dependencies
     fetch_dependencies || fail "cannot get the dependencies; $advice"

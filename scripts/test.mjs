@@ -3,7 +3,7 @@
 // source file that they check (src/engine/totem/membership/absent.ts). Without names, the fast tier runs, and with
 // --all also the slow one. --verbose lists every test, as does a run of few files. Other options go to the runner.
 // In the full run of CI, a skipped test is a failure, unless it needs a peer that no package provides.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { SourceMap } from 'node:module'
@@ -62,6 +62,12 @@ function withSourcePlaces(line) {
     const source = relative(root, resolve(dirname(file), entry.originalSource))
     return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
   })
+}
+
+// A user's build, as by `npm ci` or `npm start`, leaves the compiled tests missing or out of date.
+if (existsSync(join(root, 'dist/.shipped')) && !existsSync(join(root, 'dist/.built'))) {
+  const { status } = spawnSync(process.execPath, [join(root, 'scripts/build.mjs')], { stdio: 'inherit' })
+  if (status !== 0) process.exit(status ?? 1)
 }
 
 if (names.length === 0) names.push(...(process.argv.includes('--all') ? ['fast', 'slow'] : ['fast']))

@@ -112,6 +112,49 @@ describe('the build script', () => {
     assert.ok(!existsSync(path('dist/package.deb')))
   })
 
+  describe('with --shipped', () => {
+    const NOTHING = { status: 0, output: '' }
+    const writtenAt = (name: string): number => statSync(path(name)).mtimeMs
+
+    it('compiles no tests, and the next full build adds only those', () => {
+      compiles('--shipped', '--clean')
+      assert.ok(!existsSync(path('dist/test')))
+      assert.deepEqual(build('--shipped'), NOTHING)
+      const earlier = writtenAt('dist/src/kept.js')
+      compiles()
+      assert.ok(existsSync(path('dist/test/moved.js')))
+      assert.equal(writtenAt('dist/src/kept.js'), earlier)
+    })
+
+    it('does nothing after a full build, and does not invalidate it', () => {
+      assert.deepEqual([build('--shipped'), build()], [NOTHING, NOTHING])
+    })
+
+    it('ignores an error in a test, and keeps the compiled tests', () => {
+      write('test/moved.ts', 'export const moved: string = 2\n')
+      assert.deepEqual(build('--shipped'), NOTHING)
+      write('src/kept.ts', 'export const kept = 4\n')
+      compiles('--shipped')
+      assert.ok(existsSync(path('dist/test/moved.js')))
+      assert.match(build().output, /test\/moved\.ts\(1,14\): error TS2322/)
+      write('test/moved.ts', 'export const moved = 2\n')
+      compiles()
+    })
+
+    it('leaves no stale output when the other kind of build finds a change reverted', () => {
+      for (const [first, second] of [
+        [['--shipped'], []],
+        [[], ['--shipped']],
+      ]) {
+        write('src/kept.ts', 'export const kept = 5\n')
+        compiles(...first!)
+        write('src/kept.ts', 'export const kept = 4\n')
+        compiles(...second!)
+        assert.match(read('dist/src/kept.js'), /kept = 4/)
+      }
+    })
+  })
+
   it('leaves dist/ unchanged during `npm pack` and during the script that `npm ci` runs', () => {
     write('src/commented.ts', '// A marker.\nexport const text = 1\n')
     compiles()
