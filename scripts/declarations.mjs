@@ -1,6 +1,6 @@
 // Collects the type declarations that a package ships.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const modules = fileURLToPath(new URL('../dist/src', import.meta.url))
@@ -11,9 +11,10 @@ const modules = fileURLToPath(new URL('../dist/src', import.meta.url))
  * The declarations for `import` re-export them.
  * @param {string} folder
  * @param {string[]} entryPoints
+ * @param {string[]} uncommented folders of src/ whose doc comments are left out
  * @returns {void}
  */
-export function writeDeclarations(folder, entryPoints) {
+export function writeDeclarations(folder, entryPoints, uncommented = []) {
   rmSync(folder, { recursive: true, force: true })
   const reached = new Set(entryPoints.map(name => join(modules, `${name}.d.ts`)))
   for (const file of reached) {
@@ -25,7 +26,8 @@ export function writeDeclarations(folder, entryPoints) {
     mkdirSync(dirname(copy), { recursive: true })
     // The compiler's indentation would take 2 % of the client's package.
     const compact = text.replace(/^( {4})+/gm, indent => '\t'.repeat(indent.length / 4))
-    writeFileSync(copy, compact)
+    const keepsComments = !uncommented.some(name => file.startsWith(join(modules, name, sep)))
+    writeFileSync(copy, keepsComments ? compact : compact.replace(/^\t*\/\*\*[\s\S]*?\*\/\n?/gm, ''))
   }
   for (const name of entryPoints) writeFileSync(join(folder, `${name}.d.mts`), `export * from './${name}.js'\n`)
   writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }\n')

@@ -8,6 +8,15 @@ import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 
 const USAGE = 'usage: npm run package:client -- [FOLDER]     the default is dist/'
+/** The client's types refer to these folders only indirectly. Their comments would take the archive above 1 MB. */
+const INTERNALS = [
+  'base/wire',
+  'engine',
+  'runtime',
+  'library/codecs',
+  'library/replication',
+  'library/coordination/state',
+]
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 const args = process.argv.slice(2)
@@ -40,7 +49,7 @@ const work = mkdtempSync(join(tmpdir(), 'corosync-client-'))
 try {
   mkdirSync(folder, { recursive: true })
   await bundle(join(work, 'dist', 'exports'), ['client'], [])
-  writeDeclarations(join(work, 'dist', 'types'), ['client'])
+  writeDeclarations(join(work, 'dist', 'types'), ['client'], INTERNALS)
   writeFileSync(join(work, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`)
   for (const name of ['LICENSE', 'NOTICE']) copyFileSync(join(root, name), join(work, name))
   copyFileSync(join(root, 'packaging', 'client', 'README.md'), join(work, 'README.md'))
