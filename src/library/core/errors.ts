@@ -6,6 +6,7 @@ import { escapeControls } from '../../base/printable.js'
 import { BEFORE_FATE, ERROR_SENTENCES, NOT_APPLIED } from '../../base/wire/released-sentences.js'
 import { nodesInWords } from './members.js'
 
+/** The stable name of an error, such as `CS_ERR_TRY_AGAIN`. Several classes can share one code. */
 export type ClusterErrorCode = `CS_ERR_${keyof typeof CsError}`
 
 const NAMES: ReadonlyMap<number, ClusterErrorCode> = new Map(
@@ -18,10 +19,27 @@ export type CommandFate = 'no' | 'yes' | 'unknown'
 /** Distinguishes errors that have the same `code` and class (spec: calls 3). */
 export type ErrorCondition = keyof typeof ERROR_SENTENCES | 'out_of_tokens' | 'unavailable'
 
+/**
+ * The base class of the library's errors. Branch on the class or on `code`, never on the message. Invalid arguments
+ * throw a TypeError instead.
+ *
+ * | error | what to do |
+ * |---|---|
+ * | {@link NoQuorumError}, or another with `applied: 'no'` | This write was not applied. Retry after a delay. |
+ * | {@link ResultUnknownError} | The write may have been applied. Repeat it only if it is idempotent. |
+ * | {@link OwnershipLostError} | Stop the work. Acquire the lock or leadership again, and read before you write. |
+ * | {@link WaitTimeoutError} | Wait again, or give up. |
+ * | {@link ClosedError} | Do not retry. |
+ */
 export class ClusterError extends Error {
+  /** The stable name of the error, such as `CS_ERR_TRY_AGAIN`. */
   readonly code: ClusterErrorCode
+  /** The value of `code` in corosync's `cs_error_t`. */
   readonly number: CsErrorCode
-  /** Whether the command was applied. Set on errors of `submit`. */
+  /**
+   * Whether the failed write or command was applied. **Only `'no'` means that it was not**; if the field is absent, it
+   * may have been. It says nothing about earlier writes.
+   */
   applied?: CommandFate
   /** A description of the limit that was exceeded. Undefined for other errors. */
   limit?: string
@@ -36,14 +54,14 @@ export class ClusterError extends Error {
   }
 }
 
-/** The application has closed the cluster, group or replica. */
+/** The application has closed the client, cluster, channel, group or replica. The code is `CS_ERR_BAD_HANDLE`. */
 export class ClosedError extends ClusterError {
   constructor(what: string) {
     super(CsError.BAD_HANDLE, `${what} is closed`)
   }
 }
 
-/** This process has left the group. */
+/** This process has left the group. The code is `CS_ERR_NOT_EXIST`. */
 export class NotJoinedError extends ClusterError {
   constructor(group: string) {
     super(CsError.NOT_EXIST, `this process is no longer a member of the group '${escapeControls(group)}'`)
@@ -52,6 +70,7 @@ export class NotJoinedError extends ClusterError {
 
 /** This process, or another process with the same process id on this node, is already a member of the group. */
 export class AlreadyJoinedError extends ClusterError {
+  /** The process id of the existing member, if it is known. */
   readonly pid: number | undefined
 
   /** `pid` is the process id of the existing member, which may run in another container. */
@@ -80,8 +99,12 @@ export class SlowConsumerError extends ClusterError {
   }
 }
 
-/** Too many messages are waiting to be sent: await `send` before you call it again. */
+/**
+ * Too many of this process's messages or writes are waiting to be sent: await the earlier calls, and then retry. It is
+ * not about the length of a job queue. The code is `CS_ERR_QUEUE_FULL`.
+ */
 export class QueueFullError extends ClusterError {
+  /** The call had no effect. */
   override readonly applied = 'no'
 
   constructor(limit = '65536 messages or 256 MiB') {
@@ -131,8 +154,12 @@ export class DeliveryUnknownError extends ClusterError {
 
 const NO_QUORUM = ERROR_SENTENCES.no_quorum
 
-/** Too few nodes hold the replicated state: this side of the partition is read-only. The command was not applied. */
+/**
+ * No majority of the voters was available in time, as on the minority side of a partition. The call had no effect, so
+ * retry it after a delay. The code is `CS_ERR_TRY_AGAIN`.
+ */
 export class NoQuorumError extends ClusterError {
+  /** This call had no effect. Earlier writes, as in the callback of a lock, may have succeeded. */
   override readonly applied = 'no'
 
   /** `reason` describes what is missing. By default it gives the number of nodes that are present. */
@@ -149,8 +176,8 @@ export class NoQuorumError extends ClusterError {
 }
 
 /**
- * The servers have more calls than they can complete in time. The command was not applied. It extends the error that
- * earlier releases gave in this case, so code that retries after a NoQuorumError keeps working.
+ * The servers have more calls than they can complete in time. The call had no effect: keep fewer calls pending, or
+ * retry after a delay. It extends {@link NoQuorumError}, so code that retries after that error handles this one too.
  */
 export class OverloadedError extends NoQuorumError {
   constructor(reason: string) {
@@ -159,16 +186,33 @@ export class OverloadedError extends NoQuorumError {
     Error.captureStackTrace(this, OverloadedError)
   }
 
+  /** The message, without its last clause about the command. */
   override get reason(): string {
     return this.message.slice(0, -NOT_APPLIED.length)
   }
 }
 
 /**
- * A membership change or a loss of quorum interrupted the command, and its result is unknown. `applied` is `yes` if the
- * command was applied, and `unknown` if it was applied at most once.
+ * A write was sent, but a loss of the majority, a membership change, a timeout or an abort interrupted it. **It may
+ * have been applied, or may still be**, at most once. The code is `CS_ERR_INTERRUPT`.
+ *
+ * Repeat the call only if it is idempotent: a `put` with a `deduplicationId`, or a transaction whose writes make its
+ * own condition false. A repeated `increment`, `update` or plain `put` may take effect twice.
+ *
+ * @example
+ * ```ts
+ * import { connect, ResultUnknownError } from 'corosync-ts/client'
+ *
+ * const client = await connect()
+ * const put = () => client.queue<number>('invoices').put(4711, { deduplicationId: 'invoice-4711' })
+ * await put().catch(error => {
+ *   if (!(error instanceof ResultUnknownError)) throw error
+ *   return put() // adds nothing if the first call was applied
+ * })
+ * ```
  */
 export class ResultUnknownError extends ClusterError {
+  /** `yes` if the write was applied and only its result is lost, and `unknown` if it was applied at most once. */
   override readonly applied: CommandFate
 
   constructor(applied: 'yes' | 'unknown' = 'unknown', reason = 'the result was lost in a membership change') {
@@ -196,10 +240,12 @@ export function quorumFailureOf(error: unknown): string | undefined {
 }
 
 /**
- * The node was partitioned after it sent the command, and the other replicas removed this replica. The command was not
- * applied, because it may be stale (for example, an old lock request). Submit it again if it is still needed.
+ * The command was not applied, because it may be stale, like an old lock request. For example, its node was partitioned
+ * after sending it, or a later write of the same client overtook it. Repeat it if it is still needed. The code is
+ * `CS_ERR_TRY_AGAIN`.
  */
 export class CommandOutdatedError extends ClusterError {
+  /** The call had no effect. */
   override readonly applied = 'no'
 
   constructor() {
@@ -227,14 +273,24 @@ export class SessionExpiredError extends ClusterError {
   }
 }
 
-/** A wait, such as for a lock or a job, exceeded the caller's timeout. */
+/**
+ * A wait for a lock, leadership or job exceeded `waitMs`, or `connect` exceeded `timeoutMs`. The code is
+ * `CS_ERR_TIMEOUT`.
+ */
 export class WaitTimeoutError extends ClusterError {
   constructor(message: string) {
     super(CsError.TIMEOUT, escapeControls(message))
   }
 }
 
-/** This client has lost a lock, its leadership or a job. The message gives the reason. */
+/**
+ * This process has lost a lock, leadership or job, and another may have it now. The message gives the reason. The code
+ * is `CS_ERR_INTERRUPT`.
+ *
+ * A loss is final: stop the work, and call `lock` or `elect` again. A lost job is redelivered. Earlier writes are not
+ * rolled back, so read before you repeat them. On the error of one write, `applied: 'no'` means that this write was
+ * refused; the error of `lock(name, callback)` never has that field.
+ */
 export class OwnershipLostError extends ClusterError {
   constructor(message: string) {
     super(CsError.INTERRUPT, escapeControls(message))

@@ -23,11 +23,13 @@ import type { SessionAccess } from './session-access.js'
 
 const RESUBSCRIBE_MS = 50
 
+/** The options of a network client's `channel.subscribe`. */
 export interface ClientSubscribeOptions<Value> extends SubscribeOptions<Value> {
   /** Called when events may have been lost, once the subscription receives events again. */
   readonly onGap?: () => void
 }
 
+/** An event of a channel, as a network client receives it. */
 export interface ClientEvent<Value> extends ReceivedEvent<Value> {
   /** True if events before this one may have been lost. */
   readonly isAfterGap: boolean
@@ -49,7 +51,12 @@ export interface ChannelAccess {
   readonly handles: Map<string, SharedHandle>
 }
 
+/**
+ * A network client's publish/subscribe channel, from `client.channel()`. Subscribers that stay connected receive the
+ * same events in the same order, at most once. A subscription may miss events, as when the client changes its server.
+ */
 export class ClientChannel<Value> {
+  /** The name of the channel. */
   readonly name: string
   readonly #shared: ChannelAccess
   readonly #format: ValueFormat<Value>
@@ -75,7 +82,18 @@ export class ClientChannel<Value> {
     })
   }
 
-  /** Publishes an event at most once. Rejects with ResultUnknownError if the server fails meanwhile. */
+  /**
+   * Publishes an event to the current subscribers, at most once. With `retainMs`, later ones can get it too.
+   *
+   * @throws {@link ResultUnknownError} if the server fails meanwhile. The event may have been delivered, and the client
+   * does not repeat it.
+   * @throws {@link NoQuorumError} if no majority was available in time.
+   * @example
+   * ```ts
+   * const news = await client.channel<string>('news')
+   * await news.publish('rain', { retainMs: 60_000 })
+   * ```
+   */
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
     checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#shared.access.cluster.context)
     const retainMs = options.retainMs === Number.POSITIVE_INFINITY ? 'forever' : options.retainMs
@@ -86,7 +104,19 @@ export class ClientChannel<Value> {
     )
   }
 
-  /** Subscribes to the channel. The subscription continues on the next server, without the retained events. */
+  /**
+   * Subscribes to the channel. The subscription continues on the next server, without the retained events, and reports
+   * a possible loss with `onGap` and `isAfterGap`. Leaving the loop does not stop it: call `stop()`, or declare it with
+   * `await using`.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time.
+   * @example
+   * ```ts
+   * const news = await client.channel<string>('news')
+   * await using events = await news.subscribe({ onGap: () => console.warn('events may be missing') })
+   * for await (const { value } of events) console.log(value)
+   * ```
+   */
   async subscribe(options: ClientSubscribeOptions<Value> = {}): Promise<DisposableTracking<ClientEvent<Value>>> {
     const { cluster, timers } = this.#shared.access
     checkOptions(options, { ...SUBSCRIBE_CHECKS, onGap: checkFunction }, 'channel.subscribe', cluster.context)
@@ -136,6 +166,7 @@ export class ClientChannel<Value> {
 
   /** Deletes all retained events of the channel. */
   clear(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   clear(): Promise<void>
   async clear(options?: CallOptions): Promise<void> {
     await this.#callOnce('channel.clear', {}, signalIn(options, 'channel.clear', this.#shared.access.cluster.context))
@@ -149,6 +180,7 @@ export class ClientChannel<Value> {
     this.#release()
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -27,13 +27,25 @@ const LEASE_MS = 20_000
 /** Below the 10 s after which Docker kills a container. */
 const CLOSE_MS = 8000
 
+/**
+ * The events of a {@link ClusterClient}, with the arguments of their listeners.
+ *
+ * @example
+ * ```ts
+ * client.on('sessionExpired', ({ service }) => console.warn(`lost what this client owned in ${service}`))
+ * ```
+ */
 export interface ClientEvents {
   /** The connection has closed. Calls wait for the next server, and the client keeps what it holds. */
   disconnect: [error: Error]
+  /** The client has connected again, to the server with this address. */
   reconnect: [server: string]
-  /** The cluster has released this client's locks, jobs or ephemeral entries. The next write opens a new session. */
+  /**
+   * The cluster has released what this client owned in `service`: `locks`, `maps` or `queues`. The client stays usable,
+   * and its next write opens a new session. Set ephemeral entries again.
+   */
   sessionExpired: [event: { readonly service: string }]
-  /** Acknowledged writes are lost, or may be. */
+  /** Acknowledged writes of `service` may be lost, as after a restore or a forced recovery. */
   stateLost: [event: { readonly service: string; readonly message: string }]
   /** A server belongs to another cluster, or has a superseded state, so the client does not use it. */
   serverRefused: [event: { readonly server: string; readonly message: string }]

@@ -23,6 +23,7 @@ import { localSocketPath } from './local-socket.js'
 const TIMEOUT_MS = 30_000
 const TIME_MAX_MS = 2 ** 31 - 1
 
+/** The options of `connect` of `corosync-ts/client`. Usually `credentialFile` is enough. */
 export interface ClientOptions {
   /**
    * The servers: `host:port` for TLS, `tcp://127.0.0.1:port` without TLS, or the path of a Unix socket. Defaults to
@@ -31,7 +32,10 @@ export interface ClientOptions {
   readonly servers?: string | readonly string[] | undefined
   /** A JSON file with `token`, `ca` and `servers`. Defaults to COROSYNC_CREDENTIAL_FILE. */
   readonly credentialFile?: string | undefined
-  /** Defaults to the token in the credential file, then to COROSYNC_TOKEN. */
+  /**
+   * The credential, which is required except on a Unix socket. Defaults to the token in the credential file, then to
+   * COROSYNC_TOKEN.
+   */
   readonly token?: string | undefined
   /** PEM certificates that verify the servers. Defaults to those in the credential file, then to the system's. */
   readonly ca?: string | Uint8Array | undefined
@@ -40,11 +44,18 @@ export interface ClientOptions {
    * Defaults to COROSYNC_LEARN_SERVERS, then to `learnServers` in the credential file.
    */
   readonly learnServers?: boolean | undefined
-  /** How long the cluster keeps this client's locks, jobs and ephemeral entries without hearing from it (20 000). */
+  /**
+   * How long the cluster keeps this client's locks, jobs and ephemeral entries without a renewal, which the client
+   * sends automatically. The default is 20 s, or the servers' maximum if that is lower. A shorter lease replaces a dead
+   * client sooner, but survives only shorter outages.
+   */
   readonly leaseMs?: number | undefined
   /** While synchronous code blocks the event loop, a thread renews the lease, for at most this long. Off by default. */
   readonly maxBlockedMs?: number | undefined
-  /** How long `connect` and each call wait for a server with a majority (30 000). It may be `Infinity`. */
+  /**
+   * How long `connect` and each call wait for a server with a majority. It does not limit the wait for a held lock or
+   * for a job. The default is 30 s, and it may be `Infinity`.
+   */
   readonly timeoutMs?: number | undefined
   /** Ends the wait of `connect`, which then rejects with its reason. It has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined

@@ -152,7 +152,12 @@ export class ChannelService {
   }
 }
 
+/**
+ * A publish/subscribe channel, from `cluster.channel()`. Subscribers that stay connected receive the same events in the
+ * same order, at most once. In a partition, each side continues, and never gets the other's events.
+ */
 export class EventChannel<Value> {
+  /** The name of the channel. */
   readonly name: string
   readonly #channels: ChannelService
   readonly #format: ValueFormat<Value>
@@ -170,6 +175,14 @@ export class EventChannel<Value> {
   /**
    * Publishes an event. Resolves when the ring has accepted it; it then reaches every subscriber that stays connected.
    * A retained event is committed before it is sent.
+   *
+   * @throws {@link ClosedError} if the channel is closed.
+   * @throws {@link NoQuorumError} or {@link ResultUnknownError} if an event with `retainMs` finds no majority.
+   * @example
+   * ```ts
+   * const news = await cluster.channel<string>('news')
+   * await news.publish('rain', { retainMs: 60_000 })
+   * ```
    */
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
     checkSurplusArguments('channel.publish', arguments, ['value', 'options'], this.#channels.context)
@@ -200,7 +213,18 @@ export class EventChannel<Value> {
     })
   }
 
-  /** Subscribes to the channel. All subscribers see events in the same order, including those they publish. */
+  /**
+   * Subscribes to the channel. All subscribers see events in the same order, including those they publish. Leaving the
+   * loop does not stop the subscription: call `stop()`, or declare it with `await using`.
+   *
+   * @throws {@link ClosedError} if the channel is closed.
+   * @example
+   * ```ts
+   * const news = await cluster.channel<string>('news')
+   * await using events = await news.subscribe({ retained: true })
+   * for await (const { value, nodeId } of events) console.log(nodeId, value)
+   * ```
+   */
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<DisposableTracking<ReceivedEvent<Value>>> {
     checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
@@ -258,6 +282,7 @@ export class EventChannel<Value> {
 
   /** Deletes all retained events of the channel. */
   clear(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   clear(): Promise<void>
   async clear(): Promise<void> {
     const signal = trailingSignal(
@@ -277,6 +302,7 @@ export class EventChannel<Value> {
     await this.#channels.close(this.name, this.#group)
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -6,11 +6,13 @@ import { CALL_CHECKS, type CallOptions } from '../../core/validation/call-option
 import type { OptionChecks } from '../../core/validation/options.js'
 import { checkTime } from '../../core/validation/wait-options.js'
 
+/** The options of `channel.publish`. */
 export interface PublishOptions extends CallOptions {
   /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
   readonly retainMs?: number
 }
 
+/** The options of `channel.subscribe`. Its `signal` also stops the subscription. */
 export interface SubscribeOptions<Value> extends CallOptions {
   /** Delivers only the events for which this function returns true. */
   readonly filter?: (value: Value, event: ReceivedEvent<Value>) => boolean
@@ -18,7 +20,9 @@ export interface SubscribeOptions<Value> extends CallOptions {
   readonly retained?: boolean
 }
 
+/** An event of a channel. `nodeId` and `pid` name the process that sent it: for a network client, its server. */
 export interface ReceivedEvent<Value> extends Member {
+  /** The published value. */
   readonly value: Value
   /** The time of publication, by the clock of the publisher's node. */
   readonly publishedAt: Date

@@ -4,12 +4,15 @@ import type { SessionTable } from '../state/sessions.js'
 import type { TimedTicket } from '../state/tickets.js'
 import { dateOf } from './clock.js'
 
+/** A process that has taken a job or waits for one, in a listing. */
 export interface RequesterInfo {
-  /** For a client with a session, the node to which it has last connected. */
+  /** The node of the process. For a network client, the node to which it has last connected. */
   readonly nodeId: number
+  /** The process id, on the host of that process. */
   readonly pid: number
+  /** The time of the grant, or of the request for a waiter. */
   readonly since: Date
-  /** The label of a client with a session. */
+  /** The `label` of a network client. Absent for other processes. */
   readonly client?: string
 }
 

@@ -21,13 +21,18 @@ import type { LockService } from './service.js'
 const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, value: unchecked }
 const LOCK_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, shared: checkBoolean }
 
+/** The options of `lock`. By default, it waits indefinitely for an exclusive lock that does not expire. */
 export interface LockOptions extends WaitOptions {
   /** Acquires the lock in shared mode, together with other shared holders. */
   readonly shared?: boolean
-  /** The lock expires after this time, even if its holder hangs. `renew` restarts the time. */
+  /**
+   * The lock expires this long after its grant, even if its holder hangs. Only `lock.renew()` restarts the time. By
+   * default there is no limit.
+   */
   readonly ttlMs?: number
 }
 
+/** The options of `elect`. By default, it waits indefinitely for a leadership that does not expire. */
 export interface ElectionOptions extends WaitOptions {
   /** The leadership expires after this time, even if the leader hangs. `renew` restarts the time. */
   readonly ttlMs?: number
@@ -35,7 +40,7 @@ export interface ElectionOptions extends WaitOptions {
   readonly value?: unknown
 }
 
-/** Runs while a lock or leadership is held. */
+/** The callback of `lock` or `elect`. The lock or leadership is released when it ends. A loss does not interrupt it. */
 export type WhileHeld<Held, Result> = (held: Held) => Result | PromiseLike<Result>
 
 /** A granted lock or leadership, valid until it is released or lost. */
@@ -52,7 +57,11 @@ class Ownership extends Holder {
     this.#held = held
   }
 
-  /** Aborts when the lock or leadership is lost; `signal.reason` gives the cause. */
+  /**
+   * Aborts when the lock or leadership is lost; `signal.reason` gives the cause. Pass it to the work that must then
+   * stop. A release does not abort it. A paused process is notified too late, so also protect writes with `map()` or
+   * the fencing token.
+   */
   get signal(): AbortSignal {
     return this.#held.signal
   }
@@ -66,8 +75,13 @@ class Ownership extends Holder {
     return this.#held.last.ticket!.fence
   }
 
-  /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the lock or leadership is lost. */
+  /**
+   * Restarts the time to live (`ttlMs`). Without that option, there is nothing to renew.
+   *
+   * @throws {@link OwnershipLostError} if the lock or leadership is lost or released.
+   */
   renew(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   renew(): Promise<void>
   async renew(): Promise<void> {
     const advice = 'It restarts the ttlMs that was passed to lock or elect.'
@@ -89,11 +103,19 @@ class Ownership extends Holder {
     )
   }
 
+  /** Releases the lock or leadership at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.free()
   }
 }
 
+/**
+ * A granted distributed lock, from `lock()`.
+ *
+ * **It can be lost without a release**: in a network partition, after `ttlMs`, or when its lease ends. `signal` then
+ * aborts, and `isHeld` becomes false. A loss is final, so request the lock again. A paused holder learns of the loss
+ * too late, so write through `map()` and `queue()`, and pass `fence` to outside resources.
+ */
 export class Lock extends Ownership {
   /** The names of all its locks, in the order in which they were acquired. */
   readonly names: readonly string[]
@@ -117,20 +139,33 @@ export class Lock extends Ownership {
 
   /** Releases the lock. Resolves when other clients can acquire it. */
   release(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   release(): Promise<void>
   release(options?: CallOptions): Promise<void> {
     return this.free(options)
   }
 }
 
+/**
+ * The leadership of an election, from `elect()`.
+ *
+ * **It can be lost without `resign`**, like a {@link Lock}. `signal` then aborts, and `isHeld` becomes false. A loss is
+ * final, so call `elect` again. A paused leader learns of the loss too late, so write through `map()` and `queue()`,
+ * and pass `term` to outside resources.
+ */
 export class Lead extends Ownership {
-  /** The term of this leadership, higher than that of every earlier leader. */
+  /** The fencing token of this leadership, higher than that of every earlier leader. */
   get term(): number {
     return this.number
   }
 
-  /** Replaces the value that `leader` and `followLeader` show. Rejects with OwnershipLostError after the leadership. */
+  /**
+   * Replaces the value that `leader` and `followLeader` show. It is JSON of at most 4096 bytes.
+   *
+   * @throws {@link OwnershipLostError} if the leadership is lost or resigned.
+   */
   publish(value: unknown, options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   publish(value: unknown): Promise<void>
   async publish(value: unknown, options?: CallOptions): Promise<void> {
     await this.setValue(value, options)
@@ -138,6 +173,7 @@ export class Lead extends Ownership {
 
   /** Gives up the leadership. Resolves when another client can become the leader. */
   resign(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   resign(): Promise<void>
   resign(options?: CallOptions): Promise<void> {
     return this.free(options)

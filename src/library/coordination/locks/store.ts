@@ -6,21 +6,29 @@ import type { LockKindCode } from './kind.js'
 import type { LockTicket } from './state.js'
 import type { LOCK_WRITES } from './writes.js'
 
+/** A process that holds a lock or leadership, or waits for one. */
 export interface LockHolder {
+  /** The node of the process. For a network client, the node to which it has last connected. */
   readonly nodeId: number
+  /** The process id, on the host of that process. */
   readonly pid: number
   /** The time of the grant, or of the request for a waiter, by the clock of the client's node. */
   readonly since: Date
-  /** The label of a client with a session. `nodeId` is then the node to which it has last connected. */
+  /** The `label` of a network client. Absent for other processes. */
   readonly client?: string
 }
 
+/** A lock that is held, as `locks()` lists it. */
 export interface LockInfo {
+  /** The name of the lock. */
   readonly name: string
+  /** The holders, each with its fencing token. Only a shared lock has several. */
   readonly holders: readonly (LockHolder & { readonly fence: number })[]
+  /** The processes that wait for the lock. */
   readonly waiting: readonly LockHolder[]
 }
 
+/** The leader of an election, as `leader` and `followLeader` report it. */
 export interface Leader<Value = unknown> extends LockHolder {
   /** The leader's term, which increases with every new leader. */
   readonly term: number
@@ -30,6 +38,7 @@ export interface Leader<Value = unknown> extends LockHolder {
 
 export type StoredLeader = Leader<Uint8Array>
 
+/** What `followLeader` yields: first the current leader, and then each change. */
 export interface LeaderEvent<Value = unknown> {
   /** The current leader. Undefined if there is none, or if this node has no majority and cannot know. */
   readonly leader: Leader<Value> | undefined

@@ -44,15 +44,19 @@ const CHECKS = {
 /** A version in the JSON of a transaction's stored result, with its punctuation. */
 const VERSION_BYTES = 20
 
+/** An entry with its metadata, from `map.getEntry`. */
 export interface EntryInfo<Value> {
+  /** The stored value. */
   readonly value: Value
   /** The revision of the entry's last write. Transaction conditions compare against it. */
   readonly version: number
   /** The remaining time to live; undefined without an expiry. */
   readonly ttlMs: number | undefined
+  /** True if the entry is deleted when its owner is gone. */
   readonly ephemeral: boolean
 }
 
+/** One page of entries, from `map.page`. */
 export interface MapPage<Value> {
   /** The entries of the page, in key order. */
   readonly entries: ReadonlyMap<string, Value>
@@ -60,6 +64,7 @@ export interface MapPage<Value> {
   readonly next: string | undefined
 }
 
+/** The result of `map.transaction`. A failed condition is no error, so check `succeeded`. */
 export interface TransactionResult {
   /** False if a condition did not hold. Then nothing was written. */
   readonly succeeded: boolean
@@ -67,7 +72,16 @@ export interface TransactionResult {
   readonly versions: ReadonlyMap<string, number>
 }
 
+/**
+ * A replicated key-value map, from `client.map()`, `cluster.map()` or `lock.map()`. Values are JSON, so a `Date` is
+ * read back as a string.
+ *
+ * Reads, writes and transactions are linearizable: a read sees every acknowledged write, unless it has `local: true`. A
+ * write that fails may have been applied, unless its error has `applied: 'no'`; see {@link ResultUnknownError}. The
+ * calls of a map from a lock, leadership or job reject with {@link OwnershipLostError} once that is lost.
+ */
 export class SharedMap<Value> {
+  /** The name of the map. */
   readonly name: string
   readonly #maps: MapService
   readonly #access: MapCalls
@@ -81,12 +95,23 @@ export class SharedMap<Value> {
     this.#format = format
   }
 
-  /** Resolves with the value of a key, or with undefined if there is no such entry. */
+  /**
+   * Resolves with the value of a key, or with undefined if there is no such entry. It sees every acknowledged write,
+   * unless `local` is set.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time.
+   * @throws {@link ClusterError} with the code `CS_ERR_MESSAGE_ERROR` if the stored value is not JSON.
+   * @example
+   * ```ts
+   * const stock = (await client.map<number>('stock').get('nails')) ?? 0
+   * ```
+   */
   async get(key: string, options: ReadOptions & CallOptions = {}): Promise<Value | undefined> {
     checkSurplusArguments('map.get', arguments, ['key', 'options'], this.#maps.strictness)
     return this.#valueOf(key, await this.#find('map.get', key, options))
   }
 
+  /** Resolves with true if the key has an entry. It has the guarantee of `get`, and does not decode the value. */
   async has(key: string, options: ReadOptions & CallOptions = {}): Promise<boolean> {
     checkSurplusArguments('map.has', arguments, ['key', 'options'], this.#maps.strictness)
     checkName('key', key)
@@ -105,7 +130,16 @@ export class SharedMap<Value> {
     return { value: this.#decode(key, value), version, ttlMs, ephemeral }
   }
 
-  /** All entries with that key prefix, in the order in which they were first set. */
+  /**
+   * All entries with that key prefix, in the order in which they were first set. It has the guarantee of `get`. It
+   * copies them all to the heap, so read a large map with `page`.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time.
+   * @example
+   * ```ts
+   * for (const [key, url] of await client.map<string>('services').entries('web/')) console.log(key, url)
+   * ```
+   */
   async entries(prefix = '', options: ReadOptions & CallOptions = {}): Promise<ReadonlyMap<string, Value>> {
     checkSurplusArguments('map.entries', arguments, ['prefix', 'options'], this.#maps.strictness)
     checkName('prefix', prefix)
@@ -114,7 +148,21 @@ export class SharedMap<Value> {
     return this.#valuesOf(await this.#access.read(store => store.entries(this.name, prefix, mayBeStale), signal))
   }
 
-  /** The next entries with a key prefix, in key order. Each page is a separate read. */
+  /**
+   * The next entries with a key prefix, in key order. Each page is a separate read: an entry that exists throughout
+   * appears exactly once, and others may be missing.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time.
+   * @example
+   * ```ts
+   * let after: string | undefined
+   * do {
+   *   const page = await client.map<number>('stock').page({ limit: 500, after })
+   *   for (const [key, count] of page.entries) console.log(key, count)
+   *   after = page.next
+   * } while (after !== undefined)
+   * ```
+   */
   async page(options: PageOptions & CallOptions = {}): Promise<MapPage<Value>> {
     checkSurplusArguments('map.page', arguments, ['options'], STRICT)
     const signal = this.#check('map.page', options, CHECKS.page)
@@ -127,7 +175,18 @@ export class SharedMap<Value> {
     return { entries: await this.#valuesOf(entries), next }
   }
 
-  /** Creates or replaces an entry, including its expiry. Resolves when the change is committed. */
+  /**
+   * Creates or replaces an entry, including its expiry. Resolves when a majority has committed the change.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it is safe,
+   * unless that could overwrite another client's later write.
+   * @throws TypeError if the value cannot be encoded.
+   * @example
+   * ```ts
+   * await client.map<string>('sessions').set('f3a9', 'ada', { ttlMs: 60_000 })
+   * ```
+   */
   async set(key: string, value: Value, options: EntryOptions & CallOptions = {}): Promise<void> {
     checkSurplusArguments('map.set', arguments, ['key', 'value', 'options'], this.#maps.strictness)
     checkName('key', key)
@@ -145,8 +204,18 @@ export class SharedMap<Value> {
     )
   }
 
-  /** Deletes an entry. Resolves with true if it existed. */
+  /**
+   * Deletes an entry. Resolves with true if it existed. For a conditional delete, use `compareAndSet` or `transaction`.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied.
+   * @example
+   * ```ts
+   * const existed = await client.map('sessions').delete('f3a9')
+   * ```
+   */
   delete(key: string, options?: CallOptions): Promise<boolean>
+  /** The same without options, so that the method can be passed as a callback. */
   delete(key: string): Promise<boolean>
   async delete(key: string): Promise<boolean> {
     const signal = trailingSignal(
@@ -162,6 +231,7 @@ export class SharedMap<Value> {
 
   /** Deletes all entries. */
   clear(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   clear(): Promise<void>
   async clear(): Promise<void> {
     const signal = trailingSignal(
@@ -175,8 +245,16 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Adds an integer to the value in one step, and resolves with the sum. A missing entry counts as 0. Rejects without a
-   * change if the value or the sum is not a safe integer.
+   * Adds an integer, by default 1, to the value in one step, and resolves with the sum. A missing entry counts as 0.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it may count
+   * twice.
+   * @throws {@link ClusterError} with the code `CS_ERR_INVALID_PARAM` if the value or the sum is not a safe integer.
+   * @example
+   * ```ts
+   * const requestsThisMinute = await client.map<number>('limits').increment('10.0.0.7', 1, { ttlMs: 60_000 })
+   * ```
    */
   async increment(key: string, by = 1, options: IncrementOptions & CallOptions = {}): Promise<number> {
     checkSurplusArguments('map.increment', arguments, ['key', 'by', 'options'], STRICT)
@@ -187,8 +265,26 @@ export class SharedMap<Value> {
     return (await this.#access.write('map.increment', { map: this.name, key, by, ttlMs }, { signal })).count
   }
 
-  /** Applies all writes in one step if all conditions hold, and otherwise none. */
+  /**
+   * Applies all writes atomically if all conditions hold. Otherwise it applies none, and resolves with
+   * `succeeded: false`: read again, and retry.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it is safe if
+   * its writes make one of its conditions false.
+   * @example
+   * ```ts
+   * const orders = client.map<string>('orders')
+   * const draft = await orders.getEntry('draft')
+   * if (draft === undefined) throw new Error('no draft')
+   * const { succeeded } = await orders.transaction({
+   *   conditions: [{ key: 'draft', version: draft.version }, { key: '4712', version: 0 }],
+   *   writes: [{ key: 'draft', delete: true }, { key: '4712', value: draft.value }],
+   * })
+   * ```
+   */
   transaction(transaction: MapTransaction<Value>, options?: CallOptions): Promise<TransactionResult>
+  /** The same without options, so that the method can be passed as a callback. */
   transaction(transaction: MapTransaction<Value>): Promise<TransactionResult>
   async transaction(transaction: MapTransaction<Value>): Promise<TransactionResult> {
     const signal = trailingSignal('map.transaction', arguments, ['transaction'], STRICT)
@@ -206,6 +302,14 @@ export class SharedMap<Value> {
   /**
    * Atomically sets the entry to `value` if its current value equals `expected`, and resolves with true if it did. In
    * both arguments, undefined means no entry. The entry keeps its expiry unless an option changes it.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. A repetition that
+   * resolves with false may have seen the first call's write.
+   * @example
+   * ```ts
+   * const isMine = await client.map<string>('usernames').compareAndSet('ada', undefined, 'user-17')
+   * ```
    */
   async compareAndSet(
     key: string,
@@ -230,8 +334,16 @@ export class SharedMap<Value> {
 
   /**
    * Atomically replaces a value with the result of `next`, and resolves with the new value. `next` gets undefined if
-   * there is no entry, and deletes the entry by returning undefined. It is called again after a concurrent write. The
-   * entry keeps its expiry unless an option changes it.
+   * there is no entry, and **deletes the entry if it returns nothing**. It is called again after a concurrent write, so
+   * it must have no side effects. The entry keeps its expiry unless an option changes it.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it may apply
+   * `next` twice.
+   * @example
+   * ```ts
+   * await client.map<string[]>('teams').update('red', (names = []) => [...new Set([...names, 'ada'])])
+   * ```
    */
   async update(
     key: string,
@@ -252,8 +364,23 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Watches a key prefix: returns the current entries, then every change in order. If changes are missing, a watch with
-   * `afterRevision` fails with a RevisionUnavailableError; one without it marks the following changes as a resync.
+   * Watches a key prefix: resolves with the current `entries`, and then yields every change in order. If changes are
+   * missing, a watch without `afterRevision` catches up with changes that have `isResync`.
+   *
+   * Without a majority, a watch is silent and may be stale, unless it has `requireQuorum`. Leaving the loop does not
+   * stop it: call `stop()`, or declare it with `await using`.
+   *
+   * @throws {@link RevisionUnavailableError} from the call or the loop, if changes after `afterRevision` are missing.
+   * @throws {@link NoQuorumError} if no majority was available in time; with `requireQuorum`, also from the loop.
+   * @example
+   * ```ts
+   * await using watch = await client.map<string>('settings').watch('', { requireQuorum: true })
+   * const cache = new Map(watch.entries)
+   * for await (const { key, value } of watch) {
+   *   if (value === undefined) cache.delete(key)
+   *   else cache.set(key, value)
+   * }
+   * ```
    */
   async watch(prefix = '', options: MapWatchOptions = {}): Promise<DisposableMapTracking<Value>> {
     checkSurplusArguments('map.watch', arguments, ['prefix', 'options'], this.#maps.strictness)

@@ -45,7 +45,9 @@ export interface MapWriteRequest {
   readonly ttlMs: number | 'keep'
 }
 
+/** A condition of a transaction. `map.getEntry` returns the current version of an entry. */
 export interface VersionCondition {
+  /** The key of the entry. The transaction need not write it. */
   readonly key: string
   /** The version that the entry must have, or 0 if there must be no entry. */
   readonly version: number

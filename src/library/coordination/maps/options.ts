@@ -8,6 +8,7 @@ import { checkName, type ValueFormat } from '../../core/validation/values.js'
 import { checkTime, WAIT_CHECKS } from '../../core/validation/wait-options.js'
 import type { VersionCondition } from './commands.js'
 
+/** The lifetime of an entry, for `set`, `update`, `compareAndSet` and the writes of a transaction. */
 export interface EntryOptions {
   /**
    * The entry expires after this time. `Infinity` means no expiry, and is the default of `set` and of transactions.
@@ -15,23 +16,31 @@ export interface EntryOptions {
    */
   readonly ttlMs?: number | 'keep'
   /**
-   * Deletes the entry when this process exits or its node is partitioned. If omitted, `update` and `compareAndSet` keep
-   * an ephemeral entry with its current owner.
+   * Deletes the entry when its owner is gone: this process exits or its node is partitioned, or a network client's
+   * session ends. It does not return with its owner, so set it again. If omitted, `update` and `compareAndSet` keep an
+   * ephemeral entry with its current owner.
    */
   readonly ephemeral?: boolean
 }
 
+/** The options of `map.increment`. */
 export interface IncrementOptions {
   /** The entry expires after this time, unless it has an expiry already. */
   readonly ttlMs?: number
 }
 
+/** The options of a map's reads, which are linearizable by default. */
 export interface ReadOptions {
-  /** Reads the local copy without contacting other nodes. The result may be stale. */
+  /**
+   * Reads one node's copy without contacting the others. The result may be stale. Over TCP it still needs a majority,
+   * and the map of a lock, leadership or job refuses it.
+   */
   readonly local?: boolean
 }
 
+/** The options of `map.page`. */
 export interface PageOptions extends ReadOptions {
+  /** Returns only keys that start with this text. */
   readonly prefix?: string
   /** Returns only keys greater than this one. Pass `next` of the previous page. */
   readonly after?: string | undefined
@@ -39,6 +48,7 @@ export interface PageOptions extends ReadOptions {
   readonly limit?: number
 }
 
+/** The options of `map.watch`. */
 export interface MapWatchOptions {
   /** Resumes after the change with this revision. */
   readonly afterRevision?: number | undefined
@@ -48,11 +58,14 @@ export interface MapWatchOptions {
   readonly signal?: AbortSignal
 }
 
+/** One write of a transaction: it sets `key` to `value`, with the options of `set`, or deletes `key`. */
 export type TransactionWrite<Value> =
   | ({ readonly key: string; readonly value: Value } & EntryOptions)
   | { readonly key: string; readonly delete: true }
 
+/** The argument of `map.transaction`: at most 1000 conditions and 1000 writes, all in one map. */
 export interface MapTransaction<Value> {
+  /** The versions that entries must have. Without conditions, the writes are always applied. */
   readonly conditions?: readonly VersionCondition[]
   /** The writes, applied in this order. No two may have the same key. */
   readonly writes?: readonly TransactionWrite<Value>[]

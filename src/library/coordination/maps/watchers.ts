@@ -16,7 +16,9 @@ import type { MapObserver, MapTable } from './state.js'
 import { WatchBacklog } from './watch-backlog.js'
 import type { WatchCursor } from './watch-cursor.js'
 
+/** The change of one entry, as `map.watch` yields it. */
 export interface EntryChange<Value> {
+  /** The key of the entry. */
   readonly key: string
   /** The new value; undefined if the entry was deleted. */
   readonly value: Value | undefined
@@ -30,6 +32,7 @@ export interface EntryChange<Value> {
 
 /** A stream of changes, and the entries before the first of them. */
 export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
+  /** The entries at the start of the watch. Later changes do not update them. */
   readonly entries: ReadonlyMap<string, Value>
   /** The revision at which the map had these entries. */
   readonly revision: number
@@ -37,10 +40,15 @@ export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
   readonly unreadable: ReadonlyMap<string, Error>
 }
 
+/** The result of `map.watch`: a {@link MapTracking} that `await using` stops. */
 export interface DisposableMapTracking<Value> extends MapTracking<Value>, DisposableTracking<EntryChange<Value>> {}
 
-/** A revision is older than the history, or belongs to a state that was replaced. */
+/**
+ * A watch cannot resume at `afterRevision`, which is older than the history, or belongs to a state that was replaced.
+ * Watch without that option to get the current entries. The code is `CS_ERR_NOT_EXIST`.
+ */
 export class RevisionUnavailableError extends ClusterError {
+  /** The revision after which changes are missing. */
   readonly revision: number
 
   constructor(map: string, revision: number) {

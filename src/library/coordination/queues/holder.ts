@@ -14,12 +14,20 @@ import type { DataServices } from './service.js'
 import type { QueueStore } from './store.js'
 import type { QUEUE_WRITES } from './writes.js'
 
+/** A queue to which the holder of a lock, leadership or job adds jobs, from its `queue()`. */
 export interface HolderQueue<Value> {
+  /** The name of the queue. */
   readonly name: string
-  /** Like `JobQueue.put`. */
+  /**
+   * Adds a job, and resolves with its id, like {@link JobQueue.put}.
+   *
+   * @throws {@link OwnershipLostError} if this process knows of the loss, or a later holder has put a job in this way.
+   * @throws {@link ResultUnknownError} if the job may have been added. With a `deduplicationId`, repeating it is safe.
+   */
   put(value: Value, options?: PutOptions & CallOptions): Promise<number>
 }
 
+/** What locks, leaderships and jobs have in common: maps and queues that refuse the writes of a former holder. */
 export abstract class Holder {
   readonly #services: DataServices
   readonly #claim: () => HeldClaim
@@ -41,11 +49,25 @@ export abstract class Holder {
     return abortable(signal, () => Promise.allSettled(pending)).then(end, end)
   }
 
-  /**
-   * The map of that name, for use while this is held. The cluster refuses its writes with OwnershipLostError once a
-   * later holder has used any map in this way, however long this process was paused.
-   */
+  /** The map of that name, protected by this lock, leadership or job, with byte arrays as values instead of JSON. */
   map(name: string, options: ByteOptions): SharedMap<Uint8Array>
+  /**
+   * The map of that name, protected by this lock, leadership or job. The cluster refuses its writes once a later holder
+   * has used any map in this way, however long this process was paused. It does not check writes through `client.map()`
+   * or `cluster.map()`.
+   *
+   * A refused write rejects with {@link OwnershipLostError} and `applied: 'no'`. One that is in flight during the loss
+   * may reject with {@link ResultUnknownError}. Earlier writes stay, so put those that belong together in one
+   * transaction.
+   *
+   * @example
+   * ```ts
+   * await client.lock('stock', async lock => {
+   *   const stock = lock.map<number>('stock')
+   *   await stock.set('nails', ((await stock.get('nails')) ?? 0) + 100)
+   * })
+   * ```
+   */
   map<Value>(name: string, options?: JsonOptions): SharedMap<Value>
   map(name: string, options?: ValueOptions): SharedMap<unknown> {
     const claim = this.#claim()
@@ -57,8 +79,12 @@ export abstract class Holder {
     return new SharedMap(maps, name, format, this.#maps)
   }
 
-  /** The same for adding jobs to the queue of that name. */
+  /** The queue of that name, protected by this lock, leadership or job, with byte arrays as values instead of JSON. */
   queue(name: string, options: ByteOptions): HolderQueue<Uint8Array>
+  /**
+   * The queue of that name, for adding jobs under this lock, leadership or job. The cluster refuses its `put` with
+   * {@link OwnershipLostError} once a later holder has put a job in this way, however long this process was paused.
+   */
   queue<Value>(name: string, options?: JsonOptions): HolderQueue<Value>
   queue(name: string, options?: ValueOptions): HolderQueue<unknown> {
     const claim = this.#claim()

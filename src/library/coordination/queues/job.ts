@@ -12,9 +12,16 @@ import type { JobClaim, Jobs } from './service.js'
 
 const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or block without finishing the job')
 
+/**
+ * One delivery of a job, from `queue.take` or `queue.work`. End it with `done` or `fail`, unless `work` does.
+ *
+ * **It can be lost**, like a {@link Lock}, and is then redelivered. `signal` aborts, but the handler is not
+ * interrupted. Write through `map()` and `queue()`, so that a lost attempt cannot overwrite the next one.
+ */
 export class Job<Value> extends Holder {
   /** The job's id. Ids increase with every job. */
   readonly id: number
+  /** The value that was passed to `put`. */
   readonly value: Value
   /** The number of deliveries so far, including this one, but none that was postponed. */
   readonly attempts: number
@@ -45,8 +52,16 @@ export class Job<Value> extends Holder {
     return this.#jobs.isHeld(this.#claim)
   }
 
-  /** Acknowledges the job, which is then never redelivered. If the call rejects, it may be. */
+  /**
+   * Acknowledges the job, which is then never redelivered. If the call rejects, it may be. It first waits for the
+   * pending writes through `map()` and `queue()`.
+   *
+   * @throws {@link OwnershipLostError} if the job is lost, or this attempt has already ended.
+   * @throws {@link ResultUnknownError} if the call was interrupted. Do not repeat it: the job is either done or
+   * retried.
+   */
   done(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   done(): Promise<void>
   async done(options?: CallOptions): Promise<void> {
     if (options instanceof Error)
@@ -72,6 +87,7 @@ export class Job<Value> extends Holder {
 
   /** Returns the job to the queue without a backoff, ahead of all newer jobs. The attempt counts. */
   putBack(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   putBack(): Promise<void>
   async putBack(): Promise<void> {
     const advice = 'For a delay, use fail(error, { delayMs }).'
@@ -104,8 +120,13 @@ export class Job<Value> extends Holder {
     )
   }
 
-  /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the job may have been redelivered. */
+  /**
+   * Restarts the time to live (`ttlMs`) that was passed to `take` or `work`.
+   *
+   * @throws {@link OwnershipLostError} if the job may have been redelivered, or this attempt has already ended.
+   */
   renew(options?: CallOptions): Promise<void>
+  /** The same without options, so that the method can be passed as a callback. */
   renew(): Promise<void>
   async renew(): Promise<void> {
     const signal = trailingSignal(

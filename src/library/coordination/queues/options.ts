@@ -16,6 +16,7 @@ import { type DeliveryEnd, deliveryEnd } from './records.js'
 export const JOB_ERROR_LENGTH_MAX = 1000
 const DEFAULT_DEDUPLICATION_MS = 600_000
 
+/** The options of `queue.put`: when the job is delivered, how it is retried, and how duplicates are detected. */
 export interface PutOptions {
   /** The job is not delivered before this time has passed. */
   readonly delayMs?: number
@@ -35,11 +36,13 @@ export interface PutOptions {
   readonly deduplicationMs?: number
 }
 
+/** The options of `queue.take`. By default, it waits indefinitely, and the job has no time limit. */
 export interface TakeOptions extends WaitOptions {
   /** The job is redelivered after this time, even if this worker hangs. `renew` restarts the time. */
   readonly ttlMs?: number
 }
 
+/** The options of `job.fail`. By default, the job is retried after its backoff. */
 export interface FailOptions {
   /** False makes the job a dead letter at once. */
   readonly retry?: boolean
@@ -47,6 +50,7 @@ export interface FailOptions {
   readonly delayMs?: number
 }
 
+/** The options of `queue.deadLetters`, for reading them in pages. */
 export interface DeadLetterOptions {
   /** Lists only jobs with a higher id. Pass the last id of the previous page. */
   readonly after?: number

@@ -50,7 +50,10 @@ export interface QueuedJob {
   at: number
 }
 
-/** A `pending` job waits for a worker, and a `delayed` one for the end of its delay or backoff. */
+/**
+ * A `pending` job waits for a worker, and a `delayed` one for the end of its delay or backoff. A worker has a `taken`
+ * job, and a `dead` one is no longer retried.
+ */
 export type JobState = 'pending' | 'delayed' | 'taken' | 'dead'
 
 /** The number of jobs in each state. */

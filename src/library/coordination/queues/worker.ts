@@ -34,8 +34,13 @@ const WORK_CHECKS = {
   onError: checkFunction,
 }
 
+/**
+ * Runs one job for `queue.work`. The job is done when it returns or resolves, and fails when it throws or rejects. Its
+ * result is not stored.
+ */
 export type JobHandler<Value> = (job: Job<Value>) => unknown
 
+/** The options of `queue.work`. */
 export interface WorkOptions<Value> {
   /** How many handlers run at once. The default is 1. */
   readonly concurrency?: number
@@ -45,10 +50,14 @@ export interface WorkOptions<Value> {
   readonly onError?: (error: unknown, job: Job<Value> | undefined) => void
 }
 
+/** The options of `worker.stop`. */
 export interface WorkerStopOptions {
   /** After this time, running jobs are aborted and redelivered. By default there is no limit. */
   readonly waitMs?: number
-  /** The jobs that are aborted after `waitMs` keep their attempt. They run again even with `maxAttempts: 1`. */
+  /**
+   * The jobs that are aborted after `waitMs`, which must be set, are redelivered at once without using an attempt. They
+   * run again even with `maxAttempts: 1`, so omit this if a half-done job must not run twice.
+   */
   readonly postpone?: boolean
 }
 
@@ -58,6 +67,7 @@ function checkNoGenerator(value: unknown): void {
     throw wrongArgument('handler', 'a function without yield', value)
 }
 
+/** A running worker, from `queue.work`. Await its `stop` before `close()`, which does not wait for running jobs. */
 export class QueueWorker {
   /** Resolves after `stop` or the `close` of the cluster. Rejects after an error from which it cannot recover. */
   readonly stopped: Promise<void>
@@ -130,6 +140,7 @@ export class QueueWorker {
     })
   }
 
+  /** Calls `stop` without a time limit, at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }

@@ -7,13 +7,17 @@ import { majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ServiceBackend } from '../common/service-backend.js'
 
+/** Whether a coordination service is ready on this node, and where its state is stored. */
 export interface ServiceStatus {
+  /** The name of the service, such as `locks`, `maps` or `queues`. */
   readonly service: string
   /** True if this node has the state and its vote, and the service would survive the stop of another node. */
   readonly isReady: boolean
+  /** Why `isReady` is false, as text for an operator. */
   readonly notReadyReason?: string
   /** `disk`: acknowledged writes survive a power cut of all nodes. `unknown`: this node does not have the state. */
   readonly storage: 'disk' | 'memory only' | 'unknown'
+  /** Why `storage` is `memory only`, as text for an operator. */
   readonly memoryOnlyReason?: string
 }
 

@@ -21,6 +21,7 @@ import type { ServiceStatus } from '../replica/service-status.js'
 
 /** The feature level of a coordination service, and the versions of its nodes. */
 export interface UpgradeStatus extends Omit<UpgradeState, 'finalizeRefusal'> {
+  /** The name of the service, such as `locks`, `maps` or `queues`. */
   readonly service: string
 }
 
