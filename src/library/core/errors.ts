@@ -290,6 +290,8 @@ export class WaitTimeoutError extends ClusterError {
  * A loss is final: stop the work, and call `lock` or `elect` again. A lost job is redelivered. Earlier writes are not
  * rolled back, so read before you repeat them. On the error of one write, `applied: 'no'` means that this write was
  * refused; the error of `lock(name, callback)` never has that field.
+ *
+ * A network client that loses what it holds in an outage also rejects its other unsent writes with this error.
  */
 export class OwnershipLostError extends ClusterError {
   constructor(message: string) {

@@ -38,7 +38,7 @@ export interface Leader<Value = unknown> extends LockHolder {
 
 export type StoredLeader = Leader<Uint8Array>
 
-/** What `followLeader` yields: first the current leader, and then each change. */
+/** An event of `followLeader`: first the current leader, and then each change. */
 export interface LeaderEvent<Value = unknown> {
   /** The current leader. Undefined if there is none, or if this node has no majority and cannot know. */
   readonly leader: Leader<Value> | undefined

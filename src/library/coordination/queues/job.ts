@@ -15,7 +15,7 @@ const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or bloc
 /**
  * One delivery of a job, from `queue.take` or `queue.work`. End it with `done` or `fail`, unless `work` does.
  *
- * **It can be lost**, like a {@link Lock}, and is then redelivered. `signal` aborts, but the handler is not
+ * **It can be lost**, like a lock, and is then redelivered. `signal` aborts, but the handler is not
  * interrupted. Write through `map()` and `queue()`, so that a lost attempt cannot overwrite the next one.
  */
 export class Job<Value> extends Holder {
@@ -57,8 +57,7 @@ export class Job<Value> extends Holder {
    * pending writes through `map()` and `queue()`.
    *
    * @throws {@link OwnershipLostError} if the job is lost, or this attempt has already ended.
-   * @throws {@link ResultUnknownError} if the call was interrupted. Do not repeat it: the job is either done or
-   * retried.
+   * @throws {@link ResultUnknownError} if the call was interrupted. Do not repeat it: the attempt is over either way.
    */
   done(options?: CallOptions): Promise<void>
   /** The same without options, so that the method can be passed as a callback. */
