@@ -60,8 +60,18 @@ export interface MapWatchOptions {
 
 /** One write of a transaction: it sets `key` to `value`, with the options of `set`, or deletes `key`. */
 export type TransactionWrite<Value> =
-  | ({ readonly key: string; readonly value: Value } & EntryOptions)
-  | { readonly key: string; readonly delete: true }
+  | ({
+      /** The key of the entry to set. */
+      readonly key: string
+      /** Its new value. */
+      readonly value: Value
+    } & EntryOptions)
+  | {
+      /** The key of the entry to delete. */
+      readonly key: string
+      /** Marks the write as a delete. */
+      readonly delete: true
+    }
 
 /** The argument of `map.transaction`: at most 1000 conditions and 1000 writes, all in one map. */
 export interface MapTransaction<Value> {

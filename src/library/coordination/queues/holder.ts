@@ -27,7 +27,7 @@ export interface HolderQueue<Value> {
   put(value: Value, options?: PutOptions & CallOptions): Promise<number>
 }
 
-/** What locks, leaderships and jobs have in common: maps and queues that refuse the writes of a former holder. */
+/** The base of locks, leaderships and jobs: maps and queues that refuse the writes of a former holder. */
 export abstract class Holder {
   readonly #services: DataServices
   readonly #claim: () => HeldClaim
