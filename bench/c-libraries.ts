@@ -12,7 +12,7 @@ import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
 import { type Host, type HostProcess, Testbed, until } from '../test/support/testbed/testbed.js'
 import { wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
 import { isTrial, recordTable } from './record.js'
@@ -140,7 +140,7 @@ async function measure(): Promise<void> {
     // aisexec removes the System V memory of a client only if it outlives it.
     for (const [, , , other] of comparisons) await other!.stop()
     const tableOf = (rows: readonly Comparison[]): string =>
-      markdownTable(['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'], rows.map(rowOf))
+      figureTable(['load', 'ours, 1/s', 'compared with', 'its rate, 1/s', 'ratio'], rows.map(rowOf))
     console.log(tableOf(comparisons))
     if (!options.write) return
     const how = `medians of ${rounds} rounds of ${ms} ms in turns`

@@ -6,7 +6,7 @@ import { refuse, wholeNumber } from './command-line.js'
 import { startEtcd } from './etcd.js'
 import { buildEtcdClient, type ClientReading, LoadClient } from './load-client.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
@@ -91,7 +91,7 @@ const rows = [...readings].map(([system, measured]) => [
   system,
   ...LOADS.map((_, i) => String(Number(median(measured.map(figures => figures[i]!)).toPrecision(3)))),
 ])
-const table = markdownTable(['system', ...LOADS.map(({ title }) => title)], rows)
+const table = figureTable(['system', ...LOADS.map(({ title }) => title)], rows)
 const how = `medians of ${rounds} rounds in turns, with ${seconds} s for each load`
 console.log(`${how}; ${machine()}\n\n${table}`)
 if (options.write) recordTable('durable', how, table)

@@ -10,7 +10,7 @@ import { converged } from '../test/support/testbed/peers.js'
 import type { Host, HostProcess, Testbed } from '../test/support/testbed/testbed.js'
 import { refuse, wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
@@ -88,7 +88,7 @@ try {
     }
   }
   const rows = FRAMES.map((netmtu, i) => rowOf(netmtu, pairs[i]!))
-  const table = markdownTable(['`netmtu`', 'ours, MB/s', 'corosync 1.4.10, MB/s', 'ratio (range)'], rows)
+  const table = figureTable(['`netmtu`', 'ours, MB/s', 'corosync 1.4.10, MB/s', 'ratio (range)'], rows)
   console.log(table)
   const how = `${nodes} nodes, ${bytes} bytes, medians of ${rounds} rounds of ${ms} ms in turns, beside corosync 1.4.10`
   if (options.write) recordTable('evsbench', how, table)

@@ -20,7 +20,7 @@ import {
 } from './failover/managers.js'
 import { startBesideSlowService, WAIT_RUNS, waitTable } from './failover/waits.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
@@ -167,7 +167,7 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
     table(samples) {
       const rowOf = (fault: Fault, title: string = fault, key?: 'outageMs') =>
         row(title, timesOf(samples, 'ours', fault, key), timesOf(samples, 'Pacemaker', fault, key))
-      return markdownTable(
+      return figureTable(
         ['fault', 'ours, s', 'Pacemaker, s', 'ratio'],
         [
           rowOf('Redis is killed'),
@@ -203,7 +203,7 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
         ...rowsOf('defaults', 'unfenced, defaults', 'keepalived'),
         ...rowsOf('tuned', 'unfenced', 'keepalived, tuned'),
       ]
-      return markdownTable(['timers and fault', 'ours, s', 'keepalived, s', 'ratio'], rows)
+      return figureTable(['timers and fault', 'ours, s', 'keepalived, s', 'ratio'], rows)
     },
   },
 }
@@ -217,7 +217,7 @@ function withRelease(folder: string): Comparison {
     table(samples) {
       const rowOf = (title: string, fault: Fault, ours: Side, theirs: Side): string[] =>
         row(title, timesOf(samples, ours, fault), timesOf(samples, theirs, fault))
-      return markdownTable(
+      return figureTable(
         ['fault', 'ours, s', 'earlier release, s', 'ratio'],
         [
           ...(['Redis is killed', ...this.faults] as const).map(fault => rowOf(fault, fault, 'ours', 'earlier')),

@@ -2,7 +2,7 @@
 // the machine's speed affects all alike. In: a call for each system. Out: its median latency and its cost.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { median, processorSeconds, wakeUps } from './readings.js'
 
 export const CALL_INTERVAL_MS = 50
@@ -62,5 +62,5 @@ export function tableOfRounds(systems: readonly [string, string], rounds: readon
     const figures = [first, second].map(figureText)
     return [title, ...figures, second > 0 ? (first / second).toFixed(2) : '-']
   })
-  return markdownTable(['figure', ...systems, 'ratio'], rows)
+  return figureTable(['figure', ...systems, 'ratio'], rows)
 }

@@ -4,7 +4,7 @@
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { byName, choices, refuse, wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
@@ -182,6 +182,6 @@ for (const size of sizes) {
   }
 }
 const how = rounds === 1 ? 'one round' : `medians of ${rounds} alternating rounds, with the range of the longest times`
-const table = markdownTable(COLUMNS, [...rows.values()])
+const table = figureTable(COLUMNS, [...rows.values()])
 console.log(`${how}; ${machine()}\n\n${table}`)
 if (options.write) recordTable('large-state', how, table)

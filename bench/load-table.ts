@@ -3,7 +3,7 @@
 // two of them.
 
 import type { LoadReport, Peer } from '../test/support/testbed/peers.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { median, processorSeconds } from './readings.js'
 
 export const PINGS = 300
@@ -112,7 +112,7 @@ export function pathTable<Engine extends string>(
     const isShown = !isBrief && of !== 'work'
     return [...(isShown ? [{ title: `${name}, ${unit}`, cell: figure(engine) }] : []), mine, ratio]
   })
-  return markdownTable(
+  return figureTable(
     ['message', ...columns.map(({ title }) => title)],
     rows.map(row => [row.title, ...columns.map(({ cell }) => cell(row))]),
   )

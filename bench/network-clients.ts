@@ -9,7 +9,7 @@ import { refuse, wholeNumber } from './command-line.js'
 import { figureText, type Round, tableOfRounds } from './isolated-calls.js'
 import { buildEtcdClient, type ClientLoad, LoadClient, type System, spreadOver } from './load-client.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { mean, median, memoryKibibytes, processorSeconds } from './readings.js'
@@ -147,7 +147,7 @@ function warmUpTable(passes: readonly Round[]): string {
     ]),
   )
   const halves = ['warm-up', 'measured'].flatMap(phase => [`${phase}, first half`, `${phase}, second half`])
-  return markdownTable(['over time', 'first pass', ...halves], rows)
+  return figureTable(['over time', 'first pass', ...halves], rows)
 }
 
 async function compareSpeed(): Promise<void> {
@@ -169,7 +169,7 @@ async function compareIdle(): Promise<void> {
     'CPU with them, %',
     'memory for each connection, KB',
   ]
-  report('idle-sessions', `the worst node, over ${5 * leaseSeconds} s`, markdownTable(columns, rows))
+  report('idle-sessions', `the worst node, over ${5 * leaseSeconds} s`, figureTable(columns, rows))
 }
 
 try {

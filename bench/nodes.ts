@@ -6,10 +6,11 @@ import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { interopSkipReason, pause } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, itemsOf, parsed, refuse, wholeNumber } from './command-line.js'
-import { markdownTable } from './page.js'
+import { figureTable, markdownTable } from './page.js'
 import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { processorSeconds, residentMegabytes } from './readings.js'
+import { recordTable } from './record.js'
 import {
   AFTERMATH_MS,
   type Engine,
@@ -36,6 +37,7 @@ Measures formation, idle cost, a merge, the loss of a daemon and a rolling resta
   --send-join MS    totem.send_join (0)
   --seconds N       how long the idle ring is measured (30)
   --restarts N      restart at most N nodes; 0 skips the rolling restart (all, for up to ${ROLLING_LIMIT_MS / 60_000} minutes)
+  --write           record the main columns in docs/reference/performance.md
   --help            print this text
 
 The exit status is 1 if another node was lost or a step failed.`
@@ -56,6 +58,7 @@ const COLUMNS = [
   'restart, s per node',
   'nodes restarted',
 ] as const
+const RECORDED_COLUMNS = ['formation, s', 'ring after a kill, s', 'merge of two halves, s'] as const
 type Cells = Partial<Record<(typeof COLUMNS)[number], string>>
 
 interface Run {
@@ -212,6 +215,7 @@ const { values: options } = parsed(() =>
       'send-join': { type: 'string', default: '0' },
       seconds: { type: 'string', default: '30' },
       restarts: { type: 'string', default: String(NODES_MAX) },
+      write: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   }),
@@ -228,7 +232,7 @@ const idleSeconds = wholeNumber('seconds', options.seconds, 1)
 const restarts = wholeNumber('restarts', options.restarts, 0)
 const blocker = interopSkipReason()
 if (blocker) refuse(blocker)
-await expectQuiet(false)
+await expectQuiet(options.write)
 
 const runs: Run[] = []
 for (const transport of transports)
@@ -241,10 +245,11 @@ for (const transport of transports)
       console.error(rowOf(run).join(' | '))
     }
 
-const how =
-  `one run, default timers and send_join ${sendJoinMs} over ${transports.join(' and ')}, all daemons of a ring on one machine; ` +
-  `idle figures are means per node over ${idleSeconds} s`
+const how = `one run, default timers and send_join ${sendJoinMs} over ${transports.join(' and ')}, all daemons of a ring on one machine`
 const table = markdownTable(['ring', ...COLUMNS, 'other nodes lost, failed steps'], runs.map(rowOf))
-const text = `${methodLine(how, ['corosync'])}\n\n${table}`
-console.log(text)
+console.log(`${methodLine(`${how}; idle figures are means per node over ${idleSeconds} s`, ['corosync'])}\n\n${table}`)
 if (runs.some(run => run.failure !== undefined || run.losses.length > 0)) process.exitCode = 1
+else if (options.write) {
+  const rows = runs.map(({ title, cells }) => [title, ...RECORDED_COLUMNS.map(column => cells[column] ?? '-')])
+  recordTable('nodes', how, figureTable(['ring', ...RECORDED_COLUMNS], rows))
+}

@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util'
 import { interopSkipReason, pause } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, itemsOf, parsed, refuse, wholeNumber } from './command-line.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
@@ -191,7 +191,7 @@ for (const nodes of sizes) {
   while (waiting.length > 0) await runBatch(waiting.splice(0, Math.min(jobs, Math.ceil(DAEMONS_MAX / nodes))))
 }
 
-const table = markdownTable(
+const table = figureTable(
   ['ring', ...faults.map(fault => `${fault.replace('-', ' ')}, s`)],
   rows.map(row => [
     row.title,

@@ -11,7 +11,7 @@ import { makeSecrets } from '../test/support/access/secrets.js'
 import { refuse, wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
 import type { ClientSteps, ClientTarget } from './overload-clients.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { memoryKibibytes, processorSeconds } from './readings.js'
@@ -172,7 +172,7 @@ function report(method: string, bySystem: Record<string, Row>): void {
   const columns = Object.values(bySystem)
   if (columns.length === 0) return
   const rows = Object.keys(columns[0]!).map(name => [name, ...columns.map(column => `${column[name]}`)])
-  console.log(`\n${method}; ${machine()}\n\n${markdownTable(['', ...Object.keys(bySystem)], rows)}`)
+  console.log(`\n${method}; ${machine()}\n\n${figureTable(['', ...Object.keys(bySystem)], rows)}`)
 }
 
 const blocker = etcdBlocker()

@@ -72,3 +72,25 @@ export function markdownTable(columns: readonly string[], rows: readonly (readon
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
   return [line(columns), `|${columns.map(() => '---|').join('')}`, ...rows.map(line)].join('\n')
 }
+
+/** Runs differ by several per cent, so further digits would be noise. */
+const SIGNIFICANT_DIGITS = 3
+/** A number that is not part of a word, or of a version such as 1.4.10. */
+const FIGURE = /(?<![\w.])\d+(\.\d+)?(?!\w|\.\d)/g
+
+/** Rounds each number in the text to three significant digits. A shorter number stays as it is. */
+export function roundFigures(text: string): string {
+  return text.replace(FIGURE, figure => {
+    if (figure.replace('.', '').replace(/^0+/, '').length <= SIGNIFICANT_DIGITS) return figure
+    const rounded = Number(figure).toPrecision(SIGNIFICANT_DIGITS)
+    return rounded.includes('e') ? String(Number(rounded)) : rounded
+  })
+}
+
+/** A table of measurements. All cells are rounded, except the titles of the rows and columns. */
+export function figureTable(columns: readonly string[], rows: readonly (readonly string[])[]): string {
+  return markdownTable(
+    columns,
+    rows.map(cells => cells.map((cell, column) => (column === 0 ? cell : roundFigures(cell)))),
+  )
+}

@@ -9,7 +9,7 @@ import { startServerOn } from '../test/support/saforum/c-programs.js'
 import { type HostProcess, until } from '../test/support/testbed/testbed.js'
 import { itemsOf, wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { methodLine } from './provenance.js'
 import { expectQuiet } from './quiet.js'
 import { NODES_MAX, NODES_MIN, stepLimitMs, VICTIM, WatchedRing } from './watched-ring.js'
@@ -101,7 +101,7 @@ async function main(): Promise<void> {
   for (const nodes of sizes) rows.push(await measure(nodes, merges))
   const columns = ['nodes', 'a kill: pause, s', 'partition: pause, s', 'merge: one ring, s', 'merge: pause, s']
   const how = `wire 1.4 with multicast and \`vsftype: ykd\`, default timers; the worst of ${merges} partitions in halves`
-  console.log(`${methodLine(how, [])}\n\n${markdownTable([...columns, 'merge: the other half writes, s'], rows)}`)
+  console.log(`${methodLine(how, [])}\n\n${figureTable([...columns, 'merge: the other half writes, s'], rows)}`)
 }
 
 await (process.argv[2] === 'write' ? write() : main())

@@ -1,6 +1,7 @@
 // Whether Redis, PostgreSQL and nginx return by themselves after everyday faults (recovery/), under this build,
 // earlier releases and Pacemaker. Each trial gets a new cluster. In: which managers, services and scenarios.
 // Out: a log and a line of results.jsonl for each trial, and a table of that whole file. Needs root.
+// --write records a summary of this run's trials in docs/reference/performance.md.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
@@ -9,7 +10,9 @@ import { fileURLToPath } from 'node:url'
 import { HostProcess, interopSkipReason } from '../test/support/testbed/testbed.js'
 import { CHECKOUT } from './checkout.js'
 import { readOptions } from './options.js'
-import { cellOf, type Result, type Trial, tableOf } from './recovery/results.js'
+import { expectQuiet } from './quiet.js'
+import { recordTable } from './record.js'
+import { cellOf, type Result, summaryOf, type Trial, tableOf } from './recovery/results.js'
 import { SCENARIOS } from './recovery/scenarios.js'
 import { SERVICES } from './recovery/services.js'
 
@@ -32,6 +35,7 @@ const options = readOptions({
   parallel: { type: 'string', default: '3' },
   out: { type: 'string', default: 'dist/bench-recovery' },
   'table-only': { type: 'boolean' },
+  write: { type: 'boolean', default: false },
 })
 const resultsFile = join(options.out, 'results.jsonl')
 
@@ -77,18 +81,22 @@ async function runAll(): Promise<void> {
   const missing = NEEDED.filter(path => !existsSync(path))
   const blocker = missing.length > 0 ? `not installed: ${missing.join(', ')}` : interopSkipReason()
   if (blocker !== undefined) fail(blocker)
+  await expectQuiet(options.write)
   const bins = new Map(managers.map(manager => [manager, binOf(manager)]))
   mkdirSync(options.out, { recursive: true })
+  const results: Result[] = []
   const queue = trials.values()
   const work = async (): Promise<void> => {
     for (const trial of queue) {
       const result = await run(trial, bins.get(trial.manager))
+      results.push(result)
       appendFileSync(resultsFile, `${JSON.stringify(result)}\n`)
       console.error(`${Object.values(trial).join(' ')}: ${'error' in result ? result.error : cellOf(result)}`)
       if ('error' in result) process.exitCode = 1
     }
   }
   await Promise.all(Array.from({ length: parallel }, work))
+  if (options.write) recordTable('recovery', `one trial for each service, ${parallel} at a time`, summaryOf(results))
 }
 
 if (!options['table-only']) await runAll()

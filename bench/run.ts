@@ -18,14 +18,14 @@ import { type BenchTable, TABLES } from './tables.js'
 
 const ROOT = fileURLToPath(CHECKOUT)
 const TRIAL = join(ROOT, 'dist/bench-trial')
-/** The longest table, `sick`, takes about 8 minutes. */
-const LIMIT_MS = 15 * 60_000
+/** The longest table without a limit of its own, `sick`, takes about 8 minutes. */
+const LIMIT_MINUTES = 15
 const MINUTE_MS = 60_000
 const README_TABLES = TABLES.filter(({ places }) => places.some(place => README_PLACES.includes(place)))
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/reference/performance.md and writes them there: about an hour.
+Measures the tables of docs/reference/performance.md and writes them there: an hour or more.
 
   --only NAME,...   only these tables; 'readme' stands for those that README.md quotes
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
@@ -85,14 +85,16 @@ if (options.quick) {
 const interrupted = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort())
 
-function measure({ program, options: own = [], quick, places }: BenchTable): Promise<string | undefined> {
-  const file = fileURLToPath(new URL(`./${program}.js`, import.meta.url))
+function measure(table: BenchTable): Promise<string | undefined> {
+  const { program, options: own = [], quick, places, runsInCheckout, limitMinutes = LIMIT_MINUTES } = table
+  const folder = runsInCheckout ? new URL('dist/bench/', CHECKOUT) : import.meta.url
+  const file = fileURLToPath(new URL(`./${program}.js`, folder))
   return measureTable({
     command: [process.execPath, file, ...own, ...(options.quick ? quick : []), '--write'],
     environment,
     pages,
     places,
-    limitMs: LIMIT_MS,
+    limitMs: limitMinutes * MINUTE_MS,
     signal: interrupted.signal,
   })
 }

@@ -1,5 +1,6 @@
 // Measures large clusters in the simulator, where nodes do not compete for CPU: formation, idle traffic, the loss of a
-// node, a rolling restart and a merge. Needs no privileges.
+// node, a rolling restart and a merge. Needs no privileges. --write records the main columns in
+// docs/reference/performance.md.
 
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'
@@ -10,7 +11,8 @@ import { wireOfHost } from '../src/sim/wire.js'
 import { IDLE } from '../test/support/sim/watched-cluster.js'
 import { wholeNumber } from './command-line.js'
 import { benchCommand, readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
+import { recordTable } from './record.js'
 
 /** The nodes start within this time. */
 const START_MS = 100
@@ -24,6 +26,7 @@ const options = readOptions({
   nodes: { type: 'string', default: '3,16,32,64,128' },
   'send-join': { type: 'string', default: '0' },
   restarts: { type: 'string', default: `${LARGEST_CLUSTER}` },
+  write: { type: 'boolean', default: false },
 })
 const sendJoinMs = wholeNumber('send-join', options['send-join'], 0)
 const restarts = wholeNumber('restarts', options.restarts, 1)
@@ -117,19 +120,23 @@ function measure(nodes: number): string[] {
   return row
 }
 
-const table = markdownTable(
-  [
-    'nodes',
-    'formation, ms',
-    'packets of a node in the first 20 s',
-    'idle, packets of a node per s',
-    'a daemon killed, ms',
-    'packets of a node in that second',
-    'rolling restart: a node is back, ms at most',
-    'rings that lacked a further node',
-    'merge of two halves, ms',
-  ],
-  sizes.map(measure),
-)
-const how = `\`${benchCommand()}\`: udpu, default timers, send_join ${sendJoinMs}, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
-console.log(`${how}\n\n${table}`)
+const COLUMNS = [
+  'nodes',
+  'formation, ms',
+  'packets of a node in the first 20 s',
+  'idle, packets of a node per s',
+  'a daemon killed, ms',
+  'packets of a node in that second',
+  'rolling restart: a node is back, ms at most',
+  'rings that lacked a further node',
+  'merge of two halves, ms',
+]
+const RECORDED_COLUMNS = ['nodes', 'formation, ms', 'a daemon killed, ms', 'merge of two halves, ms']
+
+const rows = sizes.map(measure)
+const how = `udpu, default timers, send_join ${sendJoinMs}, 0.25 ms from node to node; the nodes start within ${START_MS} ms`
+console.log(`\`${benchCommand()}\`: ${how}.\n\n${figureTable(COLUMNS, rows)}`)
+if (options.write) {
+  const recorded = rows.map(row => RECORDED_COLUMNS.map(column => row[COLUMNS.indexOf(column)]!))
+  recordTable('simulated-nodes', how, figureTable(RECORDED_COLUMNS, recorded))
+}

@@ -14,7 +14,7 @@ import {
   until,
 } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
 
@@ -104,6 +104,6 @@ const rows = [...starts].map(([kind, times]) => [
   kind,
   ...(['formedMs', 'messageMs'] as const).map(of => median(times.map(each => each[of])).toFixed(0)),
 ])
-const table = markdownTable(['nodes', 'all members, ms', 'first message, ms'], rows)
+const table = figureTable(['nodes', 'all members, ms', 'first message, ms'], rows)
 console.log(table)
 if (options.write) recordTable('start', `medians of ${options.rounds} rounds in turns, three nodes over udpu`, table)

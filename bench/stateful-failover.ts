@@ -10,7 +10,7 @@ import { Trial } from '../test/support/failover/trial.js'
 import { interopSkipReason, pause, until } from '../test/support/testbed/testbed.js'
 import { KEEPALIVED, startKeepalivedWith, TUNED_TIMERS } from './failover/keepalived.js'
 import { readOptions } from './options.js'
-import { markdownTable } from './page.js'
+import { figureTable } from './page.js'
 import { machine } from './provenance.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
@@ -98,7 +98,7 @@ for (let round = 0; round < rounds; round++) {
   for (const fault of ALL_FAULTS.slice(1)) await measureKeepalived(fault)
 }
 const how = rounds === 1 ? 'one round' : `medians of ${rounds} rounds in turns`
-const table = markdownTable(
+const table = figureTable(
   ['fault', 'ours, TypeScript, s', 'ours, C, s', 'keepalived, s'],
   ALL_FAULTS.map(fault => [fault, ...[...OURS, 'keepalived' as const].map(side => cell(side, fault))]),
 )

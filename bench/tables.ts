@@ -15,6 +15,10 @@ export interface BenchTable {
   readonly places: readonly string[]
   /** The products whose versions are recorded with the table. */
   readonly peers?: readonly Product[]
+  /** True if the benchmark needs more than the npm archive has. `INTERNAL` in scripts/bench.mjs must list it too. */
+  readonly runsInCheckout?: boolean
+  /** The time limit of a benchmark that needs longer than the others. */
+  readonly limitMinutes?: number
 }
 
 const QUICK_LOAD = ['--rounds', '1', '--seconds', '0.1']
@@ -157,6 +161,24 @@ export const TABLES: readonly BenchTable[] = [
     peers: ['corosync'],
   },
   {
+    name: 'nodes',
+    what: 'large clusters of real daemons, beside C',
+    program: 'nodes',
+    options: ['--nodes', '32', '--send-join', '80', '--transport', 'udpu', '--restarts', '0'],
+    quick: ['--nodes', '4', '--seconds', '1'],
+    places: ['nodes'],
+    peers: ['corosync'],
+  },
+  {
+    name: 'simulated-nodes',
+    what: 'large clusters in the simulator',
+    program: 'simulated-nodes',
+    options: ['--nodes', '128', '--send-join', '80', '--restarts', '1'],
+    quick: ['--nodes', '4'],
+    places: ['simulated-nodes'],
+    runsInCheckout: true,
+  },
+  {
     name: 'large-state',
     what: 'pauses, memory and writes with a large map, beside etcd',
     program: 'large-state',
@@ -172,6 +194,17 @@ export const TABLES: readonly BenchTable[] = [
     quick: [],
     places: ['failover'],
     peers: ['Pacemaker', 'corosync'],
+  },
+  {
+    name: 'recovery',
+    what: 'everyday faults of Redis, PostgreSQL and nginx, beside Pacemaker',
+    program: 'recovery',
+    options: ['--managers', 'current,pacemaker'],
+    quick: ['--services', 'redis', '--scenarios', 'crash'],
+    places: ['recovery'],
+    peers: ['Pacemaker', 'corosync'],
+    runsInCheckout: true,
+    limitMinutes: 60,
   },
   {
     name: 'waits',

@@ -1,7 +1,7 @@
 // The gaps that a client sees without fencing, where the manager waits only as long as safety needs. In: the median gap
 // of each side and fault. Out: the sides and faults to run, and their table.
 
-import { markdownTable } from '../page.js'
+import { figureTable } from '../page.js'
 import { type StartManager, startWithDefaultTimers } from './managers.js'
 
 const SLOW_SERVICE = `service = slow {
@@ -35,7 +35,7 @@ export const WAIT_RUNS: readonly Run[] = ROWS.map(([, , side, fault]) => [side, 
 
 /** `gapOf`: the text of a cell, in seconds. */
 export function waitTable(gapOf: (...run: Run) => string): string {
-  return markdownTable(
+  return figureTable(
     ['fault', 'timers', 'gap, s'],
     ROWS.map(([title, timers, side, fault]) => [title, timers, gapOf(side, fault)]),
   )

@@ -24,6 +24,19 @@ export interface Trial {
 
 export type Result = Trial & (Outcome | { readonly error: string })
 
+/** The rows of the summary, by scenario. */
+const FAULT_TITLES: Readonly<Record<string, string>> = {
+  crash: 'a crash',
+  hang: 'a hang',
+  typo: 'a power loss, and a typo on the first standby',
+  'late-disk': 'the data arrives 15 s after the first start',
+  'hand-restart': 'a restart by hand, and later a hang',
+  maintenance: 'maintenance mode, and later a crash and a typo',
+  reboot: 'a reboot',
+  'power-loss': 'a power loss',
+}
+const MANAGER_TITLES: Readonly<Record<string, string>> = { current: 'ours', pacemaker: 'Pacemaker' }
+
 function counted({ length }: readonly unknown[], noun: string): string | false {
   return length > 0 && `${length} ${noun}${length > 1 ? 's' : ''}`
 }
@@ -50,4 +63,39 @@ export function tableOf(results: readonly Result[]): string {
     }),
   )
   return markdownTable(['scenario', 'service', ...managers], rows)
+}
+
+/** The range of the outages in whole seconds, and the totals of the trials. */
+function summaryCell(outcomes: readonly Outcome[]): string {
+  const seconds = outcomes.filter(each => each.isServing).map(({ outageMs }) => Math.round(outageMs / 1000))
+  const range = [...new Set([Math.min(...seconds), Math.max(...seconds)])].join(' to ')
+  const occurrences = (what: string, { length }: readonly Outcome[]): string | false =>
+    length > 0 && `${what} ${['once', 'twice'][length - 1] ?? `${length} times`}`
+  const resets = outcomes.flatMap(each => each.resets)
+  const actions = outcomes.flatMap(each => each.actions)
+  const down = outcomes.filter(each => !each.isServing)
+  const doubled = outcomes.filter(each => each.hadTwoCopies)
+  const parts = [
+    seconds.length > 0 && `${range} s`,
+    occurrences('stays down', down),
+    counted(resets, 'reset'),
+    counted(actions, 'action'),
+    occurrences('**two copies**', doubled),
+  ]
+  return parts.filter(Boolean).join(', ')
+}
+
+/** The table of the performance page, in which each cell covers all services. Throws if a trial was invalid. */
+export function summaryOf(results: readonly Result[]): string {
+  const valid = results.map(result => {
+    if (!('error' in result)) return result
+    throw new Error(`the trial '${result.manager} ${result.service} ${result.scenario}' was invalid`)
+  })
+  const managers = [...new Set(valid.map(({ manager }) => manager))].sort()
+  const rows = Object.keys(SCENARIOS).flatMap(scenario => {
+    const row = valid.filter(each => each.scenario === scenario)
+    const cells = managers.map(manager => summaryCell(row.filter(each => each.manager === manager)))
+    return row.length > 0 ? [[FAULT_TITLES[scenario] ?? scenario, ...cells]] : []
+  })
+  return markdownTable(['fault', ...managers.map(manager => MANAGER_TITLES[manager] ?? manager)], rows)
 }

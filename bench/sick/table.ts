@@ -2,7 +2,7 @@
 // Markdown with the worst figures of each cell, and the limits that a result exceeds.
 
 import { isLater, stallsLonger } from '../comparison/verdict.js'
-import { markdownTable } from '../page.js'
+import { figureTable } from '../page.js'
 import { SICK_FAULTS, type SickFault } from './faults.js'
 import type { Figures, Result } from './results.js'
 import { SYSTEMS, type System } from './systems.js'
@@ -86,7 +86,7 @@ function table(systems: readonly System[], all: readonly Result[]): string | und
       return cells.flat().length === 0 ? [] : [[`\`${fault.name}\`, ${nodes} nodes`, ...cells.map(summary)]]
     }),
   )
-  return rows.length === 0 ? undefined : markdownTable(['fault', ...systems.map(({ title }) => title)], rows)
+  return rows.length === 0 ? undefined : figureTable(['fault', ...systems.map(({ title }) => title)], rows)
 }
 
 export function sickTables(all: readonly Result[]): string {

@@ -1,6 +1,6 @@
 // The rows of `npm run bench wire`: the ring and load of each, and their tables. No I/O.
 
-import { markdownTable } from '../page.js'
+import { figureTable } from '../page.js'
 
 export const TRANSPORT_TITLES = { udpu: 'udpu', knet: 'encrypted knet' } as const
 
@@ -93,5 +93,5 @@ export function rowCells(row: WireRow, { c, ours, limit }: Result): string[] {
 export function wireTable(rows: readonly WireRow[], results: ReadonlyMap<WireRow, Result>): string {
   const lines = rows.filter(row => results.has(row)).map(row => rowCells(row, results.get(row)!))
   const columns = ['load and ring', 'unit', 'C', 'ours', 'ours/C', 'limit', 'ours/limit']
-  return markdownTable(columns.slice(0, lines[0]?.length), lines)
+  return figureTable(columns.slice(0, lines[0]?.length), lines)
 }

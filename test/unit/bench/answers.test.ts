@@ -4,7 +4,15 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { README_PLACES, readmeFigures } from '../../../bench/answers.js'
-import { ANSWERS_PLACE, markdownTable, measuredText, PERFORMANCE_PAGE, withMeasured } from '../../../bench/page.js'
+import {
+  ANSWERS_PLACE,
+  markdownTable,
+  measuredTable,
+  measuredText,
+  PERFORMANCE_PAGE,
+  roundFigures,
+  withMeasured,
+} from '../../../bench/page.js'
 import { methodLine, provenanceIn, RUN } from '../../../bench/provenance.js'
 import { CHART_FILE, sickChart } from '../../../bench/sick/chart.js'
 import { TABLES } from '../../../bench/tables.js'
@@ -61,6 +69,11 @@ describe('the performance page', () => {
 
   it('has exactly the tables that `npm run bench` measures', () => {
     assert.deepEqual(page.match(/(?<=<!-- bench:)\S+/g)?.sort(), places.toSorted())
+  })
+
+  it('has no figure with more than three significant digits', () => {
+    const rows = places.flatMap(place => [...measuredTable(page, place).values()])
+    for (const cell of rows.flatMap(row => [...row.values()].slice(1))) assert.equal(cell, roundFigures(cell))
   })
 
   it('names the software versions above each table', () => {

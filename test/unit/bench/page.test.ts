@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { markdownTable, measuredTable, measuredText, withKept, withMeasured } from '../../../bench/page.js'
+import { figureTable, markdownTable, measuredTable, measuredText, withKept, withMeasured } from '../../../bench/page.js'
 
 const OLD = markdownTable(['size', 'ours'], [['64 B', '1']])
 const PAGE = `# Title\n\n<!-- bench:one -->\n${OLD}\n<!-- /bench:one -->\n\nText.\n\n<!-- bench:two -->\n<!-- /bench:two -->\n`
@@ -57,4 +57,18 @@ describe('the figures on the performance page', () => {
     assert.equal(measuredTable(PAGE, 'two').size, 0)
     assert.equal(measuredTable(PAGE, 'three').size, 0)
   })
+})
+
+describe('a table of measurements', () => {
+  for (const [cell, rounded] of [
+    ['154512', '155000'],
+    ['13.08', '13.1'],
+    ['999.7', '1000'],
+    ['4.996 (1778 MB)', '5.00 (1780 MB)'],
+    ['0.056 / 0.80 / 7', '0.056 / 0.80 / 7'],
+    ['corosync 1.4.1234', 'corosync 1.4.1234'],
+  ] as const)
+    it(`shows ${cell} as ${rounded}, and rounds no title`, () => {
+      assert.equal(figureTable(['mtu', '8982'], [['8982', cell]]), markdownTable(['mtu', '8982'], [['8982', rounded]]))
+    })
 })
