@@ -1,6 +1,7 @@
-// The programs of the first guide and of the tutorial, run in an empty project. Only their port differs.
+// The programs of the first guide and of the tutorial, run in an empty project. Only their ports differ.
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,6 +18,7 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const PROJECT = mkdtempSync(join(tmpdir(), 'corosync-manual-'))
 mkdirSync(join(PROJECT, 'node_modules'))
 symlinkSync(ROOT, join(PROJECT, 'node_modules/corosync-ts'))
+symlinkSync(join(ROOT, 'bin'), join(PROJECT, 'node_modules/.bin'))
 after(() => rmSync(PROJECT, { recursive: true }))
 
 async function save(file: string, page: string, name: string): Promise<void> {
@@ -37,20 +39,36 @@ describe('the guide to embedded nodes', { timeout: 120_000 }, () => {
 })
 
 describe("the tutorial's cluster", { timeout: 240_000, skip: unless('linux') }, () => {
-  it('survives a killed node, stops without a majority, and continues after a restart', async t => {
-    await save('node.mjs', 'docs/tutorial.md', 'node')
-    const commands = exampleOf('docs/tutorial.md', 'start').trim().split('\n')
+  it('survives the loss of a client and of a node, stops without a majority, and continues after a restart', async t => {
+    const sample = (name: string) => exampleOf('docs/tutorial.md', name)
+    const [ringPort, clientPort] = [await freePort(), await freePort()]
+    execFileSync('sh', ['-c', sample('init').replaceAll(/--host \S+/g, `$&:${clientPort}`)], { cwd: PROJECT })
+    const script = sample('node').replace(/--listen \S+/, `$&:${clientPort} --ring-port ${ringPort}`)
+    writeFileSync(join(PROJECT, 'node.sh'), script)
+    writeFileSync(join(PROJECT, 'counter.mjs'), sample('counter'))
+    const commands = sample('start').trim().split('\n')
     const all: Child[] = []
     t.after(() => Promise.all(all.map(child => child.stop())))
-    const start = (index: number) => {
-      all.push(new Child(process.execPath, commands[index]!.split(' ').slice(1), { cwd: PROJECT }))
+    const run = (command: string, ...args: string[]) => {
+      all.push(new Child(command, args, { cwd: PROJECT }))
       return all.at(-1)!
+    }
+    const startNode = (index: number) => run('sh', ...commands[index]!.split(' ').slice(1))
+    const startNodes = async () => {
+      const nodes = [0, 1, 2].map(startNode)
+      await Promise.all(nodes.map(node => node.until(/^ready: /m)))
+      return nodes
+    }
+    const startClient = () => run(process.execPath, 'counter.mjs')
+    const interrupt = (children: readonly Child[]) => {
+      for (const child of children) child.kill('SIGINT')
+      return Promise.all(children.map(({ ended }) => ended))
     }
     const numbers = (word: string, children: readonly Child[]) =>
       children.flatMap(({ stdout }) =>
         [...stdout.matchAll(new RegExp(`${word} (\\d+)\n`, 'g'))].map(([, n]) => Number(n)),
       )
-    /** Waits for a node to print a count above all earlier ones, and returns that node. */
+    /** Waits for a client to print a count above all earlier ones, and returns that client. */
     const counter = async (among: readonly Child[]) => {
       const highest = Math.max(0, ...numbers('count', all))
       for (;;) {
@@ -60,21 +78,28 @@ describe("the tutorial's cluster", { timeout: 240_000, skip: unless('linux') }, 
       }
     }
 
-    const nodes = [0, 1, 2].map(start)
-    const first = await counter(nodes)
-    await first.stop()
-    const second = await counter(nodes.filter(node => node !== first))
+    const nodes = await startNodes()
+    const clients = [startClient(), startClient()]
+    const first = await counter(clients)
+    await interrupt([first])
+    const second = await counter(clients.filter(client => client !== first))
     assert.ok(Math.max(...numbers('token', [second])) > Math.max(...numbers('token', [first])))
 
-    const printed = second.stdout.length
-    await nodes.find(node => node !== first && node !== second)!.stop()
-    await eventually(() => second.stdout.includes('lost the lock', printed))
-    const majority = [second, start(nodes.indexOf(first))]
-    await counter(majority)
+    await nodes[0]!.stop()
+    // The first of these counts may have been committed before the kill.
+    await counter([second])
+    await counter([second])
+    assert.equal(numbers('token', [second]).length, 1, 'the client has kept its lock')
 
-    for (const node of majority) node.kill('SIGINT')
-    await Promise.all(majority.map(({ ended }) => ended))
-    await counter([0, 1, 2].map(start))
+    const printed = second.stdout.length
+    await nodes[1]!.stop()
+    await eventually(() => /Error: .*\nwaiting for the lock/.test(second.stdout.slice(printed)))
+    const majority = [nodes[2]!, startNode(0)]
+    await counter([second])
+
+    await interrupt([second, ...majority])
+    await startNodes()
+    await counter([startClient()])
     const counts = numbers('count', all)
     assert.equal(new Set(counts).size, counts.length, `a count was repeated: ${counts}`)
   })
