@@ -1,5 +1,6 @@
 // Result codes of the services, with corosync's names and numbers (spec: services 1.3).
 
+/** The result codes of corosync, by name. The `number` of a `ClusterError` is one of them. */
 export const CsError = {
   OK: 1,
   LIBRARY: 2,
@@ -33,6 +34,7 @@ export const CsError = {
   SECURITY: 100,
 } as const
 
+/** A numeric result code of corosync: a value of `CsError`. */
 export type CsErrorCode = (typeof CsError)[keyof typeof CsError]
 
 /** How the C libraries map errno values to result codes (spec: ipc 11.1). Unlisted values map to LIBRARY. */

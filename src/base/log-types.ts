@@ -3,6 +3,7 @@
 
 /** The log levels, most severe first, named as in corosync.conf and in log lines. */
 export const LOG_LEVELS = ['emerg', 'alert', 'crit', 'error', 'warning', 'notice', 'info', 'debug', 'trace'] as const
+/** The severity of a log record, from `emerg` (highest) to `trace`. */
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
 /** The values of `logging.tags`. Those from trace5 select nothing. */
@@ -23,7 +24,7 @@ export type TraceTag = (typeof TRACE_TAGS)[number]
 /** The tags of the SA Forum services and EVS, which run outside the daemon. */
 export const SA_SUBSYSTEMS = ['AMF', 'CKPT', 'CLM', 'EVS', 'EVT', 'LCK', 'MSG', 'TMR'] as const
 
-/** Subsystem tags, as printed between brackets. */
+/** The part of the node that wrote a log record, as printed between brackets in a log line. */
 export type Subsystem =
   | 'MAIN'
   | 'TOTEM'

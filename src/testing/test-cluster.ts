@@ -28,19 +28,41 @@ const DEFAULT_LIMIT_MS = 600_000
 /** The services that start with the cluster. The others start on first use, which halves the time that a test takes. */
 const FIRST_SERVICES = ['locks', 'maps', 'queues', 'events']
 
+/** The options of `createTestCluster`. */
 export interface TestClusterOptions {
+  // Figures: NODES_MAX, DEFAULT_NODES
   /** The number of nodes, from 1 to 16. Default: 3. Node ids start at 1. */
   readonly nodes?: number
   /** Receives the log lines of all nodes. */
   readonly log?: (record: LogRecord, nodeId: number) => void
 }
 
+/** The options of `advanceUntil` of a `TestCluster`. */
 export interface AdvanceOptions {
+  // Figures: DEFAULT_LIMIT_MS
   /** The maximum time that may pass on the cluster's clock. Default: 10 minutes. */
   readonly limitMs?: number
 }
 
-/** Resolves when all nodes are in one ring and ready. */
+/**
+ * Starts real nodes in this process, on a simulated network, disk and clock, for unit tests. Resolves when all are in
+ * one ring and ready. Only calls advance the clock, so pass a promise that waits for a timeout to `advanceUntil`.
+ *
+ * @throws `TypeError` for an unknown or invalid option.
+ * @example
+ * ```ts
+ * import assert from 'node:assert/strict'
+ * import { createTestCluster } from 'corosync-ts/testing'
+ *
+ * const test = await createTestCluster({ nodes: 3 })
+ * const first = await test.node(1).elect('scheduler')
+ * const candidate = test.node(2).elect('scheduler')
+ * await test.partition([1], [2, 3])
+ * assert.ok(first.signal.aborted)
+ * assert.ok((await candidate).term > first.term)
+ * await test.close()
+ * ```
+ */
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const checkCount = (name: string, value: unknown): void => checkWhole(name, value, 1, NODES_MAX)
   checkOptions(options, { nodes: checkCount, log: checkFunction }, 'createTestCluster', { isStrict: true })
@@ -63,6 +85,10 @@ function warnOfOpenClusters(): void {
   process.emitWarning(`A test cluster is still open, and has nothing left to do. ${hint}`)
 }
 
+/**
+ * A cluster in one process, from `createTestCluster`. It partitions, kills and restarts its nodes, and controls their
+ * clock. Simulated disks never fail, and the network loses no packets outside a partition.
+ */
 export class TestCluster {
   readonly #site: TestSite
   /** The latest run of each node, by id. */
@@ -125,7 +151,22 @@ export class TestCluster {
     await this.#site.scheduler.pause(ms)
   }
 
-  /** Lets time pass until the promise settles, and returns its result. Rejects with WaitTimeoutError at `limitMs`. */
+  /**
+   * Lets time pass until the promise settles, and returns its result.
+   *
+   * @throws `WaitTimeoutError` if the promise is still pending after `limitMs` on the cluster's clock.
+   * @example
+   * ```ts
+   * import assert from 'node:assert/strict'
+   * import { createTestCluster } from 'corosync-ts/testing'
+   *
+   * const test = await createTestCluster()
+   * await test.partition([1])
+   * const write = test.node(1).map<number>('stock').set('nails', 100)
+   * await assert.rejects(test.advanceUntil(write), { name: 'NoQuorumError' })
+   * await test.close()
+   * ```
+   */
   async advanceUntil<Value>(promise: PromiseLike<Value>, options: AdvanceOptions = {}): Promise<Value> {
     this.#checkUsable()
     if (!isPromise(promise)) throw wrongArgument('promise', 'a promise', promise)
@@ -184,6 +225,7 @@ export class TestCluster {
     return this.#closing
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -97,6 +97,7 @@ const RING_STATUS_LENGTH = 512
 const RING_PLACES = 16
 export const CFG_RING_STATUS_LENGTH = RING_STATUSES + RING_PLACES * RING_STATUS_LENGTH
 
+/** One link of this node, as text. Returned by `cluster.cfg.ringStatus()`. */
 export interface RingStatusText {
   readonly name: string
   readonly status: string
@@ -186,6 +187,7 @@ export interface NodeLinkStatus {
   readonly destination: string
 }
 
+/** Whether and over which links this node reaches another. Returned by `cluster.cfg.nodeStatus()`. */
 export interface NodeStatus {
   readonly reachable: boolean
   /** With knet, true if the node is reached through another node. */

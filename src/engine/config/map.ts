@@ -7,6 +7,7 @@ import { textLength } from '../../base/wire/text.js'
 export type IntegerType = 'i8' | 'u8' | 'i16' | 'u16' | 'i32' | 'u32'
 export type BigIntegerType = 'i64' | 'u64'
 
+/** A typed value of `cluster.cmap` or `cluster.stats`. Only `i64` and `u64` are bigints. */
 export type MapValue =
   | { readonly type: IntegerType; readonly value: number }
   | { readonly type: BigIntegerType; readonly value: bigint }
@@ -14,6 +15,7 @@ export type MapValue =
   | { readonly type: 'str'; readonly value: string }
   | { readonly type: 'bin'; readonly value: Uint8Array }
 
+/** The type of a value in `cluster.cmap` or `cluster.stats`, such as `u32` or `str`. */
 export type MapType = MapValue['type']
 
 export const KEY_LENGTH_MIN = 3

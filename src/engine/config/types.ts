@@ -24,6 +24,7 @@ export type ProblemStage = 'parser' | 'logging' | 'validation'
  */
 export type ProblemCode = 'no_local_node' | 'needs_wire_24'
 
+/** One mistake in a configuration, with its position and advice. See `problems` of `ConfigurationError`. */
 export interface ConfigProblem extends Place {
   /** @internal */
   readonly code?: ProblemCode

@@ -8,9 +8,11 @@ import { ArgumentError, checkObject, checkWhole, wrongArgument } from '../core/v
 import { STRICT } from '../core/validation/ignored-input.js'
 import { checkOptions, unchecked } from '../core/validation/options.js'
 
+/** The `listen` option of `startNode`: where the node accepts clients of `corosync-ts/client`, and tools. */
 export interface ListenOptions {
   /** The path of a Unix socket. Only this process's user and root can connect, and they need no credential. */
   readonly socket?: string | undefined
+  // Figures: CALLS_PORT
   /** `host` or `host:port` (default port: 5410). Needs credentials and, unless it is loopback, a certificate. */
   readonly address?: string | undefined
   /**
@@ -22,9 +24,11 @@ export interface ListenOptions {
   readonly secretsDir?: string | undefined
   /** The server's certificate chain, as PEM. Like the other two files, it is read again when it changes. */
   readonly certFile?: string | undefined
+  /** The private key of the certificate, as PEM. */
   readonly keyFile?: string | undefined
   /** The hashes of the first credentials. */
   readonly credentialsFile?: string | undefined
+  // Figures: LEASE_CAP_MS.least, LEASE_CAP_MS.most, LEASE_CAP_MS.usual
   /** The longest lease of a session, from 1000 to 600 000 ms (default: 30 000). */
   readonly maxLeaseMs?: number | undefined
 }

@@ -37,6 +37,7 @@ import { asReplicated } from './manager/plain-text.js'
 import { groupsOf, isAmfSettled } from './manager/progress.js'
 import type { AmfState } from './manager/state.js'
 
+/** The options of `cluster.availability()`. Without any, the handle only inspects and administers. */
 export interface AvailabilityOptions {
   /** Makes this process the agent of that node of the model: it starts and stops the node's components. */
   readonly node?: string
@@ -59,6 +60,10 @@ const MOVE_WAIT_MS = 60_000
 /** Each attempt is a commit. */
 const MOVE_RETRY_MS = 200
 
+/**
+ * A handle of the availability manager, which fails services over between nodes. It has the queries and administrative
+ * commands of `corosync-amf`. Get one from `cluster.availability()`.
+ */
 export class Availability {
   readonly #service: AmfService
   readonly #strictness: Strictness
@@ -213,6 +218,7 @@ export class Availability {
     return this.#administer('lock', name)
   }
 
+  /** Undoes `lock` or `shutdown`: the entity's units may get work again. */
   unlock(name: string): Promise<boolean> {
     return this.#administer('unlock', name)
   }
@@ -227,10 +233,12 @@ export class Availability {
     return this.#administer('lock-instantiation', name)
   }
 
+  /** Undoes `lockInstantiation`. The entity stays locked until `unlock`. */
   unlockInstantiation(name: string): Promise<boolean> {
     return this.#administer('unlock-instantiation', name)
   }
 
+  /** Restarts the components of the entity. */
   restart(name: string): Promise<boolean> {
     return this.#administer('restart', name)
   }
@@ -323,6 +331,7 @@ export class Availability {
     await this.#agent?.close()
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -28,7 +28,9 @@ const INDEX = recordOf({
   services: listOf(recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, bytes: U53 })),
 })
 
+/** The result of `cluster.backup()`. */
 export interface BackupInfo {
+  /** When the backup was taken. */
   readonly takenAt: Date
   /** The size of the backup file, in bytes. */
   readonly bytes: number

@@ -20,6 +20,7 @@ import { type BackupContent, newerBackup, readBackupFile } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, type RestoredState, restoredState } from './machines.js'
 
+/** The result of `restoreBackup`. */
 export interface RestoreInfo {
   /** When the backup was taken. */
   readonly takenAt: Date

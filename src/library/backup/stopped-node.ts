@@ -29,6 +29,7 @@ import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
 
+/** The options of `backupStoppedNode`. */
 export interface StoppedNodeOptions {
   /**
    * The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. A path such as
@@ -37,7 +38,7 @@ export interface StoppedNodeOptions {
   readonly stateDir: string
 }
 
-/** `takenAt` is the time of the last write that the node has stored. */
+/** The result of `backupStoppedNode`. `takenAt` is the time of the last write that the node has stored. */
 export interface StoppedNodeBackupInfo extends BackupInfo {
   /** The limitations of this backup, as text for the operator. */
   readonly warning: string

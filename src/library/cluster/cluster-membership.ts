@@ -15,6 +15,7 @@ import { type ClusterMember, memberOf, type NodeEntry, retiredAddresses } from '
 
 const ENGINE_CONTROL = new FeatureKey<EngineControl>()
 
+/** A node of `cluster.nodeList()`, with its current state. */
 export interface MemberStatus extends ClusterMember {
   /** True if the node is in this node's ring. */
   readonly isRunning: boolean

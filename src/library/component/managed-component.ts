@@ -23,6 +23,7 @@ export interface ManagedWork extends Omit<ComponentWork, 'attributes'> {
   readonly attributes: Readonly<Record<string, string>>
 }
 
+/** The argument of the `quiesce` handler: the work that the component must stop serving. */
 export interface QuiescedWork extends ManagedWork {
   /**
    * True for a graceful administrative shutdown: the component may finish work in progress, but accepts no new work.
@@ -60,6 +61,10 @@ const EVENTS: readonly (keyof ComponentHandlers)[] = [
 /** The component kills itself this long after its agent exits. Normally the agent's guard process kills it first. */
 const ORPHAN_MS = 500
 
+/**
+ * This process as a component of the availability manager, which makes it active or standby. Get it from
+ * `managedComponent()`, set the handlers with `on`, and call `ready`.
+ */
 export class ManagedComponent {
   /** Distinguished name: `safComp=web,safSu=one,safSg=shop,safApp=shop`. */
   readonly name: string
@@ -187,8 +192,19 @@ function managedWork({ attributes, ...work }: ComponentWork): ManagedWork {
 let present: ManagedComponent | undefined
 
 /**
- * Returns the component that represents this process; every call returns the same object. Throws if the process was not
- * started by the availability manager.
+ * Returns the component that represents this process; every call returns the same object.
+ *
+ * @throws If the availability manager did not start this process.
+ * @example
+ * ```ts
+ * import { managedComponent } from 'corosync-ts'
+ *
+ * const component = managedComponent()
+ * component.on('active', () => console.log('serving'))
+ * component.on('standby', () => console.log('ready to take over'))
+ * component.on('quiesce', () => console.log('no longer serving'))
+ * await component.ready()
+ * ```
  */
 export function managedComponent(): ManagedComponent {
   const { [COMPONENT_VARIABLE]: name, [AGENT_VARIABLE]: path } = process.env

@@ -26,18 +26,20 @@ import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { checkBoolean, checkText, checkWhole, checkWord, U32_MAX } from './validation/arguments.js'
 
 /**
- * `request`: clients that track shutdowns can veto it. `regardless`: they are asked, but cannot veto it. `immediate`:
- * they are not asked.
+ * How `cluster.cfg.tryShutdown()` treats the clients that track shutdowns. `request`: they can veto it. `regardless`:
+ * they are notified, but cannot veto it. `immediate`: they are not notified.
  */
 export type ShutdownKind = keyof typeof ShutdownFlag
 
+// Figures: SHUTDOWN_TIMEOUT_MS
 /** A request to shut down this host's daemon. No reply within the timeout (5 s by default) counts as a veto. */
 export interface ShutdownQuestion {
   readonly kind: ShutdownKind
-  /** Rejects with ACCESS if the request has already been decided. */
+  /** Agrees to the shutdown, or vetoes it. Rejects with ACCESS if the request has already been decided. */
   reply(agree: boolean): Promise<void>
 }
 
+/** `cluster.cfg`: the state of links and nodes, and the commands that reload or stop a daemon, as in libcfg. */
 export class ClusterConfiguration {
   readonly #client: ServiceClient
   #questions: EventStream<ShutdownQuestion> | undefined
@@ -55,6 +57,7 @@ export class ClusterConfiguration {
     return this.#client.open()
   }
 
+  /** The id of this node. */
   async localNodeId(): Promise<number> {
     const answer = await this.#bare(CfgRequest.localGet, 'reading the node id')
     return sound(readCfgWord(answer, 0, answer.length), 'reading the node id')
@@ -96,6 +99,7 @@ export class ClusterConfiguration {
     await this.#bare(CfgRequest.ringReenable, 're-enabling the rings')
   }
 
+  /** Makes the daemon reopen its log files, as after a log rotation. An embedded node cannot do this. */
   async reopenLogFiles(): Promise<void> {
     await this.#bare(CfgRequest.reopenLogFiles, 'reopening the log files')
   }

@@ -49,7 +49,7 @@ import {
 import { LENIENT, type Strictness } from './validation/ignored-input.js'
 import { checkOptions, unchecked } from './validation/options.js'
 
-/** A change of a key. */
+/** A change of a key, as `track` of `cluster.cmap` or `cluster.stats` reports it. */
 export interface MapChange {
   readonly key: string
   readonly event: 'add' | 'modify' | 'delete'
@@ -62,6 +62,7 @@ export interface MapChange {
 /** A value to write. It has the form that `get` returns, except that a binary value may be any `Bytes`. */
 export type MapInput = MapValue | { readonly type: 'bin'; readonly value: Bytes }
 
+/** Selects the changes that `track` of `cluster.cmap` or `cluster.stats` reports. */
 export interface TrackOptions {
   /** Follow all keys that start with the given key; with an empty key, all keys. */
   readonly prefix?: boolean
@@ -83,6 +84,16 @@ const ITERATORS_LIMIT = { [CsError.NO_RESOURCES]: `this client has reached its l
 /** The step of `adjust` is a signed 32-bit integer. */
 const STEP_MAX = 0x7fffffff
 
+/**
+ * `cluster.cmap` and `cluster.stats`: the typed configuration keys and statistics of one node, as in libcmap. They are
+ * not replicated; use `cluster.map()` for application data.
+ *
+ * @example
+ * ```ts
+ * await cluster.cmap.set('my.limit', { type: 'u32', value: 10 })
+ * for await (const [key, { value }] of cluster.cmap.entries('my.')) console.log(key, value)
+ * ```
+ */
 export class ConfigurationMap {
   readonly #client: ServiceClient
   readonly #trackings = new Map<number, EventStream<MapChange>>()
@@ -166,6 +177,7 @@ export class ConfigurationMap {
     return this.adjust(key, 1)
   }
 
+  /** Subtracts one from an integer; it wraps at the width of its type. */
   dec(key: string): Promise<void> {
     return this.adjust(key, -1)
   }
@@ -190,6 +202,7 @@ export class ConfigurationMap {
     }
   }
 
+  /** Yields all keys with their values, like `entries()`. */
   [Symbol.asyncIterator](): AsyncGenerator<readonly [string, MapValue], void, undefined> {
     return this.entries()
   }

@@ -16,13 +16,16 @@ interface Unread {
   readonly bytes: number
 }
 
-/** An ordered sequence of events that continues until it is stopped. */
+/** An ordered stream of events for one consumer. Leaving the loop does not end it: call `stop`. */
 export interface Tracking<Event> extends AsyncIterable<Event> {
   /** Stops the tracking; earlier events can still be read. */
   stop(): Promise<void>
 }
 
-/** The tracking that this library returns. Applications implement `Tracking`, so it gains no required members. */
+/**
+ * A `Tracking` that also supports `await using`. The library returns this type; your own implementations of `Tracking`
+ * do not need the extra method.
+ */
 export interface DisposableTracking<Event> extends Tracking<Event> {
   /** Stops the tracking at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>

@@ -19,10 +19,12 @@ export interface GroupMember extends Member {
  */
 export type MemberReason = 'join' | 'leave' | 'procdown' | 'nodedown' | 'nodeup' | 'undefined'
 
+/** A process that has joined or left a group, with the reason. */
 export interface MemberChange extends Member {
   readonly reason: MemberReason
 }
 
+/** A message to a group. `nodeId` and `pid` identify the sender, which may be this process. */
 export interface MessageEvent {
   readonly type: 'message'
   readonly nodeId: number
@@ -31,6 +33,7 @@ export interface MessageEvent {
   readonly data: Uint8Array
 }
 
+/** Processes have joined or left the group. The first event of a group lists this process in `joined`. */
 export interface MembershipEvent {
   readonly type: 'membership'
   /** All members after the change, sorted by node id, then pid. */
@@ -47,6 +50,7 @@ export interface RingEvent {
   readonly members: readonly number[]
 }
 
+/** An event of a process group. Switch on its `type`: `message`, `membership` or `ring`. */
 export type GroupEvent = MessageEvent | MembershipEvent | RingEvent
 
 /**
@@ -61,6 +65,7 @@ export interface UncertainEvent {
   readonly torn: boolean
 }
 
+/** An event of a process group with safe delivery, which adds the type `uncertain`. */
 export type SafeGroupEvent = GroupEvent | UncertainEvent
 
 const REASONS: Readonly<Record<number, MemberReason>> = {

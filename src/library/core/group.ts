@@ -44,16 +44,19 @@ interface EventOptions<Event> {
   readonly onMissed?: (from: Member) => void
 }
 
+/** The options of `cluster.cpg.join()` with agreed delivery, which is the default. */
 export interface JoinOptions extends EventOptions<GroupEvent> {
   /** Events are delivered as soon as their position in the order is known. */
   readonly delivery?: 'agreed'
 }
 
+/** The options of `cluster.cpg.join()` with safe delivery. */
 export interface SafeJoinOptions extends EventOptions<SafeGroupEvent> {
   /** Events are delivered when every node of the ring has them. C corosync does not support this. */
   readonly delivery: 'safe'
 }
 
+/** The options of `send` of a `Group`. */
 export interface SendOptions {
   /** `send` resolves when every node of the ring has the message. C corosync does not support this. */
   readonly safe?: boolean
@@ -77,7 +80,15 @@ const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while
 /** By default, a group yields to the event loop after a number of callbacks, however long they take. */
 const UNTIMED = { now: (): number => 0 }
 
+/**
+ * This process's membership in a closed process group (CPG), from `cluster.cpg.join()`. Iterate over it to receive
+ * messages and membership changes. Members that stay connected receive them in the same order.
+ *
+ * If unread events exceed `maxQueuedBytes`, the process is removed from the group, and the loop throws
+ * `SlowConsumerError`.
+ */
 export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIterable<Event> {
+  /** The name of the group. */
   readonly name: string
   readonly #nameBytes: Uint8Array
   readonly #engine: EngineConnection
@@ -144,14 +155,22 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     return { nodeId: this.#engine.nodeId, pid: process.pid }
   }
 
+  // Figures: MAX_GROUP_MESSAGE_BYTES
   /**
-   * Sends a message of up to 256 MiB to every member, including this one. Resolves when the ring has accepted it, and
-   * waits while the ring is busy; the message then reaches every member that stays connected. Do not change the bytes
-   * before it resolves. Rejects with NotJoinedError after `leave`, ClosedError after `close`, and QueueFullError if too
-   * many messages are waiting.
+   * Sends a message of up to 256 MiB to every member, including this one. Resolves when the ring or the daemon has
+   * accepted it, and waits while the ring is busy. Do not change the bytes before it resolves.
    *
-   * With `safe`, it resolves when every node of the ring has the message. Rejects with DeliveryUnknownError if the ring
-   * ends first and not all of its nodes are in the next one, or if a node joins while a long message is being sent.
+   * Members that stay connected receive messages in one total order, at most once. The last messages before a partition
+   * may reach one side only. With `safe`, the call resolves when every node of the ring has the message.
+   *
+   * @throws `NotJoinedError` after `leave`, and `ClosedError` after `close` of the cluster.
+   * @throws `QueueFullError` if too many messages are waiting.
+   * @throws `DeliveryUnknownError` with `safe`, if a node drops out first, or joins while a long message is being sent.
+   * @example
+   * ```ts
+   * const group = await cluster.cpg.join('orders')
+   * await group.send(JSON.stringify({ item: 'nail', count: 100 }))
+   * ```
    */
   async send(data: Bytes, options?: SendOptions): Promise<void> {
     const bytes = argumentBytes('data', data)

@@ -26,13 +26,14 @@ export type AttachEngine = (listener: EngineListener) => EngineConnection
 /** Node.js's default limit of listeners, plus one for each built-in service and its connection. */
 const LISTENERS_MAX = 32
 
-/** Acknowledged writes of a built-in service are lost, or may be. */
+/** The argument of the event `stateLost`: acknowledged writes of a built-in service are lost, or may be. */
 export interface StateLostEvent {
   /** The name of the service, such as `maps` or `queues`, or of a replica that has restarted after an outage. */
   readonly service: string
   readonly message: string
 }
 
+/** The events of a `Cluster`, with the arguments of their listeners. */
 export interface ClusterEvents {
   /** The ring has changed. */
   ring: [event: RingEvent]
@@ -46,12 +47,31 @@ export interface ClusterEvents {
   reconnect: [event: ReconnectEvent]
 }
 
-/** Closed process groups of this node. */
+/** `cluster.cpg`: closed process groups (CPG), whose members exchange totally ordered messages. */
 export interface ProcessGroups {
   /**
-   * Joins a group, and resolves when the join is delivered. Rejects with AlreadyJoinedError for a second join.
+   * Joins a group with safe delivery: an event is delivered only when every node of the ring has it. If the membership
+   * changes first, an event of type `uncertain` precedes the events that other nodes may lack.
+   *
+   * @throws `AlreadyJoinedError` if this process is already a member.
+   * @throws `ClusterError` with the code `CS_ERR_NOT_SUPPORTED` if the daemon is C corosync.
    */
   join(name: string, options: SafeJoinOptions): Promise<Group<SafeGroupEvent>>
+  /**
+   * Joins a group, and resolves when the join is delivered. Members that stay connected receive the same messages and
+   * membership changes in the same order. In a partition, each side continues without the other's messages.
+   *
+   * @throws `AlreadyJoinedError` if this process is already a member.
+   * @example
+   * ```ts
+   * const group = await cluster.cpg.join('orders')
+   * await group.send('hello')
+   * for await (const event of group) {
+   *   if (event.type === 'message') console.log(event.nodeId, new TextDecoder().decode(event.data))
+   *   if (event.type === 'membership') console.log(event.joined, event.left)
+   * }
+   * ```
+   */
   join(name: string, options?: JoinOptions): Promise<Group>
   /**
    * Names of all groups in the cluster. Bytes that are not valid UTF-8 appear as U+DC80 to U+DCFF; `join` accepts them.
@@ -64,7 +84,9 @@ export interface ProcessGroups {
   processes(): Promise<readonly GroupMember[]>
 }
 
+/** The part of a `Cluster` that corosync itself provides: membership, process groups, quorum and configuration. */
 export class ClusterHandle extends EventEmitter<ClusterEvents> {
+  /** Closed process groups, whose members exchange totally ordered messages. */
   readonly cpg: ProcessGroups
   /** The configuration map of this node. */
   readonly cmap: ConfigurationMap
@@ -75,9 +97,11 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
    * @internal
    */
   readonly replicaStats: ConfigurationMap
+  /** The state of links and nodes, and the commands that reload or stop a daemon. */
   readonly cfg: ClusterConfiguration
+  /** Whether this node's partition has quorum. */
   readonly quorum: Quorum
-  /** Available if the quorum provider is corosync_votequorum; otherwise calls reject. */
+  /** Votes and quorum devices. Calls reject unless the quorum provider is `corosync_votequorum`. */
   readonly votequorum: VoteQuorum
   readonly #context = new ClusterContext()
   readonly #directory: GroupDirectory
@@ -144,6 +168,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     return this.#context
   }
 
+  /** The id of this node. */
   get nodeId(): number {
     return this.#engine.nodeId
   }
@@ -164,14 +189,23 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     return this.#ring.members
   }
 
+  /** The id of the current ring. It changes with every membership change of the nodes. */
   get ring(): RingIdentity {
     return this.#ring.ring
   }
 
+  // Figures: CLIENT_LEAVE_MS
   /**
    * Hands replicated state over to the nodes that lack it, for at most `handOverMs`, and leaves every group. An
    * embedded node leaves the ring and stops; a daemon keeps running. Queued messages are not sent. Later calls fail at
    * once; with `listen`, only after the clients have left, which takes at most 1 s.
+   *
+   * It releases this handle's locks, and does not wait for running jobs: await `stop` of each worker first.
+   *
+   * @example
+   * ```ts
+   * process.once('SIGTERM', () => cluster.close())
+   * ```
    */
   close(): Promise<void> {
     if (this.#closing === undefined) {
@@ -185,6 +219,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     return this.#closing
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

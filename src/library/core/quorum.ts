@@ -24,6 +24,7 @@ import { checkWord } from './validation/arguments.js'
 import { LENIENT, type Strictness } from './validation/ignored-input.js'
 import { checkOptions, unchecked } from './validation/options.js'
 
+/** Identifies a ring, which is one membership of nodes, by its representative and its sequence number. */
 export interface RingId {
   /** The node id of the ring's representative; 0 if the daemon does not report it (model 0). */
   readonly nodeId: number
@@ -49,8 +50,10 @@ export interface QuorumMembership {
   readonly left: readonly number[]
 }
 
+/** An event of `cluster.quorum.track()`. Switch on its `type`: `quorum` or `nodes`. */
 export type QuorumTrackEvent = QuorumDecision | QuorumMembership
 
+/** The options of `cluster.quorum.track()`. */
 export interface QuorumTrackOptions {
   /** 1 (default) also reports nodes that joined and left; 0, for older clients, reports quorum decisions only. */
   readonly model?: 0 | 1
@@ -62,6 +65,16 @@ const TRACK_CHECKS = { model: (name: string, value: unknown) => checkWord(name, 
 
 const WITHOUT_QUORUM: QuorumDecision = { type: 'quorum', quorate: false, ring: { nodeId: 0, seq: 0 }, members: [] }
 
+/**
+ * `cluster.quorum`: whether this node's partition has quorum, as in libquorum.
+ *
+ * @example
+ * ```ts
+ * for await (const event of await cluster.quorum.track()) {
+ *   if (event.type === 'quorum') console.log(event.quorate, event.members)
+ * }
+ * ```
+ */
 export class Quorum {
   readonly #client: ServiceClient
   readonly #strictness: Strictness

@@ -29,6 +29,7 @@ import { checkOptions, unchecked } from './validation/options.js'
 /** The state of a node in votequorum. `none` is reported for the quorum device, which has no state. */
 export type VoterState = 'member' | 'dead' | 'leaving' | 'none'
 
+/** The votes of one node and of its cluster. Returned by `cluster.votequorum.info()`. */
 export interface VoteInfo {
   readonly nodeId: number
   readonly state: VoterState
@@ -79,6 +80,7 @@ export interface VoterMembership {
   readonly members: readonly number[]
 }
 
+/** An event of `cluster.votequorum.track()`. Switch on its `type`: `quorum`, `expected` or `nodes`. */
 export type VoteTrackEvent = VoteDecision | ExpectedVotesChange | VoterMembership
 
 /** The maximum number of votes, the same as in corosync-quorumtool. */
@@ -86,6 +88,10 @@ const VOTES_MAX = 0x7fffffff
 
 const STATES: Readonly<Record<number, VoterState>> = { 1: 'member', 2: 'dead', 3: 'leaving' }
 
+/**
+ * `cluster.votequorum`: reads and changes the votes of nodes, as in libvotequorum. Calls reject with `ConnectionError`
+ * unless the quorum provider is `corosync_votequorum`.
+ */
 export class VoteQuorum {
   /** The API for a process that acts as the quorum device of this node. */
   readonly device: QuorumDevice
@@ -204,10 +210,12 @@ export class QuorumDevice {
     await this.#call(`registering the device '${name}'`, VotequorumRequest.qdeviceRegister, { name: checked(name) })
   }
 
+  /** Removes the device, and its vote. */
   async unregister(name: string): Promise<void> {
     await this.#call(`unregistering the device '${name}'`, VotequorumRequest.qdeviceUnregister, { name: checked(name) })
   }
 
+  /** Gives the registered device a new name. */
   async rename(name: string, newName: string): Promise<void> {
     const fields = { name: checked(name), newName: checked(newName) }
     await this.#call(`renaming the device '${name}'`, VotequorumRequest.qdeviceUpdate, fields)

@@ -16,10 +16,13 @@ import { DaemonConnection } from './daemon-connection.js'
 import { shakeHands } from './handshake.js'
 import { SharedConnections } from './shared-connection.js'
 
+/** The options of `connect`: how to find the daemon, and whether the handle survives its restart. */
 export interface ConnectOptions extends DaemonAddress {
-  /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
+  // Figures: MAX_QUEUED_BYTES
+  /** Maximum size of a group's unread events (default: 64 MiB). Beyond it, the process is removed from the group. */
   readonly maxQueuedBytes?: number
-  /** How long `close` may take to hand the replicas of this process over to other nodes (8000 ms). */
+  // Figures: HAND_OVER_MS
+  /** How long `close` may take to hand the replicas of this process over to other nodes (default: 8000 ms). */
   readonly handOverMs?: number
   /** Receives the library's log messages. The daemon has a log of its own. */
   readonly log?: (record: LogRecord) => void

@@ -37,7 +37,8 @@ export interface DaemonAddress {
    * abstract, unless /etc/libqb/force-filesystem-sockets exists. With this option, the stream socket is not used.
    */
   readonly sockets?: string
-  /** How long calls are retried while the daemon is starting or busy (10 000 ms). */
+  // Figures: TIMEOUT_MS
+  /** How long calls are retried while the daemon is starting or busy (default: 10 000 ms). */
   readonly timeoutMs?: number
 }
 

@@ -7,6 +7,7 @@ import { ClusterError, keepErrorNames } from '../core/errors.js'
 
 /** The configuration is invalid, or uses unsupported settings. */
 export class ConfigurationError extends ClusterError {
+  /** The mistakes, each with its position and advice. */
   readonly problems: readonly ConfigProblem[]
 
   constructor(problems: readonly ConfigProblem[]) {

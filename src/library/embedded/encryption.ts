@@ -14,7 +14,11 @@ import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions } from '../core/validation/options.js'
 import type { NodeDescription } from './node-description.js'
 
-/** `key`: 32 to 4096 random bytes or characters. `keyFile`: the path of a file that corosync-keygen has created. */
+// Figures: GIVEN_BYTES_MIN, KEY_BYTES_MAX
+/**
+ * The `encryption` option of `startNode`, with the key that all nodes share. `key` has 32 to 4096 random bytes or
+ * characters. `keyFile` is the path of a file that `corosync-keygen` has created.
+ */
 export type EncryptionOptions = (
   | { readonly key: Bytes; readonly keyFile?: undefined }
   | { readonly keyFile: string; readonly key?: undefined }

@@ -13,9 +13,11 @@ import {
   wrongArgument,
 } from '../core/validation/arguments.js'
 
+/** The `config` of `startNode` as an object, instead of a corosync.conf. Only `nodeId` differs between nodes. */
 export interface NodeDescription {
   /** The id of this node; one of `nodes`. */
   readonly nodeId: number
+  /** All nodes of the cluster, including this one. */
   readonly nodes: readonly {
     readonly nodeId: number
     /** A numeric IP address, or a resolvable host name. */
@@ -24,10 +26,13 @@ export interface NodeDescription {
     /** If false, the node holds no replica of the coordination services, such as locks. It can still use them. */
     readonly sharedState?: boolean
   }[]
+  // Figures: DEFAULT_MCAST_PORT
   /** The UDP port, which must be the same on all nodes. Default: 5405. */
   readonly port?: number
+  // Figures: EMBEDDED_TOKEN_MS
   /** The token timeout in milliseconds, from which the other timeouts are derived. Default: 1000. */
   readonly token?: number
+  // Figures: CONTINUE_MIN_MS, CONTINUE_MAX_MS
   /**
    * How long the other nodes take at most to notice that a node has died, and to continue: 500 to 600 000 ms. It
    * takes the place of `token`, and sets `token`, `token_coefficient` and `consensus` of the totem section. Give all
@@ -35,10 +40,12 @@ export interface NodeDescription {
    */
   readonly continueAfterMs?: number
   /**
-   * Sets `totem.remove_slow_nodes`: a majority continues without a stalled node within a second. That node keeps its
-   * locks for a lease, but its groups and channels miss messages. Give all nodes the same value. Default: false.
+   * Sets `totem.remove_slow_nodes`: a majority usually continues without a stalled node within a second. That node
+   * keeps its locks for a lease, but its groups and channels miss messages. Give all nodes the same value. Default:
+   * false.
    */
   readonly removeSlowNodes?: boolean
+  /** The name of the cluster: `totem.cluster_name`. */
   readonly clusterName?: string
   /** More keys of the totem section, with their names in corosync.conf. */
   readonly totem?: Readonly<Record<string, string | number>>

@@ -42,6 +42,7 @@ export type EvsGuarantee = (typeof GUARANTEES)[number]
 
 const MULTICAST_CHECKS = { guarantee: (name: string, value: unknown) => checkWord(name, value, GUARANTEES) }
 
+/** The options of `multicast` and `multicastTo` of `cluster.evs`. */
 export interface MulticastOptions {
   /**
    * With `safe`, the call resolves when every node of the ring has the message. C corosync does not support this, so
@@ -50,6 +51,7 @@ export interface MulticastOptions {
   readonly guarantee?: EvsGuarantee
 }
 
+/** An event of `cluster.evs`. Switch on its `type`: `message` or `configuration`. */
 export type OpenGroupEvent = MessageEvent | EvsConfiguration
 
 export interface EvsListener {
@@ -267,8 +269,16 @@ export class EvsConnection {
 }
 
 /**
- * The open groups of a cluster. Events start at the first call: a configuration, then messages to the joined groups,
- * and further configurations. After an error, call `close` to start over.
+ * `cluster.evs`: open groups, to which a process can send without being a member. Events start at the first call: a
+ * configuration, then messages to the joined groups, and further configurations. After an error, call `close` to start
+ * over.
+ *
+ * @example
+ * ```ts
+ * await cluster.evs.join(['a'])
+ * await cluster.evs.multicastTo(['a', 'b'], 'hello')
+ * for await (const event of cluster.evs) console.log(event)
+ * ```
  */
 export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
   readonly #cluster: ClusterHandle
@@ -323,6 +333,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
     await (await opened)?.connection.close()
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

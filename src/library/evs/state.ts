@@ -23,7 +23,7 @@ export interface EvsMessage {
   readonly data: Uint8Array
 }
 
-/** The nodes that can reach each other. */
+/** An event of `cluster.evs`: the set of nodes that can reach each other has changed. */
 export interface EvsConfiguration {
   readonly type: 'configuration'
   /**

@@ -35,12 +35,15 @@ export const DEAD_STALL_MS = 10_000
 /** The maximum number of explanations in progress. Each one may probe the hosts of all absent nodes. */
 export const EXPLANATIONS_MAX = 8
 
+/** The result of a liveness, readiness or restart check. */
 export interface HealthCheck {
+  /** True if the check passed. */
   readonly isOk: boolean
   /** Why the check failed; empty if it passed. */
   readonly reasons: readonly string[]
 }
 
+/** The options of `cluster.health.metrics()`. */
 export interface MetricsOptions {
   /** `text` (default) is the text format of Prometheus, version 0.0.4. */
   readonly format?: MetricsFormat
@@ -75,6 +78,15 @@ export interface HealthSource {
   withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained>
 }
 
+/**
+ * `cluster.health`: the health checks, metrics and explanations of this node, as calls and as a request handler.
+ *
+ * @example
+ * ```ts
+ * const { isOk, reasons } = await cluster.health.readiness()
+ * if (!isOk) console.log(reasons.join('\n'))
+ * ```
+ */
 export class Health {
   /** Serves /livez, /readyz, /metrics, /explain and /explain/TOPIC. It checks no credentials. */
   readonly handler: HealthHandler = createHealthHandler(this)

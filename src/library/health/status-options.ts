@@ -5,6 +5,7 @@ import { ArgumentError, checkBoolean, checkObject, checkText, wrongArgument } fr
 import { STRICT } from '../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../core/validation/options.js'
 
+/** The `status` option of `startNode`: where the status page and metrics are served, and who may read them. */
 export interface StatusOptions {
   /** Serves the status page, health checks and metrics at this IP address and port, such as `127.0.0.1:9644`. */
   readonly address?: string
@@ -12,9 +13,11 @@ export interface StatusOptions {
   readonly showNames?: boolean
   /** A file with the token that clients must present. An address beyond loopback needs this or `clientCaFile`. */
   readonly tokenFile?: string
-  /** PEM files for HTTPS. */
+  /** The certificate for HTTPS, as a PEM file. */
   readonly certFile?: string
+  /** The private key of the certificate, as a PEM file. */
   readonly keyFile?: string
+  /** The certificate authority of client certificates, as a PEM file. */
   readonly clientCaFile?: string
 }
 

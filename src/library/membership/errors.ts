@@ -5,6 +5,7 @@ import { ClusterError, keepErrorNames } from '../core/errors.js'
 
 /** This node was removed from its cluster, was never added to it, or has a disk that another one has replaced. */
 export class NotAMemberError extends ClusterError {
+  /** The id of this node. */
   readonly nodeId: number
   /** False if the node was never a member, or if it is superseded. */
   readonly wasRemoved: boolean

@@ -4,7 +4,7 @@
 import { type Decoded, FLAG, listOf, mapped, optional, recordOf, TEXT, U32, U53 } from '../codecs/codecs.js'
 import { type FormerNodes, packFormerNodes, unpackFormerNodes } from './retired.js'
 
-/** A node, as applications describe it. */
+/** A node of a cluster of embedded nodes, as `cluster.addNode()` takes it. */
 export interface ClusterMember {
   readonly nodeId: number
   /** A numeric IP address, or a host name. */

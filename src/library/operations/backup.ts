@@ -25,6 +25,7 @@ import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
 
 export type { BackupInfo }
 
+/** The options of `cluster.backup()`. */
 export interface BackupOptions {
   /** Writes only this node's memory-only services that have diverged from the other nodes. It needs no majority. */
   readonly diverged?: boolean

@@ -23,11 +23,12 @@ const APPLICATION_REPLICAS = new FeatureKey<Map<ReplicaDriver<unknown>, boolean>
 /** A replica with any result type. */
 export type AnyReplica = Pick<Replica<unknown>, keyof Replica<unknown>>
 
+/** The options of `replicate`: the quorum, storage on disk, and callbacks. */
 export interface ReplicaOptions extends DiskOptions {
   /**
    * How many nodes must hold the state for commands to be applied. A side of a partition with fewer nodes is read-only.
-   * 'majority' means more than half of the configured nodes; an acknowledged command is then never lost. Without this
-   * option, every side continues on its own.
+   * 'majority' means more than half of the configured nodes; an acknowledged command then survives the failure of a
+   * minority. Without this option, every side continues on its own.
    */
   readonly quorum?: number | 'majority'
   /**
@@ -35,6 +36,7 @@ export interface ReplicaOptions extends DiskOptions {
    * option, all configured nodes vote on a new state, and only `addVoter` and `removeVoter` change that.
    */
   readonly followConfiguration?: boolean
+  // Figures: QUORUM_TIMEOUT_MS
   /** How long commands wait for a missing quorum (default: 10 seconds). After that, `submit` rejects immediately. */
   readonly quorumTimeoutMs?: number
   /**
@@ -48,7 +50,31 @@ export interface ReplicaOptions extends DiskOptions {
   readonly onEnd?: (error: Error | undefined, replica: AnyReplica) => void
 }
 
-/** Joins the replicas of that name. Resolves when the join is delivered; the state may arrive later (see `active`). */
+/**
+ * Runs a replica of your own state machine. All replicas of that name apply the same commands in the same order.
+ * Resolves when this one has joined; await its `active()` for the state.
+ *
+ * With `quorum: 'majority'`, an acknowledged command survives a partition and the failure of a minority. Add
+ * `directory` and `fsync` for it to survive the failure of all nodes. Without `quorum`, every side of a partition
+ * accepts commands, and all but one side lose theirs when they merge.
+ *
+ * @throws `ReplicaFilesError` if the `directory` cannot be used, for example because another replica has it.
+ * @example
+ * ```ts
+ * import { connect, replicate } from 'corosync-ts'
+ *
+ * let total = 0
+ * const decode = (bytes: Uint8Array): number => Number(new TextDecoder().decode(bytes))
+ * const counter = {
+ *   apply: (command: Uint8Array) => (total += decode(command)),
+ *   snapshot: () => String(total),
+ *   restore: (snapshot: Uint8Array) => (total = decode(snapshot)),
+ * }
+ * const replica = await replicate(await connect(), 'counter', counter, { quorum: 'majority' })
+ * await replica.active()
+ * console.log(await replica.submit('5')) // the new total
+ * ```
+ */
 export async function replicate<Result>(
   cluster: ClusterHandle,
   name: string,
@@ -79,7 +105,12 @@ export function applicationReplicas(cluster: ClusterHandle): Map<ReplicaDriver<u
   return cluster.context.feature(APPLICATION_REPLICAS, () => new Map())
 }
 
+/**
+ * One replica of a state machine, from `replicate`. Change the state with `submit`. Read it directly from your state
+ * machine, after `sync` if the read must include the acknowledged writes of other nodes.
+ */
 export class Replica<Result> {
+  /** The name that all replicas of this state share. */
   readonly name: string
   readonly #drivers: RestartingDriver<Result>
 
@@ -124,6 +155,7 @@ export class Replica<Result> {
     return this.#drivers.current
   }
 
+  /** Whether this replica holds the state and applies commands. `onChange` reports each change. */
   get state(): ReplicaState {
     return this.#drivers.state
   }
@@ -176,14 +208,17 @@ export class Replica<Result> {
 
   /**
    * Applies a command on every replica, in the same order everywhere. Resolves with the result of `apply` on this node,
-   * or rejects with the error that it threw. With a majority as quorum, the command is then committed.
-   *
-   * Other errors say in `applied` whether the command took effect: NoQuorumError if too few nodes are present,
-   * ResultUnknownError if a membership change lost the result, CommandOutdatedError if this node was partitioned, and
-   * ClosedError if this replica closes first.
+   * or rejects with the error that it threw. With a majority as quorum, the command is then committed. The errors below
+   * say in `applied` whether the command took effect.
    *
    * `placed` may be called earlier, when the command is ordered before everything that any node submits from then on.
    * Only the loss of this node can undo that.
+   *
+   * @throws `NoQuorumError` if too few nodes are present.
+   * @throws `CommandOutdatedError` if the command was in flight when this node was partitioned.
+   * @throws `ResultUnknownError` if the result was lost in a membership change or a loss of quorum.
+   * @throws `QueueFullError` if too many commands are pending.
+   * @throws `ClosedError` if this replica closes first.
    */
   submit(command: Bytes, placed?: () => void): Promise<Result> {
     try {
@@ -254,6 +289,7 @@ export class Replica<Result> {
     return this.#drivers.leave()
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -13,6 +13,7 @@ import type { ReplicaState } from './machine/types.js'
 import { MajorityReplica } from './majority/replica.js'
 import { RestartingDriver } from './restarting-driver.js'
 
+/** The callbacks of `witness`. */
 export interface WitnessOptions {
   /** `state` or `members` has changed. The first calls come before `witness` resolves. */
   readonly onChange?: (state: ReplicaState, members: readonly Member[], witness: Witness) => void
@@ -23,7 +24,18 @@ export interface WitnessOptions {
 /** Never called, because a witness neither receives nor sends a state. */
 const NO_MACHINE = { apply: () => undefined, snapshot: () => new Uint8Array(), restore: () => {} }
 
-/** Votes for the replicas of that name, which must have a majority as quorum. Resolves when the join is delivered. */
+/**
+ * Runs a voter that holds no state, so that a state with two replicas survives the failure of either. The replicas of
+ * that name must have a majority as quorum, and no `fsync`. Resolves when the join is delivered.
+ *
+ * @example
+ * ```ts
+ * import { connect, witness } from 'corosync-ts'
+ *
+ * const voter = await witness(await connect(), 'counter')
+ * await voter.active()
+ * ```
+ */
 export async function witness(cluster: ClusterHandle, name: string, options: WitnessOptions = {}): Promise<Witness> {
   checkWitness(cluster, name, options)
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
@@ -32,7 +44,9 @@ export async function witness(cluster: ClusterHandle, name: string, options: Wit
   return joined
 }
 
+/** A voter without state or disk, from `witness`. */
 export class Witness {
+  /** The name of the replicas for which it votes. */
   readonly name: string
   readonly #drivers: RestartingDriver<undefined>
 
@@ -101,6 +115,7 @@ export class Witness {
     return this.#drivers.leave()
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -27,20 +27,24 @@ const WAIT_MS = 30_000
 /** A node with a stored list waits only this long for a member, because the cluster may need its vote to start. */
 const RESTART_WAIT_MS = 500
 
+/** The options of `joinCluster`: those of `startNode`, with a running `member` in place of `config`. */
 export interface JoinClusterOptions extends Omit<StartOptions, 'config'> {
   /** The address or host name of a running member, or several of which one must be running. */
   readonly member: string | readonly string[]
-  /** The UDP port of the cluster. Default: the stored one, or 5405. */
+  // Figures: DEFAULT_PORT
+  /** The UDP port of the cluster. Defaults to the stored one, or to 5405. */
   readonly port?: number
   /** Default: the id in `stateDir`, the id that is listed for `address`, or a new one. */
   readonly nodeId?: number
   /** The address or host name of this node. Default: the local address that reaches the member. */
   readonly address?: string
+  /** The name of this node in the node list. */
   readonly name?: string
   /** If false, the node has no vote and holds no replica. It applies when the node is added. */
   readonly sharedState?: boolean
   /** Adds this node again if it was removed. Without it, a removed node gets NotAMemberError. */
   readonly rejoin?: boolean
+  // Figures: WAIT_MS
   /** How long to wait for a member that admits this node (default: 30 000 ms). */
   readonly waitMs?: number
   /** Cancels that wait. */

@@ -20,15 +20,51 @@ function copyOf<Value>(value: Value, levels = COPIED_LEVELS): Value {
   return Object.defineProperties({}, fields) as Value
 }
 
-/** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
+/**
+ * Starts a cluster node inside this process. Resolves when the node is in a ring, even alone; `ready()` of the result
+ * waits until it has the state. The very first start of locks, maps and queues needs all voters.
+ *
+ * Traffic is not encrypted without `encryption`. Without a state directory, the state is lost when all nodes stop.
+ *
+ * @throws `ConfigurationError` if the configuration is invalid. Its `problems` have the details.
+ * @throws `EngineError` if the node cannot start, for example because its port is in use.
+ * @example
+ * ```ts
+ * import { startNode } from 'corosync-ts'
+ *
+ * const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `10.0.0.${nodeId}` }))
+ * const node = await startNode({
+ *   config: { nodeId: 1, nodes },
+ *   encryption: { keyFile: '/etc/myapp/authkey' },
+ *   stateDir: '/var/lib/myapp',
+ * })
+ * await node.ready()
+ * ```
+ */
 export async function startNodeLazily(options: StartOptions): Promise<Cluster> {
   const copy = copyOf(options)
   return (await import('./start.js')).startNode(copy)
 }
 
 /**
- * Adds a node to a running cluster and starts it, or restarts one that has joined before. With `encryption`, the key is
- * its permission to join. Without, a member must call `addNode` first. Resolves like `startNode`.
+ * Adds an embedded node to a running cluster and starts it, or restarts one that has joined before. It never creates a
+ * new cluster. With `encryption`, the key is the permission to join; otherwise a member must call `addNode` first.
+ * Resolves like `startNode`.
+ *
+ * @throws `WaitTimeoutError` if no member admits a new node within `waitMs`.
+ * @throws `NotAMemberError` if this node was removed, unless `rejoin` is set.
+ * @throws `EngineError` if the node cannot start, or cannot read its `stateDir`.
+ * @example
+ * ```ts
+ * import { joinCluster } from 'corosync-ts'
+ *
+ * const node = await joinCluster({
+ *   member: ['10.0.0.1', '10.0.0.2'],
+ *   encryption: { keyFile: '/etc/myapp/authkey' },
+ *   stateDir: '/var/lib/myapp',
+ * })
+ * await node.ready()
+ * ```
  */
 export async function joinClusterLazily(options: JoinClusterOptions): Promise<Cluster> {
   const copy = copyOf(options)
@@ -37,8 +73,10 @@ export async function joinClusterLazily(options: JoinClusterOptions): Promise<Cl
 
 /**
  * Restores a file of `cluster.backup()` for the node that `startNode(options)` will start. One voter is enough; the
- * others must start without a state. Rejects with BackupError, and changes nothing, if the node already has a state,
- * or if the file is truncated, damaged or from a newer release. Invalid options are rejected as by `startNode`.
+ * others must start without a state. Invalid options are rejected as by `startNode`.
+ *
+ * @throws `BackupError` if the node already has a state, or if the file is truncated, damaged or from a newer release.
+ *   Nothing is changed then.
  */
 export async function restoreBackupLazily(path: string, options: StartOptions): Promise<RestoreInfo> {
   const copy = copyOf(options)
@@ -47,7 +85,9 @@ export async function restoreBackupLazily(path: string, options: StartOptions): 
 
 /**
  * Writes a backup from the state directory of one stopped node, without a majority and without changing that directory.
- * The backup may lack the latest writes. Rejects with BackupError if the node is running, or its files are damaged.
+ * The backup may lack the latest writes.
+ *
+ * @throws `BackupError` if the node is running, or its files are damaged.
  */
 export async function backupStoppedNodeLazily(
   path: string,

@@ -78,6 +78,7 @@ import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
 import { resolveNodes } from './own-name.js'
 import { hasChangingList, type JoinedList, withMembership } from './start-membership.js'
 
+/** The options of `startNode`. Only `config` is required. */
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
   readonly config: string | NodeDescription
@@ -111,6 +112,7 @@ export interface StartOptions {
    * of the container, or the memory of the host.
    */
   readonly memoryBytes?: number
+  // Figures: HAND_OVER_MS
   /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
   readonly handOverMs?: number
   /** The status page and the metrics. */
@@ -126,6 +128,7 @@ export interface StartOptions {
    * node appends to it. If writing fails, the recording stops with a log line and the ring continues.
    */
   readonly record?: string
+  // Figures: DEFAULT_MAX_QUEUED_BYTES
   /** Maximum size of a group's unread events (default: 64 MiB). Beyond it, the process is removed from the group. */
   readonly maxQueuedBytes?: number
   /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */

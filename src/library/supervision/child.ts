@@ -18,6 +18,7 @@ import {
   supervisorAnswer,
 } from './messages.js'
 
+/** The options of `supervised`: how this process reports that it is healthy. */
 export interface SupervisedOptions {
   /** If true, the application calls `alive` itself. Otherwise a timer sends heartbeats while the event loop runs. */
   readonly manual?: boolean
@@ -69,8 +70,18 @@ export function checkSupervisor(): void {
 }
 
 /**
- * Resolves when this process is being supervised. Further calls return the same object. Rejects if `supervise` did not
- * start this process.
+ * Connects a script to the `supervise` call that started it, and resolves when it is being supervised. Further calls
+ * return the same object.
+ *
+ * @throws If `supervise` did not start this process.
+ * @example
+ * ```ts
+ * import { supervised } from 'corosync-ts'
+ *
+ * const me = await supervised()
+ * await me.store('progress') // me.data of the next instance
+ * await me.finish() // the process may now exit without a restart
+ * ```
  */
 export function supervised(options: SupervisedOptions = {}): Promise<Supervised> {
   present ??= begin(options).catch(error => {

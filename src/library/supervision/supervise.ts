@@ -27,9 +27,11 @@ import { checkSignal, storedData } from './messages.js'
 import type { RecoveryPolicy, RecoveryReason, SupervisionEndReason } from './recovery.js'
 import { Supervision } from './supervision.js'
 
+/** The exit status of a supervised process. */
 export interface ProcessExit {
   /** The exit code, or null if the process was killed by a signal or could not be started. */
   readonly code: number | null
+  /** The signal that killed the process, or null. */
   readonly signal: NodeJS.Signals | null
 }
 
@@ -40,6 +42,7 @@ export interface RestartEvent extends ProcessExit {
   readonly reason: RecoveryReason
 }
 
+/** The argument of `onWarning`: the supervisor is sending the warning signal to a process. */
 export interface WarningEvent {
   readonly pid: number | undefined
   readonly instance: number
@@ -47,7 +50,7 @@ export interface WarningEvent {
   readonly reason: RecoveryReason | 'stopped'
 }
 
-/** The exit status of the last process, and why it is not restarted. */
+/** The end of a supervision: the exit status of the last process, and why it is not restarted. */
 export interface SupervisionEnd extends ProcessExit {
   readonly reason: SupervisionEndReason
   readonly instance: number
@@ -55,6 +58,7 @@ export interface SupervisionEnd extends ProcessExit {
   readonly error?: Error
 }
 
+/** The options of `supervise`: how failures are detected and handled, and how the process is started. */
 export interface SuperviseOptions
   extends Pick<ForkOptions, 'cwd' | 'env' | 'execArgv' | 'execPath' | 'silent' | 'uid' | 'gid'> {
   /** The response to a failure: `restart` the process (the default), or `quit`. */
@@ -63,14 +67,18 @@ export interface SuperviseOptions
   readonly quorum?: { track(options?: QuorumTrackOptions): Promise<Tracking<QuorumTrackEvent>> }
   /** Usually `cluster.cmap`. The process's state is published in the keys resources.process.PID.*, for the watchdog. */
   readonly cmap?: ProcessKeysMap
+  // Figures: INTERVAL_MS
   /** The maximum time between heartbeats. Default: 1000. With 0, only an exit of the process is detected. */
   readonly intervalMs?: number
+  // Figures: STARTUP_MS
   /** The maximum time from the start to the first heartbeat. Default: 30 000. */
   readonly startupMs?: number
+  // Figures: GRACE_MS
   /** The time from the warning signal to SIGKILL. Defaults to `intervalMs`, or to 5000 if that is 0. */
   readonly graceMs?: number
   /** The signal that asks the process to exit. Default: SIGTERM. */
   readonly warnSignal?: NodeJS.Signals
+  // Figures: RESTART_LIMIT.restarts, RESTART_LIMIT.withinMs
   /** The supervision ends if the process needs more than `restarts` restarts within `withinMs`. Default: 5 in 10 s. */
   readonly restartLimit?: { readonly restarts: number; readonly withinMs: number }
   /** The initial stored data of the first process. */
@@ -82,6 +90,7 @@ export interface SuperviseOptions
    * the library.
    */
   readonly onStart?: (child: ChildProcess, instance: number) => void
+  /** Called for each restart, with the reason and the exit status of the previous process. */
   readonly onRestart?: (event: RestartEvent) => void
   /** Called when the process is sent the warning signal. */
   readonly onWarning?: (event: WarningEvent) => void
@@ -96,8 +105,19 @@ const RESTART_LIMIT = { restarts: 5, withinMs: 10_000 }
 const POLICIES: readonly RecoveryPolicy[] = ['quit', 'restart']
 
 /**
- * Runs a Node.js script in a supervised process. Resolves when it has started, or is waiting for quorum. The script
- * calls `supervised`. Rejects if there is no such script, or if the cmap keys or quorum tracking are unavailable.
+ * Runs a Node.js script in a child process, and restarts it if it crashes or hangs. The script must call `supervised`.
+ * Resolves when it has started, or is waiting for quorum.
+ *
+ * @throws If there is no such script, or if the cmap keys or quorum tracking are unavailable.
+ * @example
+ * ```ts
+ * import { supervise } from 'corosync-ts'
+ *
+ * const service = await supervise('./service.js', [], {
+ *   onRestart: ({ instance, reason }) => console.log(instance, reason),
+ * })
+ * console.log(await service.ended)
+ * ```
  */
 export function supervise(
   script: string | URL,

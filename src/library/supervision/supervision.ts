@@ -39,6 +39,7 @@ const PASSED = ['SIGHUP', 'SIGUSR2'] as const
 /** Shells report a process that was killed by a signal as this value plus the signal's number. */
 const SIGNAL_EXIT = 128
 
+/** The supervisor's handle of a child process and its restarts, from `supervise`. */
 export class Supervision {
   /** Resolves when the last process has exited and no restart will follow. Never rejects. */
   readonly ended: Promise<SupervisionEnd>
@@ -91,6 +92,7 @@ export class Supervision {
     return this.ended
   }
 
+  /** Calls `stop` at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop()
   }

@@ -11,6 +11,7 @@ export interface CallSite {
   readonly name: string
 }
 
+/** One log line, as the `log` option receives it. */
 export interface LogRecord {
   /** Wall clock, milliseconds since 1970. */
   readonly timeMs: number

@@ -2,7 +2,10 @@
 // assigned to those units. It is plain data, from a file (read-model.ts) or a client. The terms come from the SA
 // Forum's Availability Management Framework (spec: ais 9).
 
-/** The cluster's nodes and applications, in file order. Each name is unique within its scope. */
+/**
+ * The complete model of the availability manager: the cluster's nodes and applications, in file order. Each name is
+ * unique within its scope.
+ */
 export interface AmfModel {
   readonly name: string
   /** After this timeout, work is assigned even if some service units have not started. */
@@ -144,6 +147,7 @@ export interface Component {
   readonly monitor?: PeriodicMonitor
   /** The exit codes with which a plain monitor proves that the component has stopped on this host. */
   readonly monitorStoppedCodes?: readonly number[]
+  // Figures: DEFAULT_MONITOR_FAILURES
   /** The number of consecutive monitor failures that counts as a failure of the component. Defaults to 1. */
   readonly monitorFailures?: number
   /** False if the monitor says nothing about this host. `isProbed` has the default. */

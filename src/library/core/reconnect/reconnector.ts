@@ -24,6 +24,7 @@ export interface MissedEvents {
   readonly unconfirmedSends: number
 }
 
+/** The argument of the event `reconnect`: how long the daemon was away, and what may have been missed. */
 export interface ReconnectEvent {
   /** The time since the `disconnect` event. */
   readonly downtimeMs: number

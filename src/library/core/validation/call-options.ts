@@ -6,6 +6,7 @@ import { checkOptions } from './options.js'
 import { checkSurplusArguments } from './surplus-arguments.js'
 import { WAIT_CHECKS } from './wait-options.js'
 
+/** The option that cancels a call, for example with `AbortSignal.timeout()`. */
 export interface CallOptions {
   /**
    * Ends the call when it aborts. A read rejects with its reason. A write that was not sent is never applied, and its

@@ -49,12 +49,15 @@ export function checkName(name: string, value: unknown): asserts value is string
   if (UNPAIRED_SURROGATE.test(value)) throw wrongArgument(name, 'text without unpaired surrogates', value)
 }
 
+/** Selects JSON values for a map, queue or channel, which is the default. A `Date` is read back as a string. */
 export interface JsonOptions {
+  /** False or omitted for JSON values. */
   readonly bytes?: false
 }
 
-/** Values are bytes, and are returned as a Uint8Array. */
+/** Selects binary values for a map, queue or channel. They are returned as a `Uint8Array`. */
 export interface ByteOptions {
+  /** True for binary values. */
   readonly bytes: true
 }
 

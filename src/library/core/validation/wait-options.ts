@@ -3,6 +3,7 @@
 import { MAX_TIMER_MS } from '../timers.js'
 import { checkAmount, wrongArgument } from './arguments.js'
 
+/** Limits or cancels a wait, such as that for a lock or a job. */
 export interface WaitOptions {
   /** How long to wait, in milliseconds. 0 means not to wait. The default is to wait indefinitely. */
   readonly waitMs?: number

@@ -11,9 +11,12 @@ export const EXPLAINED_CHANGES = 3
 /** The maximum watchdog timeout in seconds. A larger value was probably given in milliseconds by mistake. */
 export const WATCHDOG_MAX_S = 3600
 
+/** What `cluster.health.explain()` explains. These are the topics of `corosync-explain`. */
 export type ExplainTopic = (typeof EXPLAIN_TOPICS)[number]
 
+/** The options of `cluster.health.explain()`. Each applies to one topic. */
 export interface ExplainOptions {
+  // Figures: EXPLAINED_CHANGES
   /** For `membership`: how many changes to explain (default: 3). */
   readonly count?: number | undefined
   /** For `why-not-joining`: the only node to explain. */

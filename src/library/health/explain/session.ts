@@ -29,6 +29,7 @@ export interface ExplainSession extends NodeClients {
   readonly renewed: () => ExplainSession
 }
 
+/** The result of `cluster.health.explain()`, as data and as text. */
 export interface Explained {
   /** The output of `corosync-explain --json`. */
   readonly json: object

@@ -4,6 +4,7 @@ import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { nodesInWords } from '../../core/members.js'
 import type { BlockingReason } from '../consensus/election/input.js'
 
+/** The `blockingReason` of a replica or witness: why no command is committed, and which nodes to check. */
 export interface ReplicaObstacle {
   /**
    * The reason for blocking.

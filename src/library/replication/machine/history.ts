@@ -19,7 +19,9 @@ export interface Point {
   readonly hash: readonly [number, number]
 }
 
+/** A command that a replica has applied, with the process that submitted it. See `Discarded`. */
 export interface AppliedCommand extends Member {
+  /** The command, as it was submitted. */
   readonly data: Uint8Array
 }
 

@@ -26,6 +26,7 @@ export interface ServiceMachine {
   restoreInSteps?(input: SnapshotInput): RestoreSteps
 }
 
+/** The second argument of `apply`: the process that submitted the command, and the command's position. */
 export interface CommandMeta extends Member {
   /** The command's number in the history of the state, from 1; the same on every replica. */
   readonly index: number
@@ -41,12 +42,22 @@ export interface ReplicasChange {
 }
 
 /**
- * The application's state machine. `apply` must depend on nothing but the state and its arguments. Each function may
- * return a promise: the next call waits until it is settled.
+ * The application's state machine, for `replicate`. Each function may return a promise. The next call waits for it, so
+ * it must not depend on a later command. If a function other than `apply` throws, the replica closes with that error.
  */
 export interface StateMachine<Result, Snapshot = Uint8Array> {
+  /**
+   * Applies a command. It must be deterministic: put times and random numbers into the command. Its result or error
+   * settles `submit` on the replica that submitted the command.
+   *
+   * A replica that has received the state catches up in short steps. If the membership changes meanwhile, it applies
+   * the remaining commands at once, because it may have their only copy. That can block the event loop.
+   */
   apply(command: Uint8Array, meta: CommandMeta): Result
-  /** Returns a snapshot of the whole state. */
+  /**
+   * Returns a snapshot of the whole state. It is also called at the start, as a check, and with a `directory` after a
+   * received state has been restored.
+   */
   snapshot(): Snapshot
   /** Replaces the whole state with a snapshot. */
   restore(snapshot: Uint8Array): void
@@ -70,14 +81,19 @@ export type GivenSnapshot = Bytes | PromiseLike<Bytes>
 export interface Discarded {
   /** The number of lost commands; an upper bound if the histories diverged too long ago to be compared. */
   readonly count: number
+  // Figures: history.ts: KEPT_COMMANDS, history.ts: KEPT_COMMAND_BYTES
   /** The most recent lost commands that are still known (at most 1024, and 1 MiB). */
   readonly commands: readonly AppliedCommand[]
 }
 
 /**
- * `joining`: nothing is known yet. `electing`: the replicas are choosing a state. `waiting`: this replica is about to
- * receive the state, or too few nodes are present to start one. `active`: it applies commands. `readonly`: it holds the
- * state, but there is no quorum.
+ * The state of a replica or witness.
+ * - `joining`: nothing is known yet.
+ * - `electing`: the replicas are choosing a state.
+ * - `waiting`: this replica is about to receive the state, or too few nodes are present to start one.
+ * - `active`: it applies commands.
+ * - `readonly`: it holds the state, but there is no quorum.
+ * - `closed`: it has stopped.
  */
 export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'readonly' | 'closed'
 

@@ -24,7 +24,10 @@ const SERVICE_WATCHES = new FeatureKey<Set<DiskWatch>>()
 export interface DiskOptions {
   /**
    * The directory in which this replica stores its state, so that the state survives a restart. Requires a majority
-   * quorum. Each replica needs its own directory.
+   * quorum. Each replica needs its own directory. Loading it calls `restore`, and then `apply` for later commands.
+   *
+   * Disk I/O runs on worker threads. It uses your thread pool only on Deno and Bun, with `--permission`, or if no
+   * worker can start.
    */
   readonly directory?: string
   /**

@@ -101,7 +101,29 @@ async function ask(amfHandle: SaAmfHandleT, request: ComponentRequest) {
   return {}
 }
 
-/** Rejects with TRY_AGAIN if no agent runs on this node. */
+/**
+ * Opens the availability management framework (AMF), version B.01.01, through the agent of this node. For new
+ * applications, `managedComponent` of `corosync-ts` needs less code.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version, or `SA_AIS_ERR_TRY_AGAIN` if no agent runs on this
+ *   node.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const confirm = (invocation: bigint): void => void sa.saAmfResponse(amfHandle, invocation, sa.SA_AIS_OK)
+ * const callbacks: sa.SaAmfCallbacksT = {
+ *   saAmfCSISetCallback: confirm,
+ *   saAmfCSIRemoveCallback: confirm,
+ *   saAmfComponentTerminateCallback: confirm,
+ * }
+ * const version = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
+ * const { amfHandle = 0n } = await sa.saAmfInitialize(callbacks, version)
+ * const { compName = '' } = await sa.saAmfComponentNameGet(amfHandle)
+ * await sa.saAmfComponentRegister(amfHandle, compName)
+ * await sa.saAmfDispatch(amfHandle, sa.SA_DISPATCH_BLOCKING)
+ * ```
+ */
 export async function saAmfInitialize(
   amfCallbacks: SaAmfCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -110,12 +132,14 @@ export async function saAmfInitialize(
   return handle === undefined ? result : { ...result, amfHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saAmfSelectionObjectGet(
   amfHandle: SaAmfHandleT,
 ): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
   return AMF.selectionObject(amfHandle)
 }
 
+/** Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. */
 export function saAmfDispatch(amfHandle: SaAmfHandleT, dispatchFlags: SaDispatchFlagsT): Answer {
   return AMF.dispatch(amfHandle, dispatchFlags)
 }
@@ -259,6 +283,7 @@ export function saAmfHealthcheckStop(
   })
 }
 
+/** Returns the HA state of a component for one component service instance. */
 export function saAmfHAStateGet(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -287,8 +312,8 @@ export function saAmfCSIQuiescingComplete(
 }
 
 /**
- * `trackFlags`: a combination of SA_TRACK_*. The current members are returned in `notificationBuffer` if it is given,
- * and passed to the callback otherwise.
+ * Tracks the components to which a component service instance is assigned. `trackFlags`: a combination of SA_TRACK_*.
+ * The current members are returned in `notificationBuffer` if it is given, and passed to the callback otherwise.
  */
 export function saAmfProtectionGroupTrack(
   amfHandle: SaAmfHandleT,
@@ -319,6 +344,7 @@ export function saAmfProtectionGroupTrack(
   })
 }
 
+/** Stops tracking the protection group of a component service instance. */
 export function saAmfProtectionGroupTrackStop(amfHandle: SaAmfHandleT, csiName: SaNameT): Answer {
   return resultOf(() => {
     checkSaName(csiName)

@@ -70,6 +70,13 @@ import {
 
 export * from './types.js'
 
+/**
+ * Opens the checkpoint service (CKPT), version B.01.01 or B.02.02. A checkpoint is replicated data from which a standby
+ * resumes. See `saCkptCheckpointOpen` for an example.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version, or `SA_AIS_ERR_TRY_AGAIN` if the service is not
+ *   available yet.
+ */
 export async function saCkptInitialize(
   ckptCallbacks: SaCkptCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -85,12 +92,14 @@ export async function saCkptInitialize(
   return handle === undefined ? result : { ...result, ckptHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saCkptSelectionObjectGet(
   ckptHandle: SaCkptHandleT,
 ): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
   return CKPT.selectionObject(ckptHandle)
 }
 
+/** Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. */
 export function saCkptDispatch(
   ckptHandle: SaCkptHandleT,
   dispatchFlags: SaDispatchFlagsT,
@@ -98,14 +107,35 @@ export function saCkptDispatch(
   return CKPT.dispatch(ckptHandle, dispatchFlags)
 }
 
-/** Closes all checkpoints of the handle. */
+/** Closes the handle, and all checkpoints that were opened with it. */
 export function saCkptFinalize(ckptHandle: SaCkptHandleT): Promise<{ rc: SaAisErrorT }> {
   return CKPT.finalize(ckptHandle)
 }
 
 /**
- * Pass `checkpointCreationAttributes` if and only if the CREATE flag is set. A `timeout` of 0 waits forever, as in
- * openais.
+ * Opens or creates a checkpoint. Writes are atomic, and reads show every acknowledged change. Pass
+ * `checkpointCreationAttributes` if and only if the CREATE flag is set. A `timeout` of 0 waits forever, as in openais.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_NOT_EXIST` for a missing checkpoint without the CREATE flag, or `SA_AIS_ERR_TRY_AGAIN`
+ *   without a majority.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const { ckptHandle = 0n } = await sa.saCkptInitialize({}, { releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+ * const attributes = {
+ *   creationFlags: sa.SA_CKPT_WR_ALL_REPLICAS,
+ *   checkpointSize: 1024,
+ *   retentionDuration: sa.SA_TIME_ONE_HOUR,
+ *   maxSections: 1,
+ *   maxSectionSize: 1024,
+ *   maxSectionIdSize: 32,
+ * }
+ * const flags = sa.SA_CKPT_CHECKPOINT_CREATE | sa.SA_CKPT_CHECKPOINT_READ | sa.SA_CKPT_CHECKPOINT_WRITE
+ * const { rc, checkpointHandle = 0n } = await sa.saCkptCheckpointOpen(ckptHandle, 'sessions', attributes, flags)
+ * if (rc !== sa.SA_AIS_OK) throw new Error(`cannot open the checkpoint: ${rc}`)
+ * await sa.saCkptSectionOverwrite(checkpointHandle, sa.SA_CKPT_DEFAULT_SECTION_ID, Buffer.from('state'))
+ * ```
  */
 export function saCkptCheckpointOpen(
   ckptHandle: SaCkptHandleT,
@@ -144,6 +174,7 @@ export function saCkptCheckpointOpenAsync(
   })
 }
 
+/** Closes a checkpoint. Its retention time starts when no client has it open. */
 export function saCkptCheckpointClose(checkpointHandle: SaCkptCheckpointHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     const { session, opening } = CHECKPOINTS.get(checkpointHandle)
@@ -166,6 +197,7 @@ export function saCkptCheckpointUnlink(
   })
 }
 
+/** Sets how long the checkpoint is kept while no client has it open. */
 export function saCkptCheckpointRetentionDurationSet(
   checkpointHandle: SaCkptCheckpointHandleT,
   retentionDuration: SaTimeT,
@@ -215,6 +247,7 @@ export function saCkptSectionCreate(
   })
 }
 
+/** Deletes a section. */
 export function saCkptSectionDelete(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionId: SaCkptSectionIdT,
@@ -277,6 +310,7 @@ export function saCkptSectionIterationNext(
   })
 }
 
+/** Ends an iteration over sections, and frees its handle. */
 export function saCkptSectionIterationFinalize(
   sectionIterationHandle: SaCkptSectionIterationHandleT,
 ): Promise<{ rc: SaAisErrorT }> {
@@ -313,8 +347,8 @@ export function saCkptSectionOverwrite(
 }
 
 /**
- * Returns the elements with new buffers of length `readSize`. The caller's buffers are filled too, up to their size.
- * With `allowStale`, a partitioned node returns its local data instead of TRY_AGAIN.
+ * Reads ranges of sections. Returns the elements with new buffers of length `readSize`. The caller's buffers are filled
+ * too, up to their size. With `allowStale`, a partitioned node returns its local data instead of TRY_AGAIN.
  */
 export function saCkptCheckpointRead(
   checkpointHandle: SaCkptCheckpointHandleT,
@@ -388,6 +422,7 @@ export function saCkptCheckpointSynchronize(
   })
 }
 
+/** Like `saCkptCheckpointSynchronize`, but reports the result by callback. */
 export function saCkptCheckpointSynchronizeAsync(
   checkpointHandle: SaCkptCheckpointHandleT,
   invocation: SaInvocationT,

@@ -42,28 +42,42 @@ import {
 import { type Memberships, membershipsOf, type ViewChange } from './memberships.js'
 import type { DescribedNode, NodeChange } from './state.js'
 
+/** A handle of the cluster membership service, from `saClmInitialize`. */
 export type SaClmHandleT = bigint
+/** The id of a node, as in the nodelist. */
 export type SaClmNodeIdT = number
 
+/** Stands for this node in `saClmClusterNodeGet`. */
 export const SA_CLM_LOCAL_NODE_ID: SaClmNodeIdT = U32_MAX
+/** The maximum length of a node's address in the C API, in bytes. */
 export const SA_CLM_MAX_ADDRESS_LENGTH = 64
 
+/** Address family: IPv4. */
 export const SA_CLM_AF_INET = 1
+/** Address family: IPv6. */
 export const SA_CLM_AF_INET6 = 2
+/** Whether a node's address is IPv4 or IPv6. */
 export type SaClmNodeAddressFamilyT = typeof SA_CLM_AF_INET | typeof SA_CLM_AF_INET6
 
+/** The node is still a member, and unchanged. */
 export const SA_CLM_NODE_NO_CHANGE = 1
+/** The node has joined the cluster. */
 export const SA_CLM_NODE_JOINED = 2
+/** The node has left the cluster. */
 export const SA_CLM_NODE_LEFT = 3
+/** A reload has changed the node's name or address. */
 export const SA_CLM_NODE_RECONFIGURED = 4
+/** How a node has changed: one of the `SA_CLM_NODE_` constants. */
 export type SaClmClusterChangesT = 1 | 2 | 3 | 4
 
+/** The network address of a node. */
 export interface SaClmNodeAddressT {
   readonly family: SaClmNodeAddressFamilyT
   /** The address as text; empty if this node does not know it. */
   readonly value: string
 }
 
+/** A node of the cluster. Its name and address come from the nodelist. */
 export interface SaClmClusterNodeT {
   readonly nodeId: SaClmNodeIdT
   readonly nodeAddress: SaClmNodeAddressT
@@ -74,11 +88,13 @@ export interface SaClmClusterNodeT {
   readonly initialViewNumber: bigint
 }
 
+/** A node, and how it has changed. */
 export interface SaClmClusterNotificationT {
   readonly clusterNode: SaClmClusterNodeT
   readonly clusterChange: SaClmClusterChangesT
 }
 
+/** The nodes that `saClmClusterTrack` reports. `viewNumber` is the same on all nodes of a ring. */
 export interface SaClmClusterNotificationBufferT {
   readonly viewNumber: bigint
   /** The total number of notifications. With NO_SPACE, `notification` has fewer. */
@@ -86,8 +102,10 @@ export interface SaClmClusterNotificationBufferT {
   readonly notification: readonly SaClmClusterNotificationT[]
 }
 
+/** Stands in for the buffer of a C client in `saClmClusterTrack`. Pass `{}` for an unlimited one. */
 export type SaClmNotificationRoom = SaNotificationRoom
 
+/** The callbacks for `saClmInitialize`: the result of an asynchronous query, and membership changes. */
 export interface SaClmCallbacksT {
   readonly saClmClusterNodeGetCallback?: (
     invocation: SaInvocationT,
@@ -232,6 +250,19 @@ async function openSession(callbacks: SaClmCallbacksT): Promise<MembershipSessio
   }
 }
 
+/**
+ * Opens the cluster membership service (CLM), version B.01.01. It works without a quorum.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version, or `SA_AIS_ERR_TRY_AGAIN` if the service is not
+ *   available yet.
+ * @example
+ * ```ts
+ * import { SA_AIS_OK, SA_CLM_LOCAL_NODE_ID, saClmClusterNodeGet, saClmInitialize } from 'corosync-ts/sa'
+ *
+ * const { rc, clmHandle = 0n } = await saClmInitialize({}, { releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+ * if (rc === SA_AIS_OK) console.log(await saClmClusterNodeGet(clmHandle, SA_CLM_LOCAL_NODE_ID))
+ * ```
+ */
 export async function saClmInitialize(
   clmCallbacks: SaClmCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -240,24 +271,27 @@ export async function saClmInitialize(
   return handle === undefined ? result : { ...result, clmHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saClmSelectionObjectGet(
   clmHandle: SaClmHandleT,
 ): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
   return CLM.selectionObject(clmHandle)
 }
 
+/** Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. */
 export function saClmDispatch(clmHandle: SaClmHandleT, dispatchFlags: SaDispatchFlagsT): Promise<{ rc: SaAisErrorT }> {
   return CLM.dispatch(clmHandle, dispatchFlags)
 }
 
+/** Closes the handle, and stops its tracking. */
 export function saClmFinalize(clmHandle: SaClmHandleT): Promise<{ rc: SaAisErrorT }> {
   return CLM.finalize(clmHandle)
 }
 
 /**
- * `trackFlags`: a combination of SA_TRACK_*. The current members are returned in `notificationBuffer` if it is given,
- * and passed to the callback otherwise. CURRENT alone does not change the tracking mode; CHANGES and CHANGES_ONLY
- * replace each other.
+ * Reports the members of the cluster, and their changes. `trackFlags`: a combination of SA_TRACK_*. The current members
+ * are returned in `notificationBuffer` if it is given, and passed to the callback otherwise. CURRENT alone does not
+ * change the tracking mode; CHANGES and CHANGES_ONLY replace each other.
  */
 export async function saClmClusterTrack(
   clmHandle: SaClmHandleT,

@@ -25,7 +25,15 @@ const own = new RefCounted(async () => {
 
 /**
  * Makes services that are initialized from now on use this cluster, for example an embedded node. Undefined restores
- * the default, which is the local daemon.
+ * the default, which is the local daemon. It has no effect on the `saAmf` functions.
+ *
+ * @example
+ * ```ts
+ * import { startNode } from 'corosync-ts'
+ * import { saUseCluster } from 'corosync-ts/sa'
+ *
+ * saUseCluster(await startNode({ config: '/etc/myapp/corosync.conf' }))
+ * ```
  */
 export function saUseCluster(cluster: ClusterHandle | undefined): void {
   chosen = cluster

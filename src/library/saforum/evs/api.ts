@@ -14,18 +14,29 @@ export type { EvsCallbacksT, EvsHandleT, EvsRingIdT } from './session.js'
 /** An error code of corosync. Those of the SA Forum have the same numbers. */
 export type CsErrorT = number
 
+/** Delivery guarantee: no order is requested. Messages are still totally ordered. */
 export const EVS_TYPE_UNORDERED = 0
+/** Delivery guarantee: in the order of each sender. Messages are still totally ordered. */
 export const EVS_TYPE_FIFO = 1
+/** Delivery guarantee: one total order for all receivers. */
 export const EVS_TYPE_AGREED = 2
+/** Delivery guarantee: the call resolves when every node has the message. C corosync does not support this. */
 export const EVS_TYPE_SAFE = 3
+/** The delivery guarantee of a message: one of the `EVS_TYPE_` constants. */
 export type EvsGuaranteeT = 0 | 1 | 2 | 3
 
+/** The call has succeeded. */
 export const CS_OK = CsError.OK
+/** `evs_join` would exceed a limit on the number of groups. */
 export const CS_ERR_TOO_MANY_GROUPS = CsError.TOO_MANY_GROUPS
+/** Dispatch flag: run one queued callback, if there is any. */
 export const CS_DISPATCH_ONE = 1
+/** Dispatch flag: run all queued callbacks, and return. */
 export const CS_DISPATCH_ALL = 2
+/** Dispatch flag: run callbacks as they arrive, until the handle is finalized or fails. */
 export const CS_DISPATCH_BLOCKING = 3
 
+// Figures: EVS_KEY_BYTES
 /** The name of an open group, of up to 32 bytes. */
 export type EvsGroupT = Bytes
 
@@ -42,11 +53,27 @@ const VERSION = { releaseCode: 'A', majorVersion: 1, minorVersion: 1 }
 
 const EVS = new SaService<EvsSession>(VERSION)
 
+/**
+ * Opens the extended virtual synchrony service (EVS), which delivers messages and configuration changes in total order.
+ * For new applications, `cluster.evs` is easier to use.
+ *
+ * @returns A corosync error code in `rc`, and the `handle` if that is `CS_OK`.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const { handle = 0n } = await sa.evs_initialize({ evs_deliver_fn: (_, nodeid, msg) => console.log(nodeid, msg) })
+ * await sa.evs_join(handle, ['news'])
+ * await sa.evs_mcast_joined(handle, sa.EVS_TYPE_AGREED, 'hello')
+ * await sa.evs_dispatch(handle, sa.CS_DISPATCH_BLOCKING)
+ * ```
+ */
 export async function evs_initialize(callbacks?: EvsCallbacksT): Promise<{ rc: CsErrorT; handle?: EvsHandleT }> {
   const { rc, handle } = await EVS.initialize(VERSION, () => new EvsSession(callbacks ?? {}).open())
   return handle === undefined ? { rc } : { rc, handle }
 }
 
+/** Closes the handle, and leaves its groups. */
 export function evs_finalize(handle: EvsHandleT): Promise<{ rc: CsErrorT }> {
   return EVS.finalize(handle)
 }
@@ -56,10 +83,12 @@ export function evs_fd_get(handle: EvsHandleT): Promise<{ rc: CsErrorT; fd?: SaS
   return resultOf(() => ({ fd: EVS.get(handle).selectionObject }))
 }
 
+/** Returns the value that `evs_context_set` has stored. */
 export function evs_context_get(handle: EvsHandleT): Promise<{ rc: CsErrorT; context?: unknown }> {
   return resultOf(() => ({ context: EVS.get(handle).context }))
 }
 
+/** Stores a value of the application with the handle. */
 export function evs_context_set(handle: EvsHandleT, context: unknown): Promise<{ rc: CsErrorT }> {
   return resultOf(() => {
     EVS.get(handle).context = context
@@ -67,10 +96,12 @@ export function evs_context_set(handle: EvsHandleT, context: unknown): Promise<{
   })
 }
 
+/** Runs queued callbacks, as `dispatchTypes` selects. Rejects if a callback throws. */
 export function evs_dispatch(handle: EvsHandleT, dispatchTypes: SaDispatchFlagsT): Promise<{ rc: CsErrorT }> {
   return EVS.dispatch(handle, dispatchTypes)
 }
 
+/** Starts receiving the messages of these groups. A group that is joined twice must be left twice. */
 export function evs_join(handle: EvsHandleT, groups: readonly EvsGroupT[]): Promise<{ rc: CsErrorT }> {
   return resultOf(() => {
     const { client, connection } = EVS.get(handle)
@@ -80,7 +111,9 @@ export function evs_join(handle: EvsHandleT, groups: readonly EvsGroupT[]): Prom
   })
 }
 
-/** Returns NOT_EXIST at the first group that is not joined; the groups before it are left. */
+/**
+ * Leaves the groups in order. Returns NOT_EXIST at the first group that is not joined; the groups before it are left.
+ */
 export function evs_leave(handle: EvsHandleT, groups: readonly EvsGroupT[]): Promise<{ rc: CsErrorT }> {
   return resultOf(() => {
     EVS.get(handle).connection.leave(keysOf(groups))
@@ -88,6 +121,7 @@ export function evs_leave(handle: EvsHandleT, groups: readonly EvsGroupT[]): Pro
   })
 }
 
+/** Sends a message to all groups that the handle has joined. */
 export function evs_mcast_joined(handle: EvsHandleT, guarantee: EvsGuaranteeT, msg: Bytes): Promise<{ rc: CsErrorT }> {
   return multicast(handle, guarantee, msg)
 }

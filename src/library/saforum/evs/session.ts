@@ -7,13 +7,16 @@ import { SaSession } from '../common/session.js'
 
 const OVERFLOW = 'An EVS handle was disconnected, because its process has too many undispatched messages.'
 
+/** A handle of the extended virtual synchrony service (EVS), from `evs_initialize`. */
 export type EvsHandleT = bigint
 
+/** Identifies a ring by its representative and its sequence number. */
 export interface EvsRingIdT {
   readonly nodeid: number
   readonly seq: number
 }
 
+/** The callbacks for `evs_initialize`: messages, and configuration changes. */
 export interface EvsCallbacksT {
   readonly evs_deliver_fn?: (handle: EvsHandleT, nodeid: number, msg: Uint8Array) => void
   /** Called first with the transitional configuration and the nodes that have left, then with the new configuration. */

@@ -88,6 +88,13 @@ const EVT = new SaService<EvtSession>(
   { releaseCode: 'B', majorVersion: 3, minorVersion: 1 },
 )
 
+/**
+ * Opens the event service (EVT) for publish/subscribe, version B.01.01 or B.03.01. See `saEvtChannelOpen` for an
+ * example.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version, or `SA_AIS_ERR_TRY_AGAIN` if the service is not
+ *   available yet.
+ */
 export async function saEvtInitialize(
   evtCallbacks: SaEvtCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -103,22 +110,24 @@ export async function saEvtInitialize(
   return handle === undefined ? result : { ...result, evtHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saEvtSelectionObjectGet(
   evtHandle: SaEvtHandleT,
 ): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
   return EVT.selectionObject(evtHandle)
 }
 
+/** Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. */
 export function saEvtDispatch(evtHandle: SaEvtHandleT, dispatchFlags: SaDispatchFlagsT): Promise<{ rc: SaAisErrorT }> {
   return EVT.dispatch(evtHandle, dispatchFlags)
 }
 
-/** Closes all channels of the handle. */
+/** Closes the handle, and all channels that were opened with it. */
 export function saEvtFinalize(evtHandle: SaEvtHandleT): Promise<{ rc: SaAisErrorT }> {
   return EVT.finalize(evtHandle)
 }
 
-/** The limit of the retention time is a bigint; the others are numbers. */
+/** Returns a limit of the event service. The limit of the retention time is a bigint; the others are numbers. */
 export function saEvtLimitGet(
   evtHandle: SaEvtHandleT,
   limitId: SaEvtLimitIdT,
@@ -131,6 +140,25 @@ export function saEvtLimitGet(
   })
 }
 
+/**
+ * Opens or creates an event channel. Every event is committed before it is delivered. A subscriber that is slow or
+ * partitioned can lose events, and then receives one with the id `SA_EVT_EVENTID_LOST`.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_NOT_EXIST` for a missing channel without the CREATE flag, or `SA_AIS_ERR_TRY_AGAIN`
+ *   without a majority.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const { evtHandle = 0n } = await sa.saEvtInitialize({}, { releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+ * const flags = sa.SA_EVT_CHANNEL_CREATE | sa.SA_EVT_CHANNEL_PUBLISHER
+ * const { rc, channelHandle = 0n } = await sa.saEvtChannelOpen(evtHandle, 'alerts', flags)
+ * if (rc !== sa.SA_AIS_OK) throw new Error(`cannot open the channel: ${rc}`)
+ * const { eventHandle = 0n } = await sa.saEvtEventAllocate(channelHandle)
+ * await sa.saEvtEventPublish(eventHandle, Buffer.from('disk full'))
+ * await sa.saEvtEventFree(eventHandle)
+ * ```
+ */
 export function saEvtChannelOpen(
   evtHandle: SaEvtHandleT,
   channelName: SaNameT,
@@ -190,6 +218,7 @@ export function saEvtChannelUnlink(evtHandle: SaEvtHandleT, channelName: SaNameT
   })
 }
 
+/** Allocates an event to publish on the channel. */
 export function saEvtEventAllocate(
   channelHandle: SaEvtChannelHandleT,
 ): Promise<{ rc: SaAisErrorT; eventHandle?: SaEvtEventHandleT }> {
@@ -199,6 +228,7 @@ export function saEvtEventAllocate(
   })
 }
 
+/** Frees an allocated or received event. Otherwise it stays in memory until its channel is closed. */
 export function saEvtEventFree(eventHandle: SaEvtEventHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(() => {
     EVT_EVENTS.get(eventHandle).channel.freeEvent(eventHandle)
@@ -206,7 +236,7 @@ export function saEvtEventFree(eventHandle: SaEvtEventHandleT): Promise<{ rc: Sa
   })
 }
 
-/** An omitted `patternArray` or `publisherName` keeps its current value. */
+/** Sets the attributes of an event. An omitted `patternArray` or `publisherName` keeps its current value. */
 export function saEvtEventAttributesSet(
   eventHandle: SaEvtEventHandleT,
   patternArray: SaEvtEventPatternArrayT | undefined,
@@ -237,8 +267,8 @@ export function saEvtEventAttributesSet(
 }
 
 /**
- * `patternArray`: optional buffers into which the patterns are copied, as in C. If they are too small, the code is
- * NO_SPACE, but the result still has all patterns.
+ * Returns the attributes of an event. `patternArray`: optional buffers into which the patterns are copied, as in C. If
+ * they are too small, the code is NO_SPACE, but the result still has all patterns.
  */
 export async function saEvtEventAttributesGet(
   eventHandle: SaEvtEventHandleT,
@@ -294,7 +324,10 @@ export async function saEvtEventDataGet(
   return { rc: isWhole ? SA_AIS_OK : SA_AIS_ERR_NO_SPACE, eventDataSize: data.length }
 }
 
-/** Resolves when the event is committed. Publishing the same handle again creates a new event. */
+/**
+ * Publishes an event, and resolves when it is committed. Publishing the same handle again creates a new event. After
+ * `SA_AIS_ERR_TIMEOUT`, the event may have been published.
+ */
 export function saEvtEventPublish(
   eventHandle: SaEvtEventHandleT,
   eventData?: Uint8Array,
@@ -308,7 +341,10 @@ export function saEvtEventPublish(
   })
 }
 
-/** Matching retained events are delivered first, except those that this channel handle has already received. */
+/**
+ * Subscribes to the events that match the filters; `[]` matches all. Matching retained events are delivered first,
+ * except those that this channel handle has already received.
+ */
 export function saEvtEventSubscribe(
   channelHandle: SaEvtChannelHandleT,
   filters: SaEvtEventFilterArrayT,
@@ -322,6 +358,7 @@ export function saEvtEventSubscribe(
   })
 }
 
+/** Cancels a subscription. */
 export function saEvtEventUnsubscribe(
   channelHandle: SaEvtChannelHandleT,
   subscriptionId: SaEvtSubscriptionIdT,

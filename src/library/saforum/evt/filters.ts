@@ -1,17 +1,23 @@
 // Which events a subscription of the event service gets (spec: ais 5.3). In: filters, the patterns of an event. Out:
 // whether they match. All are bytes, compared over their whole length. Must not know: channels, subscriptions.
 
+/** Filter type: the pattern starts with the filter. */
 export const SA_EVT_PREFIX_FILTER = 1
+/** Filter type: the pattern ends with the filter. */
 export const SA_EVT_SUFFIX_FILTER = 2
+/** Filter type: the pattern equals the filter. */
 export const SA_EVT_EXACT_FILTER = 3
+/** Filter type: every pattern matches. */
 export const SA_EVT_PASS_ALL_FILTER = 4
 
+/** How a filter is compared with a pattern, such as `SA_EVT_PREFIX_FILTER`. */
 export type SaEvtEventFilterTypeT =
   | typeof SA_EVT_PREFIX_FILTER
   | typeof SA_EVT_SUFFIX_FILTER
   | typeof SA_EVT_EXACT_FILTER
   | typeof SA_EVT_PASS_ALL_FILTER
 
+/** A condition on one pattern of an event. */
 export interface SaEvtEventFilterT {
   readonly filterType: SaEvtEventFilterTypeT
   readonly filter: Uint8Array

@@ -41,38 +41,62 @@ import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck
 import { ORPHAN_KEY, readOrphansOnClose } from './settings.js'
 import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
 
+/** A handle of the lock service, from `saLckInitialize`. */
 export type SaLckHandleT = bigint
+/** A handle of an open lock resource, from `saLckResourceOpen`. */
 export type SaLckResourceHandleT = bigint
+/** Identifies a held or requested lock, for `saLckResourceUnlock`. */
 export type SaLckLockIdT = bigint
 /** An unsigned 64-bit value that is passed to the holders that block a request. */
 export type SaLckWaiterSignalT = bigint
+/** `SA_LCK_RESOURCE_CREATE`, or 0. */
 export type SaLckResourceOpenFlagsT = number
+/** A combination of `SA_LCK_LOCK_NO_QUEUE` and `SA_LCK_LOCK_ORPHAN`, or 0. */
 export type SaLckLockFlagsT = number
+/** The optional features that `saLckOptionCheck` reports: a combination of the `SA_LCK_OPT_` flags. */
 export type SaLckOptionsT = number
 
+/** Open flag: create the resource if it does not exist. */
 export const SA_LCK_RESOURCE_CREATE = 0x1
 
+/** Lock flag: do not wait if the lock cannot be granted at once. */
 export const SA_LCK_LOCK_NO_QUEUE = 0x1
+/** Lock flag: if the holder dies or is partitioned, the lock remains held until `saLckLockPurge`. */
 export const SA_LCK_LOCK_ORPHAN = 0x2
 
+/** Optional feature: `SA_LCK_LOCK_ORPHAN` is supported. */
 export const SA_LCK_OPT_ORPHAN_LOCKS = 0x1
+/** Optional feature: deadlocks are reported as `SA_LCK_LOCK_DEADLOCK`. */
 export const SA_LCK_OPT_DEADLOCK_DETECTION = 0x2
 
+/** Lock mode: shared (protected read). */
 export const SA_LCK_PR_LOCK_MODE = 1
+/** Lock mode: exclusive. */
 export const SA_LCK_EX_LOCK_MODE = 2
+/** Whether a lock is shared or exclusive. */
 export type SaLckLockModeT = typeof SA_LCK_PR_LOCK_MODE | typeof SA_LCK_EX_LOCK_MODE
 
+/** Lock status: the lock is held. */
 export const SA_LCK_LOCK_GRANTED = 1
+/** Lock status: refused, because waiting would cause a deadlock. */
 export const SA_LCK_LOCK_DEADLOCK = 2
+/** Lock status: refused, because the request would have to wait, and has `SA_LCK_LOCK_NO_QUEUE`. */
 export const SA_LCK_LOCK_NOT_QUEUED = 3
+/** Lock status: only orphaned locks block the request. See `saLckLockPurge`. */
 export const SA_LCK_LOCK_ORPHANED = 4
+/** A lock status that is not used: too many locks cause `SA_AIS_ERR_NO_RESOURCES`. */
 export const SA_LCK_LOCK_NO_MORE = 5
+/** Lock status: refused, because it is a second exclusive lock through the same handle. */
 export const SA_LCK_LOCK_DUPLICATE_EX = 6
+/** The outcome of a lock request. Only `SA_LCK_LOCK_GRANTED` means that the lock is held. */
 export type SaLckLockStatusT = 1 | 2 | 3 | 4 | 5 | 6
 
+/** Limit id: the number of locks. */
 export const SA_LCK_MAX_NUM_LOCKS_ID = 1
+/** Selects the limit that `saLckLimitGet` returns. */
 export type SaLckLimitIdT = typeof SA_LCK_MAX_NUM_LOCKS_ID
 
+/** The callbacks for `saLckInitialize`: the results of asynchronous calls, and notices of waiting requests. */
 export interface SaLckCallbacksT {
   /** The handle is undefined if the resource could not be opened. */
   readonly saLckResourceOpenCallback?: (
@@ -174,6 +198,13 @@ const LCK = new SaService<LckSession>({ releaseCode: 'B', majorVersion: 3, minor
 const sessions = new WeakMap<LckUser, LckSession>()
 const resources = new Handles<{ readonly session: LckSession; readonly opened: OpenedLck }>()
 
+/**
+ * Opens the lock service (LCK), version B.03.01. See `saLckResourceOpen` for an example. For new applications,
+ * `cluster.lock()` is easier to use, and has fencing tokens.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version, or `SA_AIS_ERR_TRY_AGAIN` if the service is not
+ *   available yet.
+ */
 export async function saLckInitialize(
   lckCallbacks: SaLckCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -194,12 +225,14 @@ export async function saLckInitialize(
   return handle === undefined ? result : { ...result, lckHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saLckSelectionObjectGet(
   lckHandle: SaLckHandleT,
 ): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
   return LCK.selectionObject(lckHandle)
 }
 
+/** Returns the optional features of the lock service. Orphan locks and deadlock detection are both supported. */
 export function saLckOptionCheck(lckHandle: SaLckHandleT): Promise<{ rc: SaAisErrorT; lckOptions?: SaLckOptionsT }> {
   return resultOf(() => {
     LCK.get(lckHandle)
@@ -207,14 +240,38 @@ export function saLckOptionCheck(lckHandle: SaLckHandleT): Promise<{ rc: SaAisEr
   })
 }
 
+/**
+ * Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. After a lock is lost, it returns
+ * `SA_AIS_ERR_LIBRARY`.
+ */
 export function saLckDispatch(lckHandle: SaLckHandleT, dispatchFlags: SaDispatchFlagsT): Promise<{ rc: SaAisErrorT }> {
   return LCK.dispatch(lckHandle, dispatchFlags)
 }
 
+/** Closes the handle and its resources, and releases their locks. See also `lock.orphan_on_close`. */
 export function saLckFinalize(lckHandle: SaLckHandleT): Promise<{ rc: SaAisErrorT }> {
   return LCK.finalize(lckHandle)
 }
 
+/**
+ * Opens or creates a resource, on which locks can be requested. A process loses its locks when its host is partitioned
+ * or paused. It then cannot overwrite the checkpoints of the next holder, but other data is not protected.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_NOT_EXIST` for a missing resource without the CREATE flag, or `SA_AIS_ERR_TRY_AGAIN`
+ *   without a majority.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const { lckHandle = 0n } = await sa.saLckInitialize({}, { releaseCode: 'B', majorVersion: 3, minorVersion: 1 })
+ * const { lockResourceHandle = 0n } = await sa.saLckResourceOpen(lckHandle, 'printer', sa.SA_LCK_RESOURCE_CREATE)
+ * const { lockStatus, lockId = 0n } = await sa.saLckResourceLock(lockResourceHandle, sa.SA_LCK_EX_LOCK_MODE, 0, 0n)
+ * if (lockStatus === sa.SA_LCK_LOCK_GRANTED) {
+ *   console.log('printing')
+ *   await sa.saLckResourceUnlock(lockId)
+ * }
+ * ```
+ */
 export function saLckResourceOpen(
   lckHandle: SaLckHandleT,
   lockResourceName: SaNameT,
@@ -261,7 +318,10 @@ export function saLckResourceClose(lockResourceHandle: SaLckResourceHandleT): Pr
   })
 }
 
-/** The lock is held, and `lockId` is set, only if `lockStatus` is SA_LCK_LOCK_GRANTED. */
+/**
+ * Requests a lock, and waits for it. The lock is held, and `lockId` is set, only if `lockStatus` is
+ * SA_LCK_LOCK_GRANTED.
+ */
 export function saLckResourceLock(
   lockResourceHandle: SaLckResourceHandleT,
   lockMode: SaLckLockModeT,
@@ -278,7 +338,10 @@ export function saLckResourceLock(
   })
 }
 
-/** Returns a `lockId` with which the request can be cancelled. The status is passed to `saLckLockGrantCallback`. */
+/**
+ * Requests a lock without waiting. Returns a `lockId` with which the request can be cancelled. The status is passed to
+ * `saLckLockGrantCallback`.
+ */
 export function saLckResourceLockAsync(
   lockResourceHandle: SaLckResourceHandleT,
   invocation: SaInvocationT,
@@ -312,6 +375,7 @@ export function saLckResourceUnlock(
   })
 }
 
+/** Like `saLckResourceUnlock`, but passes the result to `saLckResourceUnlockCallback`. */
 export function saLckResourceUnlockAsync(
   invocation: SaInvocationT,
   lockId: SaLckLockIdT,
@@ -337,6 +401,7 @@ export function saLckLockPurge(lockResourceHandle: SaLckResourceHandleT): Promis
   })
 }
 
+/** Returns a limit of the lock service. */
 export function saLckLimitGet(
   lckHandle: SaLckHandleT,
   limitId: SaLckLimitIdT,

@@ -89,6 +89,12 @@ function isToldOf({ callbacks }: MsgSession, openFlags: SaMsgQueueOpenFlagsT): b
   return isTold
 }
 
+/**
+ * Opens the message service (MSG) for replicated queues, version B.03.01. See `saMsgQueueOpen` for an example.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version, or `SA_AIS_ERR_TRY_AGAIN` if the service is not
+ *   available yet.
+ */
 export async function saMsgInitialize(
   msgCallbacks: SaMsgCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -103,10 +109,12 @@ export async function saMsgInitialize(
   return handle === undefined ? result : { ...result, msgHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saMsgSelectionObjectGet(msgHandle: SaMsgHandleT): SaResult<{ selectionObject: SaSelectionObject }> {
   return MSG_SERVICE.selectionObject(msgHandle)
 }
 
+/** Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. */
 export function saMsgDispatch(msgHandle: SaMsgHandleT, dispatchFlags: SaDispatchFlagsT): SaResult {
   return MSG_SERVICE.dispatch(msgHandle, dispatchFlags)
 }
@@ -116,6 +124,24 @@ export function saMsgFinalize(msgHandle: SaMsgHandleT): SaResult {
   return MSG_SERVICE.finalize(msgHandle)
 }
 
+/**
+ * Opens or creates a queue, to receive its messages. Senders only need its name. Delivery is at-least-once: a message
+ * is redelivered if the receiver fails just after receiving it.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_BUSY` if the queue is already open, `SA_AIS_ERR_NOT_EXIST` for a missing queue without
+ *   the CREATE flag, or `SA_AIS_ERR_TRY_AGAIN` without a majority.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const { msgHandle = 0n } = await sa.saMsgInitialize({}, { releaseCode: 'B', majorVersion: 3, minorVersion: 1 })
+ * const attributes = { creationFlags: 0, size: [65_536], retentionTime: sa.SA_TIME_ONE_MINUTE }
+ * const { rc, queueHandle = 0n } = await sa.saMsgQueueOpen(msgHandle, 'inbox', attributes, sa.SA_MSG_QUEUE_CREATE)
+ * if (rc !== sa.SA_AIS_OK) throw new Error(`cannot open the queue: ${rc}`)
+ * await sa.saMsgMessageSend(msgHandle, 'inbox', { type: 0, version: 0, priority: 0, data: Buffer.from('hello') })
+ * console.log((await sa.saMsgMessageGet(queueHandle)).message)
+ * ```
+ */
 export function saMsgQueueOpen(
   msgHandle: SaMsgHandleT,
   queueName: SaNameT,
@@ -131,6 +157,7 @@ export function saMsgQueueOpen(
   })
 }
 
+/** Opens a queue, and passes the result to `saMsgQueueOpenCallback`. */
 export function saMsgQueueOpenAsync(
   msgHandle: SaMsgHandleT,
   invocation: SaInvocationT,
@@ -181,7 +208,7 @@ export function saMsgQueueStatusGet(
   })
 }
 
-/** The new retention time applies from the next time that the queue is closed. */
+/** Sets how long a closed queue is kept. The new retention time applies from the next time that the queue is closed. */
 export function saMsgQueueRetentionTimeSet(queueHandle: SaMsgQueueHandleT, retentionTime: SaTimeT): SaResult {
   return resultOf(async () => {
     checkSa(typeof retentionTime === 'bigint' && retentionTime >= 0n && retentionTime <= SA_TIME_MAX)
@@ -210,6 +237,7 @@ export function saMsgQueueCapacityThresholdsSet(
   })
 }
 
+/** Returns the usage in bytes at which each priority area counts as full, and as available again. */
 export function saMsgQueueCapacityThresholdsGet(
   queueHandle: SaMsgQueueHandleT,
 ): SaResult<{ thresholds: SaMsgQueueThresholdsT }> {
@@ -224,6 +252,7 @@ export function saMsgQueueCapacityThresholdsGet(
   })
 }
 
+/** Returns the size of the metadata that the service stores with each message, in bytes. */
 export function saMsgMetadataSizeGet(msgHandle: SaMsgHandleT): SaResult<{ metadataSize: SaSizeT }> {
   return resultOf(() => {
     MSG_SERVICE.get(msgHandle)
@@ -231,6 +260,7 @@ export function saMsgMetadataSizeGet(msgHandle: SaMsgHandleT): SaResult<{ metada
   })
 }
 
+/** Returns a limit of the message service. */
 export function saMsgLimitGet(msgHandle: SaMsgHandleT, limitId: SaMsgLimitIdT): SaResult<{ limitValue: SaSizeT }> {
   return resultOf(() => {
     const limitValue = LIMITS[limitId]

@@ -20,6 +20,7 @@ import type {
   SaMsgQueueGroupPolicyT,
 } from './types.js'
 
+/** Creates a queue group, whose policy selects the queues that receive a message sent to it. */
 export function saMsgQueueGroupCreate(
   msgHandle: SaMsgHandleT,
   queueGroupName: SaNameT,
@@ -31,19 +32,25 @@ export function saMsgQueueGroupCreate(
   return orderOfMsg(msgHandle, [queueGroupName], { kind: 'createGroup', name: queueGroupName, policy })
 }
 
+/** Adds a queue to a queue group. */
 export function saMsgQueueGroupInsert(msgHandle: SaMsgHandleT, queueGroupName: SaNameT, queueName: SaNameT): SaResult {
   return orderOfMsg(msgHandle, [queueGroupName, queueName], { kind: 'insert', group: queueGroupName, queue: queueName })
 }
 
+/** Removes a queue from a queue group. */
 export function saMsgQueueGroupRemove(msgHandle: SaMsgHandleT, queueGroupName: SaNameT, queueName: SaNameT): SaResult {
   return orderOfMsg(msgHandle, [queueGroupName, queueName], { kind: 'remove', group: queueGroupName, queue: queueName })
 }
 
+/** Deletes a queue group, but not its queues. */
 export function saMsgQueueGroupDelete(msgHandle: SaMsgHandleT, queueGroupName: SaNameT): SaResult {
   return orderOfMsg(msgHandle, [queueGroupName], { kind: 'deleteGroup', name: queueGroupName })
 }
 
-/** Returns the current members if a buffer is given. Otherwise they, like all changes, are passed to the callback. */
+/**
+ * Tracks the members of a queue group. Returns the current members if a buffer is given. Otherwise they, like all
+ * changes, are passed to the callback.
+ */
 export function saMsgQueueGroupTrack(
   msgHandle: SaMsgHandleT,
   queueGroupName: SaNameT,
@@ -74,6 +81,7 @@ export function saMsgQueueGroupTrack(
   })
 }
 
+/** Stops tracking a queue group. */
 export function saMsgQueueGroupTrackStop(msgHandle: SaMsgHandleT, queueGroupName: SaNameT): SaResult {
   return resultOf(() => {
     checkSaName(queueGroupName)

@@ -81,7 +81,10 @@ function sendLater(session: MsgSession, invocation: SaInvocationT, ackFlags: SaM
   )
 }
 
-/** Resolves when the message is in the queue, or has been handed to a waiting client. */
+/**
+ * Sends a message to a queue or queue group. Resolves when the message is in the queue, or has been handed to a waiting
+ * client. After `SA_AIS_ERR_TIMEOUT`, it may have been sent.
+ */
 export function saMsgMessageSend(
   msgHandle: SaMsgHandleT,
   destination: SaNameT,
@@ -192,6 +195,7 @@ export function saMsgMessageReply(
   })
 }
 
+/** Like `saMsgMessageReply`, but does not wait. The result is reported as for `saMsgMessageSendAsync`. */
 export function saMsgMessageReplyAsync(
   msgHandle: SaMsgHandleT,
   invocation: SaInvocationT,

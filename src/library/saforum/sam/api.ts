@@ -13,12 +13,19 @@ import type { SaAisErrorT } from '../common/ais.js'
 import { acquireCluster } from '../common/cluster.js'
 import { resultOf } from '../common/session.js'
 
+/** Recovery policy: a failed process is not restarted. */
 export const SAM_RECOVERY_POLICY_QUIT = 1
+/** Recovery policy: a failed process is restarted. */
 export const SAM_RECOVERY_POLICY_RESTART = 2
+/** Policy flag: `sam_start` waits until the node has quorum. */
 export const SAM_RECOVERY_POLICY_QUORUM = 0x08
+/** `SAM_RECOVERY_POLICY_QUIT` with `SAM_RECOVERY_POLICY_QUORUM`. */
 export const SAM_RECOVERY_POLICY_QUORUM_QUIT = 0x09
+/** `SAM_RECOVERY_POLICY_RESTART` with `SAM_RECOVERY_POLICY_QUORUM`. */
 export const SAM_RECOVERY_POLICY_QUORUM_RESTART = 0x0a
+/** Policy flag: the state of the process is published in cmap, for the daemon's watchdog. */
 export const SAM_RECOVERY_POLICY_CMAP = 0x10
+/** The former name of `SAM_RECOVERY_POLICY_CMAP`. */
 export const SAM_RECOVERY_POLICY_CONFDB = 0x10
 
 /** A health check callback, which returns 0 if the process is healthy. */
@@ -51,8 +58,19 @@ function registered(...states: Registration['state'][]): Registration {
 }
 
 /**
- * Initializes the library, and connects to the daemon if the policy needs it. `time_interval` is the health check
- * interval in ms; 0 for no health checks.
+ * Initializes the simple availability manager (SAM), which restarts a process that crashes or hangs. It connects to the
+ * daemon if the policy needs it. `time_interval` is the health check interval in ms; 0 for no health checks.
+ * `supervise` of `corosync-ts` offers more options.
+ *
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * await sa.sam_initialize(1000, sa.SAM_RECOVERY_POLICY_RESTART)
+ * await sa.sam_register() // resolves only in the monitored process
+ * await sa.sam_start()
+ * setInterval(() => sa.sam_hc_send(), 250)
+ * ```
  */
 export function sam_initialize(time_interval: number, recovery_policy: number): Result {
   return resultOf(async () => {
@@ -96,8 +114,8 @@ export function sam_finalize(): Result {
 }
 
 /**
- * Resolves in the child only. The parent starts this script again with the same arguments, supervises it, and exits
- * with its status.
+ * Starts this script again as the monitored process, and resolves only there. The parent supervises it, and exits with
+ * its status.
  */
 export function sam_register(): Result<{ instance_id: number }> {
   return resultOf(async () => {
@@ -147,6 +165,7 @@ export function sam_start(): Result {
   })
 }
 
+/** Stops the health checks until the next `sam_start`. */
 export function sam_stop(): Result {
   return resultOf(async () => {
     const begun = registered('started')
@@ -179,10 +198,12 @@ export function sam_hc_callback_register(cb: sam_hc_callback_t | undefined): Res
   })
 }
 
+/** Returns the size of the data that `sam_data_store` has stored, in bytes. */
 export function sam_data_getsize(): Result<{ size: number }> {
   return resultOf(() => ({ size: presentData().length }))
 }
 
+/** Returns a copy of the data that this process or an earlier instance has stored. */
 export function sam_data_restore(): Result<{ data: Uint8Array }> {
   return resultOf(() => ({ data: presentData().slice() }))
 }

@@ -22,13 +22,19 @@ import {
 } from '../common/session.js'
 import { ProgramTimers, type TimerPlan } from './state.js'
 
+/** A handle of the timer service, from `saTmrInitialize`. */
 export type SaTmrHandleT = bigint
+/** Identifies a timer that `saTmrTimerStart` has started. */
 export type SaTmrTimerIdT = bigint
 
+/** Timer type: the first expiration is a time of day. */
 export const SA_TIME_ABSOLUTE = 1
+/** Timer type: the first expiration is a duration from now. */
 export const SA_TIME_DURATION = 2
+/** Whether a timer's first expiration is a time of day or a duration. */
 export type SaTmrTimeTypeT = typeof SA_TIME_ABSOLUTE | typeof SA_TIME_DURATION
 
+/** When a timer first expires, and how often it repeats. */
 export interface SaTmrTimerAttributesT {
   readonly type: SaTmrTimeTypeT
   readonly initialExpirationTime: SaTimeT
@@ -36,6 +42,7 @@ export interface SaTmrTimerAttributesT {
   readonly timerPeriodDuration: SaTimeT
 }
 
+/** The callback for `saTmrInitialize`, which `saTmrTimerStart` needs. */
 export interface SaTmrCallbacksT {
   readonly saTmrTimerExpiredCallback?: (timerId: SaTmrTimerIdT, timerData: unknown, expirationCount: number) => void
 }
@@ -145,7 +152,26 @@ function planOf({ type, initialExpirationTime, timerPeriodDuration }: SaTmrTimer
   return { at: performance.now() + Number(wait) / MS, period: Number(timerPeriodDuration) / MS }
 }
 
-/** The handle is returned under two names: that of the openais C header, and that of the specification. */
+/**
+ * Opens the timer service (TMR), version A.01.01. Its timers are local to this process. The handle is returned under
+ * two names: that of the openais C header, and that of the specification.
+ *
+ * @returns In `rc`: `SA_AIS_ERR_VERSION` for an unsupported version.
+ * @example
+ * ```ts
+ * import * as sa from 'corosync-ts/sa'
+ *
+ * const callbacks = { saTmrTimerExpiredCallback: () => console.log('tick') }
+ * const version = { releaseCode: 'A', majorVersion: 1, minorVersion: 1 }
+ * const { timerHandle = 0n } = await sa.saTmrInitialize(callbacks, version)
+ * await sa.saTmrTimerStart(timerHandle, {
+ *   type: sa.SA_TIME_DURATION,
+ *   initialExpirationTime: sa.SA_TIME_ONE_SECOND,
+ *   timerPeriodDuration: sa.SA_TIME_ONE_SECOND,
+ * })
+ * await sa.saTmrDispatch(timerHandle, sa.SA_DISPATCH_BLOCKING)
+ * ```
+ */
 export async function saTmrInitialize(
   timerCallbacks: SaTmrCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -154,12 +180,14 @@ export async function saTmrInitialize(
   return handle === undefined ? result : { ...result, tmrHandle: handle, timerHandle: handle }
 }
 
+/** Returns an object on which to wait for callbacks, in place of the file descriptor of the C API. */
 export function saTmrSelectionObjectGet(
   timerHandle: SaTmrHandleT,
 ): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
   return TMR.selectionObject(timerHandle)
 }
 
+/** Runs queued callbacks, as `dispatchFlags` selects. Rejects if a callback throws. */
 export function saTmrDispatch(
   timerHandle: SaTmrHandleT,
   dispatchFlags: SaDispatchFlagsT,
@@ -167,11 +195,12 @@ export function saTmrDispatch(
   return TMR.dispatch(timerHandle, dispatchFlags)
 }
 
+/** Closes the handle, and cancels its timers. */
 export function saTmrFinalize(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErrorT }> {
   return TMR.finalize(timerHandle)
 }
 
-/** `timerData` is passed to the callback, and returned by `saTmrTimerCancel`. */
+/** Starts a timer. `timerData` is passed to the callback, and returned by `saTmrTimerCancel`. */
 export function saTmrTimerStart(
   timerHandle: SaTmrHandleT,
   timerAttributes: SaTmrTimerAttributesT,
@@ -184,6 +213,7 @@ export function saTmrTimerStart(
   })
 }
 
+/** Changes the times of a timer. A periodic timer cannot become a one-shot timer, or the reverse. */
 export function saTmrTimerReschedule(
   timerHandle: SaTmrHandleT,
   timerId: SaTmrTimerIdT,
@@ -195,6 +225,7 @@ export function saTmrTimerReschedule(
   })
 }
 
+/** Cancels a timer and its queued callbacks, and returns its `timerData`. */
 export function saTmrTimerCancel(
   timerHandle: SaTmrHandleT,
   timerId: SaTmrTimerIdT,
@@ -213,6 +244,7 @@ export function saTmrPeriodicTimerSkip(
   })
 }
 
+/** Returns the time until the timer's next expiration. */
 export function saTmrTimerRemainingTimeGet(
   timerHandle: SaTmrHandleT,
   timerId: SaTmrTimerIdT,
@@ -220,6 +252,7 @@ export function saTmrTimerRemainingTimeGet(
   return resultOf(() => ({ remainingTime: TMR.get(timerHandle).remaining(timerId) }))
 }
 
+/** Returns the attributes with which the timer was started or last rescheduled. */
 export function saTmrTimerAttributesGet(
   timerHandle: SaTmrHandleT,
   timerId: SaTmrTimerIdT,
@@ -227,6 +260,7 @@ export function saTmrTimerAttributesGet(
   return resultOf(() => ({ timerAttributes: TMR.get(timerHandle).get(timerId).attributes }))
 }
 
+/** Returns the time of day, in nanoseconds since 1970. */
 export function saTmrTimeGet(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErrorT; currentTime?: SaTimeT }> {
   return resultOf(() => {
     TMR.get(timerHandle)
@@ -234,7 +268,7 @@ export function saTmrTimeGet(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErro
   })
 }
 
-/** The resolution of the timers. */
+/** Returns the resolution of the timers. */
 export function saTmrClockTickGet(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErrorT; clockTick?: SaTimeT }> {
   return resultOf(() => {
     TMR.get(timerHandle)

@@ -30,6 +30,7 @@ interface NamedThing {
   readonly dn: string
 }
 
+/** The state of the availability manager: its nodes, what runs on them, and recent events. */
 export interface AmfOverview extends NamedThing {
   readonly administrative: AdminState
   /** False during startup, while units may still be starting and no work is assigned. */

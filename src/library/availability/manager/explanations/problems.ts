@@ -30,6 +30,7 @@ export interface Problem {
   readonly dn: string
 }
 
+/** The result of `check` of `Availability`: an overall status, and the problems of the managed services. */
 export interface AvailabilityCheck {
   readonly status: 'ok' | 'warning' | 'critical'
   /** Critical problems come first. */

@@ -31,6 +31,10 @@ import { quoteValue } from '../../../core/validation/arguments.js'
 type Needing<Thing, Needed extends keyof Thing> = Pick<Thing, Needed> & Partial<Thing>
 type Attributes = Readonly<Record<string, string | number | readonly (string | number)[]>>
 
+/**
+ * A model for the availability manager, as an object: an `AmfModel` whose omitted settings get their defaults.
+ * `ServicesDescription` is shorter for services that run on one node at a time.
+ */
 export interface ModelDescription extends Partial<Omit<AmfModel, 'nodes' | 'applications' | 'notify'>> {
   readonly notify?: Needing<Required<AmfModel>['notify'], 'path'>
   /** The nodes, each as its cluster node name or as an object with further settings. */

@@ -55,8 +55,13 @@ export interface ServiceComponentDescription {
   readonly parameters?: ParameterValues
   readonly systemd?: string
   readonly monitor?: readonly string[]
-  /** The exit codes, from 1 to 123, with which the monitor proves that the component has stopped on this host. */
+  // Figures: monitor-keys.ts: STOPPED_CODE_MAX
+  /**
+   * The exit codes, from 1 to 255, with which the monitor proves that the component has stopped on this host. Codes
+   * that mean a timeout, a missing command or a signal are refused.
+   */
   readonly monitorStoppedCodes?: readonly number[]
+  // Figures: DEFAULT_MONITOR_FAILURES
   /** The number of consecutive monitor failures that counts as a failure of the component. Defaults to 1. */
   readonly monitorFailures?: number
   /** False if the monitor says nothing about this host. */
