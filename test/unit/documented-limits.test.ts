@@ -1,9 +1,10 @@
 // The limits and defaults in the manual equal their constants. A comment directly after a figure names the constant,
 // as in `8 s<!-- HAND_OVER_MS -->`, so the text around it can change freely (CONTRIBUTING.md, "Documentation").
+// A doc comment names its constants in a line above it, which no tooltip shows: `// Figures: HAND_OVER_MS`.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { schemaOf } from '../../src/engine/config/keys.js'
@@ -31,6 +32,11 @@ const FIGURE = new RegExp(String.raw`\b(${NUMBER})(?: ${UNIT})?$`)
 const REST_OF_RANGE = new RegExp(String.raw`^ to (?:${NUMBER}) ${UNIT}\b`)
 /** Comments that begin a line are not tags: they mark generated tables. */
 const TAG = /(?<=.)<!-- (?:(\S+): )?(about )?(.*?) -->/g
+/** A doc comment, with its list of constants and the start of the line that it documents. */
+const DOC_COMMENT = /^(?: *\/\/ Figures: (.*)\n)? *\/\*\*([\s\S]*?)\*\/\n(.*)/gm
+const COMMENT_FIGURE = new RegExp(String.raw`(?<![\w.])(${NUMBER})(?: ${UNIT})?\b`, 'g')
+const BEFORE_LIMIT = /\b(default:?|default is|at most|to) $/i
+const ENTRY_POINTS = ['index', 'client', 'sa', 'testing'].map(name => `src/${name}.ts`)
 
 const constants = new SourceConstants({
   totem: new Proxy({}, { get: (_, key) => Number(schemaOf(`totem.${String(key)}`).defaults.findLast(Number)) }),
@@ -99,6 +105,91 @@ function problemsOf(text: string): string[] {
   }
   return problems
 }
+
+/** The files that the entry points export from, directly or not. */
+function publicFiles(): Set<string> {
+  const files = new Set(ENTRY_POINTS)
+  for (const file of files) {
+    const text = readFileSync(join(ROOT, file), 'utf8')
+    for (const [, path] of text.matchAll(/^export (?:\*|(?:type )?\{[^}]*\}) from '(.*)\.js'/gm))
+      files.add(join(dirname(file), `${path}.ts`))
+  }
+  return files
+}
+
+/** A figure is a limit if it has a unit or follows words such as "at most". Code has no figures. */
+function figuresOf(comment: string): { text: string; value: number; unit: string | undefined; isLimit: boolean }[] {
+  const prose = comment.replace(/\s*\n *\*/g, '').replace(/```.*?```|`.*?`/g, '_')
+  return [...prose.matchAll(COMMENT_FIGURE)].flatMap(({ 0: text, 1: number = '', 2: unit, index }) => {
+    const hasDigits = /\d/.test(number)
+    if (!hasDigits && unit === undefined && !WORDS.includes(number)) return []
+    const value = numberOf(number)
+    const isLimit = hasDigits && value > 0 && (unit !== undefined || BEFORE_LIMIT.test(prose.slice(0, index)))
+    return [{ text, value, unit, isLimit }]
+  })
+}
+
+/** Each listed constant must equal a figure of the comment, and each limit in the comment a listed constant. */
+function checkComment(file: string, list: string | undefined, comment: string): void {
+  if (list?.startsWith('untested: ')) return
+  const figures = figuresOf(comment)
+  const unlisted = new Set(figures.filter(({ isLimit }) => isLimit))
+  for (const entry of list?.split(', ') ?? []) {
+    const [, otherFile, expression = ''] = /^(?:(\S+): )?(.*)/.exec(entry)!
+    const constant = Number(constants.evaluate(expression, otherFile ?? file))
+    const equal = figures.filter(({ value, unit }) =>
+      unit === undefined ? value === constant : value * UNITS[unit]! === constant * scaleOf(expression),
+    )
+    assert.ok(equal.length > 0, `${expression} is ${constant}, but the comment has no such figure`)
+    for (const figure of equal) unlisted.delete(figure)
+  }
+  const texts = [...unlisted].map(({ text }) => text)
+  assert.ok(texts.length === 0, `${texts.join(', ')}: name the constant in "// Figures: NAME" above the comment`)
+}
+
+function commentProblemsOf(file: string, source: string, isPublicFile: boolean): string[] {
+  const problems: string[] = []
+  const comments = [...source.matchAll(DOC_COMMENT)]
+  for (const { 1: list, 2: comment = '', 3: declaration = '', index } of comments) {
+    const isPrivate = /^(const|function|async function| *(readonly |async |get )?#)/.test(declaration)
+    const mustList = list !== undefined || (isPublicFile && !isPrivate && !comment.includes('@internal'))
+    try {
+      if (mustList) checkComment(file, list, comment)
+    } catch (error) {
+      problems.push(`${file}:${source.slice(0, index).split('\n').length}: ${(error as Error).message}`)
+    }
+  }
+  if (comments.filter(([, list]) => list !== undefined).length !== source.split('// Figures: ').length - 1)
+    problems.push(`${file}: a list of figures is not directly above a doc comment`)
+  return problems
+}
+
+describe('the limits and defaults in doc comments', () => {
+  it('equal the constants in the source code', () => {
+    const exported = publicFiles()
+    const files = readdirSync(join(ROOT, 'src'), { recursive: true }).map(path => `src/${path}`)
+    const problems = files
+      .filter(file => file.endsWith('.ts'))
+      .flatMap(file => commentProblemsOf(file, readFileSync(join(ROOT, file), 'utf8'), exported.has(file)))
+    assert.deepEqual(problems, [])
+  })
+})
+
+describe('the check of doc comments against source constants reports', () => {
+  for (const [title, text, problem] of [
+    ['an outdated range', '// Figures: monitor-keys.ts: STOPPED_CODE_MAX\n/** From 1 to 123. */', /no such figure/],
+    ['a wrong unit', '// Figures: HAND_OVER_MS\n/** Default: 8 ms. */', /no such figure/],
+    ['a default that names no constant', '/** Default: 3. */', /3: name the constant/],
+    [
+      'a second limit that names no constant',
+      '// Figures: HAND_OVER_MS\n/**\n * 8 s, or 1\n * MiB.\n */',
+      /1 MiB: name/,
+    ],
+    ['a list without a doc comment', '// Figures: HAND_OVER_MS', /not directly above/],
+  ] as const) {
+    it(title, () => assert.match(commentProblemsOf('src/index.ts', `${text}\nreadonly a: 1\n`, true).join(), problem))
+  }
+})
 
 describe('the limits and defaults in the documentation', () => {
   for (const page of ['README.md', ...PAGES.map(name => `docs/${name}`)]) {
