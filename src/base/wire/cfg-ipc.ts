@@ -135,6 +135,7 @@ export const CFG_ADDRESSES_LENGTH_MAX = ADDRESSES + CFG_LINK_COUNT_MAX * ADDRESS
 const AF_INET = 2
 const AF_INET6 = 10
 
+// Figures: ADDRESS_LENGTH
 /** Writes addresses of 4 or 16 bytes, all of one family. Addresses beyond the maximum link count are omitted. */
 export function writeNodeAddresses(
   addresses: readonly Uint8Array[],
@@ -322,6 +323,7 @@ export function readRingStatus(buf: Uint8Array): RingStatusText[] | undefined {
   }))
 }
 
+// Figures: ADDRESS_LENGTH
 /** Decodes a GET_NODE_ADDRS response into addresses of 4 or 16 bytes; undefined if it is malformed. */
 export function readNodeAddresses(buf: Uint8Array): Uint8Array[] | undefined {
   if (buf.length < ADDRESSES) return undefined

@@ -135,6 +135,7 @@ export interface LegacyRings {
   }
 }
 
+// Figures: untested: the key format of these releases is fixed
 /** The packet security settings of corosync 1.4 (secauth) and 2.4. The key is the first 128 bytes of the key file. */
 export type LegacySecurity =
   | {

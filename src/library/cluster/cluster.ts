@@ -337,7 +337,7 @@ export class Cluster extends ClusterHandle {
     return Availability.open(this, options, service => keepReplica(this, service))
   }
 
-  // Figures: FORCE_CONST
+  // Figures: force-quorum.ts: TIMEOUT_MS
   /**
    * Forced recovery of locks, maps, queues and other coordination services that wait for nodes which will not return.
    * They continue with the available state, and the present nodes become the voters. Writes that only the missing nodes

@@ -36,7 +36,7 @@ export interface ReplicaOptions extends DiskOptions {
    * option, all configured nodes vote on a new state, and only `addVoter` and `removeVoter` change that.
    */
   readonly followConfiguration?: boolean
-  // Figures: QUORUM_TIMEOUT_MS
+  // Figures: replication/driver.ts: QUORUM_TIMEOUT_MS
   /** How long commands wait for a missing quorum (default: 10 seconds). After that, `submit` rejects immediately. */
   readonly quorumTimeoutMs?: number
   /**

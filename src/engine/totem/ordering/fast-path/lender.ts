@@ -1,8 +1,8 @@
 // The representative's side of a token loan. While it holds the token, it lets one member at a time number messages.
 // In: requests, and the frames that end loans. Out: loans, and the `seq` and the borrower of the held token.
 //
-// A loan is no visit, and the token stays here. It can leave at any time: it then names the borrower, and no other
-// member numbers a message until the token has reached that one.
+// A loan does not count as a token visit, and the token stays here. It can leave at any time: it then names the
+// borrower, and no other member numbers a message until the token has reached that one.
 
 import { type OrfToken, Probe } from '../../../../base/wire/generation.js'
 import { seqLess } from '../../sequence.js'
