@@ -21,7 +21,7 @@ function copyOf<Value>(value: Value, levels = COPIED_LEVELS): Value {
 }
 
 /**
- * Starts a cluster node inside this process. Resolves when the node is in a ring, even alone; `ready()` of the result
+ * Starts an embedded node in this process. Resolves when the node is in a ring, even alone; `ready()` of the result
  * waits until it has the state. The very first start of locks, maps and queues needs all voters.
  *
  * Traffic is not encrypted without `encryption`. Without a state directory, the state is lost when all nodes stop.

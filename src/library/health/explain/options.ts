@@ -11,7 +11,7 @@ export const EXPLAINED_CHANGES = 3
 /** The maximum watchdog timeout in seconds. A larger value was probably given in milliseconds by mistake. */
 export const WATCHDOG_MAX_S = 3600
 
-/** What `cluster.health.explain()` explains. These are the topics of `corosync-explain`. */
+/** A topic of `cluster.health.explain()` and `corosync-explain`. */
 export type ExplainTopic = (typeof EXPLAIN_TOPICS)[number]
 
 /** The options of `cluster.health.explain()`. Each applies to one topic. */

@@ -96,7 +96,7 @@ export const SA_AMF_ADMIN_LOCKED = 2
 export const SA_AMF_ADMIN_LOCKED_INSTANTIATION = 3
 /** Administrative state: the entity finishes its work, and is then locked. */
 export const SA_AMF_ADMIN_SHUTTING_DOWN = 4
-/** What an administrator allows an entity to do. */
+/** The state that an administrator has set for an entity, such as `SA_AMF_ADMIN_LOCKED`. */
 export type SaAmfAdminStateT = 1 | 2 | 3 | 4
 
 /** Assignment state: the service instance is not being served. */
@@ -149,7 +149,7 @@ export const SA_AMF_CSI_QUIESCED = 2
 export const SA_AMF_CSI_NOT_QUIESCED = 3
 /** Transition: another component is active too, as the N-way active model allows. */
 export const SA_AMF_CSI_STILL_ACTIVE = 4
-/** What has become of the previous active component, such as `SA_AMF_CSI_QUIESCED`. */
+/** The state of the previous active component, such as `SA_AMF_CSI_QUIESCED`. */
 export type SaAmfCSITransitionDescriptorT = 1 | 2 | 3 | 4
 
 /** The details of an active assignment: which component was active before, and how it ended. */

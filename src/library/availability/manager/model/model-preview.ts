@@ -10,7 +10,7 @@ import { diffModels, type ModelDiff } from './model-diff.js'
 import { catalogOf } from './name-lookups.js'
 import { endingGroups } from './replace-model.js'
 
-/** What `replaceModel` would do with a model. The lists have distinguished names of components. */
+/** The effects that `replaceModel` would have. The lists have distinguished names of components. */
 export interface ModelPreview {
   readonly isChanged: boolean
   /** Running components that stop, and are in the new model too. */
