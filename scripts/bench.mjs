@@ -10,8 +10,6 @@ import { runNamed } from './run-named.mjs'
 const OTHERS = [
   { name: 'compare', what: 'everyday faults on rings of C daemons, of ours, and mixed' },
   { name: 'alarms', what: 'false alarms of the failure detector in a simulated day' },
-  { name: 'nodes', what: 'large clusters of real daemons, beside C' },
-  { name: 'simulated-nodes', what: 'large clusters in the simulator' },
   { name: 'primary-merges', what: 'the pause of writes when a primary component splits and merges, by its size' },
   { name: 'cuts', what: 'one-way network failures, beside C' },
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
@@ -20,7 +18,6 @@ const OTHERS = [
   { name: 'footprint', what: 'heaps and native memory of corosync-node under a churn of clients, locks and jobs' },
   { name: 'soak', what: 'whether the memory of daemons levels off in ten minutes of messages' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
-  { name: 'recovery', what: 'everyday faults of Redis, PostgreSQL and nginx, beside earlier releases and Pacemaker' },
   { name: 'release', what: 'durable writes and locks of embedded nodes, beside the previous release' },
   { name: 'removals', what: 'locks and writes with remove_slow_nodes, beside CPU hogs' },
   { name: 'threads', what: 'the encrypted send path of one node, with and without totem.threads' },
