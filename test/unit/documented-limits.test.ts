@@ -36,8 +36,6 @@ const TAG = /(?<=.)<!-- (?:(\S+): )?(about )?(.*?) -->/g
 const DOC_COMMENT = /^(?: *\/\/ Figures: (.*)\n)? *\/\*\*([\s\S]*?)\*\/\n(.*)/gm
 const COMMENT_FIGURE = new RegExp(String.raw`(?<![\w.])(${NUMBER})(?: ${UNIT})?\b`, 'g')
 const BEFORE_LIMIT = /\b(default:?|default is|at most|to) $/i
-/** Lists of figures are optional in these folders. */
-const UNLISTED = /^src\/library\/(coordination|network-client)\//
 const ENTRY_POINTS = ['index', 'client', 'sa', 'testing'].map(name => `src/${name}.ts`)
 
 const constants = new SourceConstants({
@@ -168,7 +166,7 @@ function commentProblemsOf(file: string, source: string, isPublicFile: boolean):
 
 describe('the limits and defaults in doc comments', () => {
   it('equal the constants in the source code', () => {
-    const exported = new Set([...publicFiles()].filter(file => !UNLISTED.test(file)))
+    const exported = publicFiles()
     const files = readdirSync(join(ROOT, 'src'), { recursive: true }).map(path => `src/${path}`)
     const problems = files
       .filter(file => file.endsWith('.ts'))

@@ -331,6 +331,7 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
     return abortableOpen(options?.signal, () => new ClientChannel(this.#channels!, name, format).open())
   }
 
+  // Figures: client-connection.ts: CLOSE_MS
   /**
    * Completes the pending writes, releases this process's locks, jobs and ephemeral entries, and disconnects. Call it
    * on SIGTERM: a network client that just exits keeps them until its lease ends. It does not wait for running jobs, so

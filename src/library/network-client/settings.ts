@@ -44,6 +44,7 @@ export interface ClientOptions {
    * Defaults to COROSYNC_LEARN_SERVERS, then to `learnServers` in the credential file.
    */
   readonly learnServers?: boolean | undefined
+  // Figures: client-connection.ts: LEASE_MS
   /**
    * How long the cluster keeps this client's locks, jobs and ephemeral entries without a renewal, which the client
    * sends automatically. The default is 20 s, or the servers' maximum if that is lower. A shorter lease replaces a dead
@@ -52,6 +53,7 @@ export interface ClientOptions {
   readonly leaseMs?: number | undefined
   /** While synchronous code blocks the event loop, a thread renews the lease, for at most this long. Off by default. */
   readonly maxBlockedMs?: number | undefined
+  // Figures: TIMEOUT_MS
   /**
    * How long `connect` and each call wait for a server with a majority. It does not limit the wait for a held lock or
    * for a job. The default is 30 s, and it may be `Infinity`.

@@ -36,6 +36,7 @@ export interface LockOptions extends WaitOptions {
 export interface ElectionOptions extends WaitOptions {
   /** The leadership expires after this time, even if the leader hangs. `renew` restarts the time. */
   readonly ttlMs?: number
+  // Figures: LEADER_VALUE_BYTES_MAX
   /** Published when this process becomes the leader, for example its URL. JSON of at most 4096 bytes. */
   readonly value?: unknown
 }
@@ -159,6 +160,7 @@ export class Lead extends Ownership {
     return this.number
   }
 
+  // Figures: LEADER_VALUE_BYTES_MAX
   /**
    * Replaces the value that `leader` and `followLeader` show. It is JSON of at most 4096 bytes.
    *

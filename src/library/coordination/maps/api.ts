@@ -244,6 +244,7 @@ export class SharedMap<Value> {
     await this.#access.write('map.clear', { map: this.name }, { signal })
   }
 
+  // Figures: untested: the default is not a named constant
   /**
    * Adds an integer, by default 1, to the value in one step, and resolves with the sum. A missing entry counts as 0.
    *

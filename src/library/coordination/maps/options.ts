@@ -44,6 +44,7 @@ export interface PageOptions extends ReadOptions {
   readonly prefix?: string
   /** Returns only keys greater than this one. Pass `next` of the previous page. */
   readonly after?: string | undefined
+  // Figures: maps/local.ts: PAGE_ENTRIES_DEFAULT
   /** The maximum number of entries; the default is 100. */
   readonly limit?: number
 }
@@ -73,6 +74,7 @@ export type TransactionWrite<Value> =
       readonly delete: true
     }
 
+// Figures: TRANSACTION_ITEMS_MAX
 /** The argument of `map.transaction`: at most 1000 conditions and 1000 writes, all in one map. */
 export interface MapTransaction<Value> {
   /** The versions that entries must have. Without conditions, the writes are always applied. */

@@ -22,6 +22,7 @@ export interface PutOptions {
   readonly delayMs?: number
   /** After this many deliveries without `done`, the job becomes a dead letter. By default there is no limit. */
   readonly maxAttempts?: number
+  // Figures: records.ts: DEFAULT_BACKOFF_MS, records.ts: CRASH_BACKOFF_MS
   /**
    * The delay before the second attempt; it doubles with each further one. Without this option, it is 1 s after `fail`,
    * and there is none after a timeout. After a crash it is 10 s, or none for a job without any retry option.
@@ -32,6 +33,7 @@ export interface PutOptions {
   readonly maxBackoffMs?: number
   /** Makes `put` idempotent: while the queue knows this id, another `put` with it adds nothing. */
   readonly deduplicationId?: string
+  // Figures: DEFAULT_DEDUPLICATION_MS
   /** How long the queue remembers `deduplicationId` after the job is done or deleted. The default is 10 minutes. */
   readonly deduplicationMs?: number
 }

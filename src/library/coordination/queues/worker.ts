@@ -42,6 +42,7 @@ export type JobHandler<Value> = (job: Job<Value>) => unknown
 
 /** The options of `queue.work`. */
 export interface WorkOptions<Value> {
+  // Figures: DEFAULT_CONCURRENCY
   /** How many handlers run at once. The default is 1. */
   readonly concurrency?: number
   /** A job is redelivered after this time, even if its handler hangs. `job.renew` restarts the time. */
