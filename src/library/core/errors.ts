@@ -30,6 +30,9 @@ export type ErrorCondition = keyof typeof ERROR_SENTENCES | 'out_of_tokens' | 'u
  * | {@link OwnershipLostError} | Stop the work. Acquire the lock or leadership again, and read before you write. |
  * | {@link WaitTimeoutError} | Wait again, or give up. |
  * | {@link ClosedError} | Do not retry. |
+ *
+ * The first has the code `CS_ERR_TRY_AGAIN`, and the next two have `CS_ERR_INTERRUPT`. A client whose session expires
+ * sees those two errors, and stays usable.
  */
 export class ClusterError extends Error {
   /** The stable name of the error, such as `CS_ERR_TRY_AGAIN`. */

@@ -44,11 +44,12 @@ export interface ClientOptions {
    * Defaults to COROSYNC_LEARN_SERVERS, then to `learnServers` in the credential file.
    */
   readonly learnServers?: boolean | undefined
-  // Figures: client-connection.ts: LEASE_MS
+  // Figures: client-connection.ts: LEASE_MS, SESSION_LEASE_MIN_MS
   /**
    * How long the cluster keeps this client's locks, jobs and ephemeral entries without a renewal, which the client
-   * sends automatically. The default is 20 s, or the servers' maximum if that is lower. A shorter lease replaces a dead
-   * client sooner, but survives only shorter outages.
+   * sends automatically. The default is 20 s, or the servers' maximum if that is lower, and the minimum is 1 s. The
+   * cluster releases them shortly after the lease has ended. A shorter lease replaces a dead client sooner, but
+   * survives only shorter outages.
    */
   readonly leaseMs?: number | undefined
   /** While synchronous code blocks the event loop, a thread renews the lease, for at most this long. Off by default. */

@@ -108,6 +108,8 @@ export class JobQueue<Value> {
    *
    * **A job may run twice**, even at the same time if this worker has lost it. So make the handler idempotent, pass
    * `job.signal` to what it awaits, and write through `job.map()`. Failed and lost jobs are reported to `onError`.
+   * The map of a lock checks only that lock, and the map of a job only that job. To apply a job once, record its id in
+   * the same transaction as its effect.
    *
    * @throws {@link ClosedError} if the client or cluster is closed.
    * @example

@@ -53,8 +53,9 @@ export abstract class Holder {
   map(name: string, options: ByteOptions): SharedMap<Uint8Array>
   /**
    * The map of that name, protected by this lock, leadership or job. The cluster refuses its writes once a later holder
-   * has used any map in this way, however long this process was paused. It does not check writes through `client.map()`
-   * or `cluster.map()`.
+   * of the same lock, leadership or job has read or written through its own `map()`, however long this process was
+   * paused. So no write lands after the next holder has read. It does not check writes through `client.map()` or
+   * `cluster.map()`.
    *
    * A refused write rejects with {@link OwnershipLostError} and `applied: 'no'`. One that is in flight during the loss
    * may reject with {@link ResultUnknownError}. Earlier writes stay, so put those that belong together in one

@@ -7,7 +7,7 @@ import { checkAmount, wrongArgument } from './arguments.js'
 export interface WaitOptions {
   /** How long to wait, in milliseconds. 0 means not to wait. The default is to wait indefinitely. */
   readonly waitMs?: number
-  /** Cancels the wait when it is aborted. */
+  /** Cancels the wait when it is aborted. The call then rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }
 
