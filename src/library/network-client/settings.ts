@@ -48,7 +48,7 @@ export interface ClientOptions {
   /**
    * How long the cluster keeps this client's locks, jobs and ephemeral entries without a renewal, which the client
    * sends automatically. The default is 20 s, or the servers' maximum if that is lower, and the minimum is 1 s. The
-   * cluster releases them shortly after the lease has ended. A shorter lease replaces a dead client sooner, but
+   * cluster releases them shortly after the lease expires. A shorter lease replaces a dead client sooner, but
    * survives only shorter outages.
    */
   readonly leaseMs?: number | undefined
