@@ -8,7 +8,7 @@ import { Site, type Worker } from '../../support/sessions/site.js'
 describe('simulated clients with sessions', () => {
   it('keep the guarantees of locks, maps and queues under faults', async () => {
     const seen = new Set<string>()
-    for (let seed = 1; seed <= 8; seed++) {
+    for (let seed = 1; seed <= 16; seed++) {
       const history = new SessionHistory(seed)
       await assert.doesNotReject(history.run(), `seed ${seed}`)
       for (const name of Object.keys(history.counts)) seen.add(name)
