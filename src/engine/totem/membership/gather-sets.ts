@@ -60,6 +60,8 @@ export class GatherSets {
   readonly #answering = new Set<Processor>()
   /** Processors that sent another kind of message in this round, when they should have replied with a join. */
   readonly #unanswering = new Set<Processor>()
+  /** Processors that were candidates while this node reported a failure, and have not been in a ring with it since. */
+  readonly #informed = new Set<Processor>()
   /** True once this round's sets have been reset because they did not fit in one join message (see `startAgainFor`). */
   #startedAgain = false
 
@@ -81,9 +83,17 @@ export class GatherSets {
     for (const member of members) {
       this.proc.add(member)
       this.#heard.set(member, { ringSeq, failed: [] })
+      this.#informed.delete(member)
     }
     this.#nobodyFailed()
     this.#consensus.clear()
+  }
+
+  /** Called when this node sends its sets in a join. */
+  announced(): void {
+    if (this.failed.size === 0) return
+    if (this.#informed.size > PROCESSOR_COUNT_MAX) this.#informed.clear()
+    for (const processor of this.candidates()) this.#informed.add(processor)
   }
 
   onlySelf(): void {
@@ -262,17 +272,21 @@ export class GatherSets {
         this.#fail(processor, current && processor !== sender ? { kind: 'told', by: sender } : SILENT)
       }
     } else if (!failedWithin) {
+      // The sender may repeat what this node told it before installing its own ring. It then waits for this node to
+      // readmit the absent nodes, so this node must not wait for the sender.
+      // rule: own-report-is-no-witness
+      const isWitness = current && !this.#informed.has(sender)
       for (const processor of join.failedList) {
         // rule: rejoining-node-accepts-verdicts
         if (arbiter.isMajorityVerdict?.(processor))
-          this.#fail(processor, current && join.procList.includes(processor) ? { kind: 'told', by: sender } : SILENT)
+          this.#fail(processor, isWitness && join.procList.includes(processor) ? { kind: 'told', by: sender } : SILENT)
       }
       // With unequal votes, a single non-member can displace a member. The best set then spans two rings, and its nodes
       // agree on the exclusions only if they accept each other's failed lists.
       const largest = arbiter.largestSet()
       for (const processor of largest.includes(sender) ? join.failedList : []) {
         if (largest.includes(processor) || !arbiter.mayBeOutvoted(processor)) continue
-        this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
+        this.#fail(processor, isWitness ? { kind: 'told', by: sender } : SILENT)
       }
     }
     // In all other cases a non-member's failed list is ignored. Replying to it would start an endless exchange of

@@ -334,6 +334,7 @@ export class Membership {
 
   sendJoin(): void {
     this.#pace.sent()
+    this.#sets.announced()
     const notes = this.#watcher.completeNotes(this.#connectivity.notes(this.#sets.proc, this.#members))
     this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), this.features.completeNotes(notes))
   }

@@ -127,6 +127,26 @@ describe('the recorded reason why a node is in the Totem failed list', () => {
     )
   })
 
+  it('does not name a non-member that may have learned of the failure from this node', () => {
+    const majority = {
+      largestSet: () => [],
+      mayBeOutvoted: () => false,
+      accusedFirst: () => false,
+      isMajorityVerdict: () => true,
+    }
+    const groundsAfter = (rings: number[][]) => {
+      const sets = gatheringAfter()
+      sets.failProved([4])
+      sets.announced()
+      for (const members of rings) sets.installed(members, 12)
+      sets.absorb(join(2, MEMBERS, [4]), [1], false, majority)
+      return sets.grounds.get(4)
+    }
+    assert.deepEqual(groundsAfter([[1]]), { kind: 'silent' })
+    assert.deepEqual(groundsAfter([[1], [1, 3], [1]]), { kind: 'silent' })
+    assert.deepEqual(groundsAfter([[1, 2], [1]]), { kind: 'told', by: 2 })
+  })
+
   it('is cleared when the new ring is installed', () => {
     const sets = gatheringAfter(sets => sets.failSilent())
     assert.deepEqual([...sets.grounds], [])
