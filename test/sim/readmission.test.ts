@@ -110,6 +110,16 @@ describe('the readmission of a failed node to the ring', () => {
       }
   })
 
+  it('costs no timeout if two nodes restart together, and one of them has failed before', () => {
+    const faults = [powerOff(1, 200), at(3000, powerOff(0, 1000)), at(3000, powerOff(1, 1000))]
+    for (const removesSlowNodes of [false, true])
+      for (let seed = 1; seed <= 6; seed++) {
+        const seen = watch({ nodes: 4, seed, totem: { removesSlowNodes } }, faults, 5000)
+        assert.deepEqual(seen.rings.get(3), [1, 2, 3, 4], `seed ${seed}`)
+        assert.ok(timesOf(seen, 'joined', 2, 3).at(-1)! > 4000, `seed ${seed}`)
+      }
+  })
+
   it('causes no loss of quorum if the node restarts while another node joins', () => {
     const seen = watch({ nodes: 4, links: 1 }, [crash(1, 9600), at(5250, crash(3, 7600))], 20_000)
     assert.deepEqual([seen.lostQuorum, seen.rings.get(1), seen.changes], [[], [1, 2, 3, 4], 3])

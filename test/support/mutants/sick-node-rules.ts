@@ -21,6 +21,9 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/totem/membership/connectivity', {
     'sends joins with the next ring sequence': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
   }),
+  ...caughtIn('unit/engine/totem/membership/gather-sets', {
+    'may have learned of the failure from': [['each waits for the other', set('own-report-is-no-witness', 'current')]],
+  }),
   ...caughtIn('sim/sick-reports', {
     'no packet loss after a quick reboot': [['pings to the old daemon count as lost', skip('restart-is-not-loss')]],
     'no restart of a new node': [['its first start is a restart', set('first-start-is-no-restart', '0')]],
@@ -28,7 +31,10 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('sim/readmission', {
     'repeated partitions': [['every failure causes a wait', set('only-repeated-restarts-wait', 'true')]],
-    'while another node joins': [['it is removed', skip('no-restart-verdict-in-merge')]],
+    'while another node joins': [
+      ['it is removed', [...skip('no-restart-verdict-in-merge'), ...set('second-restart-prevents-verdict', 'true')]],
+    ],
+    'two nodes restart together': [['one of them is removed', set('second-restart-prevents-verdict', 'true')]],
     'brings back all nodes of its partition': [['only the invited node responds', set('readmit-whole-ring', 'false')]],
     'is delayed longer after each restart': [['the wait is constant', set('probation-grows', '1')]],
     'loss of quorum if it loses its peers': [

@@ -14,6 +14,8 @@ interface Run {
   /** The hash of the death notice, which identifies one run of a daemon. */
   readonly id: string | undefined
   readonly at: number
+  readonly ringSeq: number
+  readonly failed: readonly Processor[]
 }
 
 export class Restarts {
@@ -58,14 +60,15 @@ export class Restarts {
   }
 
   /** Called for each join. Returns true if the join must be ignored. */
-  rejects({ systemFrom: sender, notes, failedList }: Join): boolean {
+  rejects({ systemFrom: sender, notes, failedList, ringSeq }: Join): boolean {
     const { timers, event, wire } = this.#environment
     const { now, parameters } = timers
     const membership = this.#membership
     const { state, members, readmission, features } = membership
     const id = notes?.deathNotice?.hash.join()
     const before = this.#installed.get(sender)?.id
-    if (this.#latest.size < SENDERS_MAX || this.#latest.has(sender)) this.#latest.set(sender, { id, at: now })
+    if (this.#latest.size < SENDERS_MAX || this.#latest.has(sender))
+      this.#latest.set(sender, { id, at: now, ringSeq, failed: [...failedList] })
     // An operational ring is interrupted by the join itself, unless that is a delayed one of an earlier run.
     if (state !== 'gather' || !members.includes(sender)) return false
     this.#gatheringSince = Math.min(this.#gatheringSince, now)
@@ -86,10 +89,19 @@ export class Restarts {
     if (membership.keptOut.wasByAny || others.some(other => !members.includes(other))) return false
     // If another member is unresponsive or has restarted too, the ring may need this node.
     const since = now - RECENT_JOINS * parameters.joinMs
-    if (others.some(other => this.has(other) || (this.#latest.get(other)?.at ?? since) <= since))
-      return noticedAt > since
+    if (!others.every(other => this.#acceptsVerdict(other, sender, since))) return noticedAt > since
     membership.removeRestarted(sender)
     return true
+  }
+
+  /** Whether a member has sent a join since that time, and has the same verdict or still belongs to this ring. */
+  #acceptsVerdict(member: Processor, restarted: Processor, since: number): boolean {
+    const latest = this.#latest.get(member)
+    if (latest === undefined || latest.at <= since || this.has(member)) return false
+    if (latest.failed.includes(restarted)) return true
+    // `has` misses a restart if its join interrupted the ring, or if no join of the earlier run was recorded.
+    // rule: second-restart-prevents-verdict
+    return this.#membership.isOwnRingSequence(latest.ringSeq)
   }
 
   /**
