@@ -94,11 +94,12 @@ export class Restarts {
     return true
   }
 
-  /** Whether a member has sent a join since that time, and has the same verdict or still belongs to this ring. */
+  /** Whether a member has sent a join since that time, and shows no sign of a restart or has the same verdict. */
   #acceptsVerdict(member: Processor, restarted: Processor, since: number): boolean {
     const latest = this.#latest.get(member)
     if (latest === undefined || latest.at <= since || this.has(member)) return false
-    if (latest.failed.includes(restarted)) return true
+    const isSameRun = latest.id !== undefined && latest.id === this.#installed.get(member)?.id
+    if (isSameRun || latest.failed.includes(restarted)) return true
     // `has` misses a restart if its join interrupted the ring, or if no join of the earlier run was recorded.
     // rule: second-restart-prevents-verdict
     return this.#membership.isOwnRingSequence(latest.ringSeq)
