@@ -114,10 +114,12 @@ export class GatherSets {
   /**
    * Forgets which member reported each failure, after a ring was lost in RECOVERY. That member may have installed the
    * ring and cleared its failed list. It would then relearn the failures from this node, and each would wait for the
-   * other to readmit the absent nodes.
+   * other to readmit the absent nodes. With `restarted`, only that member's reports are forgotten, for the same reason.
    */
-  forgetTellers(): void {
-    for (const [processor, { kind }] of this.#grounds) if (kind === 'told') this.#grounds.set(processor, SILENT)
+  forgetTellers(restarted?: Processor): void {
+    for (const [processor, grounds] of this.#grounds) {
+      if (grounds.kind === 'told' && grounds.by === (restarted ?? grounds.by)) this.#grounds.set(processor, SILENT)
+    }
   }
 
   resetConsensus(): void {

@@ -354,6 +354,7 @@ export class Membership {
     if (isRemoved && this.expects(join.systemFrom) && this.withdraw(join.systemFrom, 'slowNode')) return
     this.features.joinCame(join)
     if (this.#restarts.rejects(join)) return
+    if (this.#restarts.has(join.systemFrom)) this.#sets.forgetTellers(join.systemFrom)
     const isKnown = this.#sets.proc.has(join.systemFrom)
     if (isKnown) {
       this.#accusations.joinCame(join)

@@ -127,6 +127,16 @@ describe('the recorded reason why a node is in the Totem failed list', () => {
     )
   })
 
+  it('no longer names a reporting member that has restarted, even if it lists the failure again', () => {
+    const sets = gatheringAfter()
+    sets.absorb(join(2, MEMBERS, [4]), MEMBERS, false)
+    sets.forgetTellers(3)
+    assert.deepEqual(sets.grounds.get(4), { kind: 'told', by: 2 })
+    sets.forgetTellers(2)
+    sets.absorb(join(2, MEMBERS, [4], 13), MEMBERS, false)
+    assert.deepEqual(sets.grounds.get(4), { kind: 'silent' })
+  })
+
   it('does not name a non-member that may have learned of the failure from this node', () => {
     const majority = {
       largestSet: () => [],
