@@ -56,6 +56,24 @@ for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
       where = await pacemaker.runsOn(cluster.nodes)
     })
 
+    it('leaves the resource in place while its daemon restarts in maintenance mode', async t => {
+      const watched = pacemaker.watch()
+      t.after(() => watched.stop())
+      await pacemaker.maintenance(where, true)
+      await pacemaker.stop(where)
+      await cluster.stop(where)
+      cluster.start(where)
+      await cluster.settled()
+      await pacemaker.start(where)
+      await pacemaker.merged(cluster.nodes)
+      await pacemaker.maintenance(where, false)
+      await pacemaker.merged(cluster.nodes)
+      assert.deepEqual(
+        [await pacemaker.runsOn(cluster.nodes), watched.twice(), watched.longestGapMs()],
+        [where, false, 0],
+      )
+    })
+
     it('moves the resource when its host dies', async () => {
       await cluster.killHost(where)
       const dead = where

@@ -164,6 +164,10 @@ export class Pacemaker {
     await this.#do(node, 'crm_standby', ['-N', `n${node}`, '-v', on ? 'on' : 'off'])
   }
 
+  async maintenance(node: number, on: boolean): Promise<void> {
+    await this.#do(node, 'crm_attribute', ['-n', 'maintenance-mode', '-v', String(on)])
+  }
+
   /** The tail of Pacemaker's log, for failure messages. */
   #notable(node: number): string {
     const file = join(this.#cluster.host(node).directory, 'pacemaker/log/pacemaker.log')
