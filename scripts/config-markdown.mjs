@@ -70,5 +70,5 @@ The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else 
 - For C nodes, save the file as [plain UTF-8](differences.md#configuration-and-reload).
 - [Old files](../how-to/migrate.md#from-corosync-1x-and-2x), with \`bindnetaddr\` or \`member\` and no nodelist, get the defaults and protocol of 1.x. Their node ids are the addresses as little-endian words, and \`network\` may replace \`totem\`.
 
-A default in parentheses is computed. *Live* keys can [change at run time](../how-to/operations.md#changing-a-running-cluster); the others need a restart. Writing a *read-only* key through the configuration map returns \`CS_ERR_ACCESS\`. The C daemon ignores *extensions*.
+A default in parentheses is computed. *Live* keys can [change at run time](../how-to/operations.md#changing-a-running-cluster); the others need a restart. A *read-only* key changes only through the file: a write through the configuration map returns \`CS_ERR_ACCESS\`. The C daemon ignores *extensions*.
 `
