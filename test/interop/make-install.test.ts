@@ -21,6 +21,8 @@ const FIXED_PATHS = [
   /^\/var\/(run(\/corosync-ipc|\/corosync\.pid)?|lib\/corosync-node)$/,
   /^\/usr\/(local\/)?s?bin(\/(env|getent|id|setpriv|systemd-run|test|\$\{\w+\}))?$/,
   /^\/usr\/(lib\/ocf|share\/(fence|dbus-1)\/.*)$/,
+  // An application's own files, in the examples of doc comments.
+  /^\/(etc|var\/lib)\/myapp\b|^\/var\/backups\/cluster\.backup$/,
 ]
 /** An absolute path, also after a font change of a manual page; or the first argument in `join('/', 'etc', ...)`. */
 const SYSTEM_PATH = /(?<=^|[^\w.)}/]|\\f[BIR])\/(etc|var|usr)\b[\w./${}-]*|(?<=["'`])(etc|var|usr)(?=\/|["'`][,)\]])/g

@@ -159,7 +159,7 @@ for (const isHosted of [true, false]) {
         assert.match(
           stderr,
           isHosted
-            ? /locks.*: may be out of date: more than half of the voters/
+            ? /all services: may be out of date: more than half of the voters/
             : /locks.*: unknown: more than half of the voters/,
         )
         assert.equal(/^lock printer: held by process \d+ on node \d since /.test(stdout), isHosted)
