@@ -244,3 +244,18 @@ describe('a crash notification from a node that announced its authentication has
     assert.deepEqual(runSeed(206_903, { sick: true }).violations, [])
   })
 })
+
+describe('a leave message that arrives after its sender has restarted and rejoined', () => {
+  it('does not prove that the new process has exited', () => {
+    const faults: ScheduledFault[] = [
+      { atMs: 0, fault: { kind: 'clog', from: 2, to: 1, forMs: 600 } },
+      { atMs: 10, fault: { kind: 'leave', host: 2, forMs: 50 } },
+      { atMs: 580, fault: { kind: 'leave', host: 0, forMs: LONG } },
+      { atMs: 601, fault: { kind: 'pause', host: 2, forMs: LONG, inputFirst: true } },
+    ]
+    const last = eventsOf(watch({ nodes: 3 }, faults, 12_000), 'membershipFormed').findLast(
+      ({ nodeId, left }) => nodeId === 2 && left.includes(3),
+    )
+    assert.deepEqual(last?.unannounced, [3])
+  })
+})

@@ -24,6 +24,9 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/totem/membership/gather-sets', {
     'may have learned of the failure from': [['each waits for the other', set('own-report-is-no-witness', 'current')]],
   }),
+  ...caughtIn('sim/death-notices', {
+    'does not prove that the new process': [['its locks are released at once', skip('delayed-leave-proves-no-exit')]],
+  }),
   ...caughtIn('sim/sick-reports', {
     'no packet loss after a quick reboot': [['pings to the old daemon count as lost', skip('restart-is-not-loss')]],
     'no restart of a new node': [['its first start is a restart', set('first-start-is-no-restart', '0')]],

@@ -453,6 +453,9 @@ export class Membership {
   }
 
   #noteLeave(join: Join): void {
+    // Each member has committed to the installed ring, so a lower number comes from an earlier run of its daemon.
+    // rule: delayed-leave-proves-no-exit
+    if (join.ringSeq < this.#oldRing.seq) return
     const leaver = join.failedList[join.failedList.length - 1]
     if (join.leave && leaver !== undefined && this.#members.includes(leaver)) this.#announcedLeave.add(leaver)
   }
