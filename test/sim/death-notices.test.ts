@@ -259,3 +259,20 @@ describe('a leave message that arrives after its sender has restarted and rejoin
     assert.deepEqual(last?.unannounced, [3])
   })
 })
+
+describe('a death notice that arrives with its join after their sender has restarted and rejoined', () => {
+  it('does not prove that the next run has exited', () => {
+    const faults: ScheduledFault[] = [
+      { atMs: 0, fault: crash(2, 500) },
+      { atMs: 400, fault: { kind: 'clog', from: 2, to: 1, forMs: 2600 } },
+      { atMs: 900, fault: crash(2, 100) },
+      { atMs: 2995, fault: { kind: 'pause', host: 2, forMs: LONG, inputFirst: true } },
+    ]
+    const seen = watch({ nodes: 3 }, faults, 15_000)
+    assertRing(seen, [1, 2])
+    assert.deepEqual(
+      eventsOf(seen, 'deathNoticeAccepted').filter(({ ms }) => ms > 2900),
+      [],
+    )
+  })
+})

@@ -26,6 +26,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('sim/death-notices', {
     'does not prove that the new process': [['its locks are released at once', skip('delayed-leave-proves-no-exit')]],
+    'does not prove that the next run': [['a delayed notice counts', skip('notice-of-earlier-run-is-ignored')]],
   }),
   ...caughtIn('sim/sick-reports', {
     'no packet loss after a quick reboot': [['pings to the old daemon count as lost', skip('restart-is-not-loss')]],

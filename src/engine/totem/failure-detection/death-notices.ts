@@ -10,11 +10,18 @@ import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
 import { RingTimer } from '../timers.js'
 
+/** The most ring sequence numbers that are kept for one hash. One membership change brings only a few. */
+const RING_SEQS_MAX = 32
+
 interface Announcement {
   /** The announced hash. Undefined if it might belong to an earlier run of the daemon. */
   hash: Uint8Array | undefined
   /** The highest ring sequence number in the sender's joins. It increases with each restart. */
   ringSeq: number
+  /** The ring sequence numbers in its joins with this hash, since the last ring was installed. */
+  readonly ringSeqs: Set<number>
+  /** True if the hash came with the number of the ring from which the sender entered the installed one. */
+  hasEntered: boolean
   at: number
   hasExited: boolean
 }
@@ -46,6 +53,9 @@ export class DeathNotices {
       // Discard the hash of a member that sent no join in this membership change: it may have restarted while all its
       // joins were lost.
       else if (announcement.at < (this.#changeBeganAt ?? 0)) forgetHash(announcement)
+      const entrySeq = this.#membership.entrySequenceOf(processor)
+      announcement.hasEntered = entrySeq !== undefined && announcement.ringSeqs.has(entrySeq)
+      announcement.ringSeqs.clear()
     }
     this.#changeBeganAt = undefined
     this.#isNotified = false
@@ -96,6 +106,8 @@ export class DeathNotices {
     if (announcement?.hash === undefined) return true
     if (!sameHash(hash, announcement.hash)) return false
     if (announcement.hasExited || !timers.parameters.usesDeathNotices || !membership.expects(processor)) return true
+    // rule: notice-of-earlier-run-is-ignored
+    if (this.#mayPredateRing(processor, announcement)) return true
     announcement.hasExited = true
     this.#isNotified = true
     this.#survivors.clear()
@@ -117,6 +129,15 @@ export class DeathNotices {
     return true
   }
 
+  /**
+   * Whether a member's hash may come from a delayed join of an earlier run. A later run than the one in the ring
+   * starts above the ring's number.
+   */
+  #mayPredateRing(processor: Processor, { ringSeq, hasEntered }: Announcement): boolean {
+    const { members, installedSequence } = this.#membership
+    return members.includes(processor) && !hasEntered && ringSeq <= installedSequence
+  }
+
   #noteHash(sender: Processor, hash: Uint8Array | undefined, ringSeq: number): void {
     const at = this.#environment.timers.now
     const known = this.#announcements.get(sender)
@@ -125,8 +146,16 @@ export class DeathNotices {
     } else if (known !== undefined && sameHash(hash, known.hash)) {
       known.at = at
       known.ringSeq = Math.max(known.ringSeq, ringSeq)
+      if (known.ringSeqs.size < RING_SEQS_MAX) known.ringSeqs.add(ringSeq)
     } else if (known === undefined || ringSeq >= known.ringSeq) {
-      this.#announcements.set(sender, { hash, ringSeq, at, hasExited: false })
+      this.#announcements.set(sender, {
+        hash,
+        ringSeq,
+        ringSeqs: new Set([ringSeq]),
+        hasEntered: false,
+        at,
+        hasExited: false,
+      })
     } else {
       // This is a delayed join from an earlier run, or a restart without the ring id file, so either hash may be stale.
       forgetHash(known)

@@ -110,6 +110,9 @@ export class Membership {
    */
   #memberIds: readonly number[] = []
   #newMemberIds: readonly number[] = []
+  /** The sequence numbers of the rings from which the old and new members came. */
+  #entrySequences: readonly number[] = []
+  #newEntrySequences: readonly number[] = []
   /** Members that have sent a leave message. */
   readonly #announcedLeave = new Set<Processor>()
 
@@ -216,6 +219,11 @@ export class Membership {
 
   get installedSequence(): number {
     return this.#oldRing.seq
+  }
+
+  /** The sequence number of the ring from which a member entered the installed ring. Undefined for a non-member. */
+  entrySequenceOf(processor: Processor): number | undefined {
+    return this.#entrySequences[this.#members.indexOf(processor)]
   }
 
   /** Whether to ignore a non-member, because it is on probation or keeps this node out. */
@@ -452,12 +460,13 @@ export class Membership {
     if (this.#state === 'operational') this.enterGather('joinInOperational')
   }
 
-  #noteLeave(join: Join): void {
-    // Each member has committed to the installed ring, so a lower number comes from an earlier run of its daemon.
+  /** The leaver is the sender. A C daemon that has failed to receive is not the last entry of its own failed list. */
+  #noteLeave({ leave, systemFrom, ringSeq, procList }: Join): void {
+    // Each member has committed to the installed ring, so any other leave comes from an earlier run of its daemon. That
+    // run can have a higher number if the ring id file was lost.
     // rule: delayed-leave-proves-no-exit
-    if (join.ringSeq < this.#oldRing.seq) return
-    const leaver = join.failedList[join.failedList.length - 1]
-    if (join.leave && leaver !== undefined && this.#members.includes(leaver)) this.#announcedLeave.add(leaver)
+    if (ringSeq < this.#oldRing.seq || !procList.includes(this.#self)) return
+    if (leave && this.#members.includes(systemFrom)) this.#announcedLeave.add(systemFrom)
   }
 
   #isLowestCandidate(): boolean {
@@ -718,6 +727,7 @@ export class Membership {
     const { timers, stats, event, observer, wire, pool } = this.#environment
     const { log, outbox } = this.#ordering
     this.#completeTokenSeq = token.tokenSeq
+    this.#newEntrySequences = token.entries.map(({ ring }) => ring.seq)
     this.#forwardCommitToken(token)
     this.#ordering.repeats.commitTokenSent()
     this.#recovery.begin(this.#staleCounters.recoveryBegins(token) && wire.behaviour.hasNotes)
@@ -810,6 +820,7 @@ export class Membership {
     // rule: install-all-members
     this.#members = [...this.#newMembers]
     this.#memberIds = this.#newMemberIds
+    this.#entrySequences = this.#newEntrySequences
     this.duplicates.ringInstalled()
     // rule: transitional-configuration
     this.#configured({

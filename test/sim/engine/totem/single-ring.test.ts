@@ -346,6 +346,27 @@ describe('when a C daemon installs a ring first and immediately sends a new join
   })
 })
 
+describe('the nodes that count as having announced their leave', () => {
+  /** Nodes 3 and 4 fall silent, and a leave message of 3 arrives. */
+  function unannouncedAfter(procList: number[], failedList: number[]) {
+    const { network, members } = form([1, 2, 3, 4])
+    const ringSeq = members[0]!.ring.ring.seq
+    network.kill(3)
+    network.kill(4)
+    network.inject(joinBytes({ leave: true, systemFrom: 3, procList, failedList, ringSeq }), 1)
+    network.run(10 * FAST.tokenTimeoutMs)
+    return members[0]!.events.findLast(event => event.kind === 'membershipFormed')?.unannounced
+  }
+
+  it('include the sender, and not the last entry in the failed list of a C daemon that has failed to receive', () => {
+    assert.deepEqual(unannouncedAfter([1, 2], [3, 4]), [4])
+  })
+
+  it('exclude a sender that was in a ring without this node', () => {
+    assert.deepEqual(unannouncedAfter([], [3]), [3, 4])
+  })
+})
+
 describe('a Totem leave message during COMMIT', () => {
   /** Node 2 leaves, and node 1 proposes the next ring. */
   function committing(ids: number[]) {
