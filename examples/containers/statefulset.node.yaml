@@ -90,7 +90,7 @@ spec:
               app.kubernetes.io/name: corosync
       containers:
         - name: corosync
-          image: corosync-node:0.5.0
+          image: corosync-node:0.6.0
           env:
             - name: POD_NAMESPACE
               valueFrom:

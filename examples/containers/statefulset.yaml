@@ -85,7 +85,7 @@ spec:
               app.kubernetes.io/name: app
       containers:
         - name: app
-          image: corosync-ts-app:0.5.0
+          image: corosync-ts-app:0.6.0
           env:
             - name: POD_NAMESPACE
               valueFrom:

@@ -1,3 +1,3 @@
 // The version of this package. It is a constant because a bundled library has no package.json to read.
 
-export const PACKAGE_VERSION = '0.5.0'
+export const PACKAGE_VERSION = '0.6.0'
