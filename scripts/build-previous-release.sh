@@ -5,14 +5,15 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)
-case ${1:-0.4.0} in
+case ${1:-0.5.0} in
   0.1.0) commit=c581636920ba093d1e17e7fde6992e6d2e13f9c9 ;;
   0.2.0) commit=e2eb3bbbb29250cda55bf54bb3209818a7d840d2 ;;
   0.3.0) commit=17fc869ce413a69b209663ebde6143b77779235a ;;
   0.4.0) commit=65f0e1814283446115f6ba1935c6685c324caefd ;;
+  0.5.0) commit=f41bae0d53847deca94ddaa7fd64ff9660b6d22b ;;
   *)
     if ! commit=$(git -C "$root" rev-parse --verify --quiet --end-of-options "$1^{commit}"); then
-      echo "cannot build release '$1': the releases are 0.1.0, 0.2.0, 0.3.0 and 0.4.0, and no commit has that name" >&2
+      echo "cannot build release '$1': the releases are 0.1.0, 0.2.0, 0.3.0, 0.4.0 and 0.5.0, and no commit has that name" >&2
       exit 2
     fi
     ;;
