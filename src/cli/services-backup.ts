@@ -1,8 +1,10 @@
 // `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
 // the backup file or this node's state directory, and a summary line.
 
+import { join } from 'node:path'
 import { REPLICATED_SERVICES } from '../base/service-traits.js'
 import { configurationModulePath, mainFilePath } from '../engine/config/default-files.js'
+import { SECRET_FILES } from '../library/access/options.js'
 import { ALL_SERVICES } from '../library/coordination/replica/service-status.js'
 import { U32_MAX } from '../library/core/validation/arguments.js'
 import type { BackupInfo } from '../library/operations/backup.js'
@@ -12,13 +14,14 @@ import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { withoutPartialFiles } from './interruption.js'
+import { credentialDecisionOf, validCredentialsText } from './restore-credentials.js'
 import { administer } from './services/administration.js'
 import { STATE_DIR_VARIABLE } from './services/state-directory.js'
 import { chooseTarget, type Target } from './services/target.js'
 import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
-const RESTORE_OPTIONS = ['config', 'state-dir', 'cluster-name', 'node-id']
+const RESTORE_OPTIONS = ['config', 'state-dir', 'cluster-name', 'node-id', 'revoke', 'secrets-dir', 'credentials-file']
 
 type WrittenBackup = BackupInfo & Partial<BackupOmissions>
 
@@ -36,14 +39,16 @@ export async function backupCommand(
     command === 'restore'
       ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS }
       : { short: 'h', longWithArgument: ['stopped-node'] }
-  const long = { help: 'h', ...(command === 'backup' && { diverged: 'diverged' }) }
+  const flag = command === 'backup' ? 'diverged' : 'keep-credentials'
+  const long = { help: 'h', [flag]: flag }
   const { options, operands } = getopt(PROGRAM, args, { ...known, long })
   const values = new Map<string, string>()
   for (const { name, value } of options) {
     if (name === '?') throw new Failure(`${value}\n${usage}`)
     if (name === 'h') return terminal.out(usage)
     const key = name === 'c' ? 'config' : name
-    if (value === '' && key !== 'diverged') throw wrong(`--${key} must not be empty`)
+    if (value === '' && key !== flag) throw wrong(`--${key} must not be empty`)
+    if (key === 'revoke' && values.has(key)) throw wrong('--revoke is given twice; separate the names with commas')
     values.set(key, value)
   }
   const [path, extra] = operands
@@ -111,6 +116,11 @@ async function restore(
     config = { nodeId, clusterName, nodes: [{ nodeId, address: '127.0.0.1' }] }
   }
   const node = { config, ...(stateDir === undefined ? {} : { stateDir }) }
-  const { takenAt, directory } = await restoreOnHost(path, node, true)
-  return `restored the backup of ${takenAt.toISOString()} into ${directory}; now start all voters, this one first`
+  const secretsDir = values.get('secrets-dir')
+  const credentialsFile =
+    values.get('credentials-file') ?? (secretsDir && join(secretsDir, SECRET_FILES.credentialsFile))
+  const request = { ...credentialDecisionOf(values), credentialsFile, mayHaveDaemon: true }
+  const { takenAt, directory, credentials } = await restoreOnHost(path, node, request)
+  const done = `restored the backup of ${takenAt.toISOString()} into ${directory}; now start all voters, this one first`
+  return `${done}\n${validCredentialsText(credentials, credentialsFile !== undefined)}`
 }

@@ -102,7 +102,11 @@ const BACKUP_OPTIONS = `  --stopped-node DIR    read the state directory of a st
 const RESTORE_OPTIONS = `  -c, --config PATH     the corosync.conf that names the node and its state directory
   --state-dir DIR       the state directory, as for serve
   --cluster-name NAME   with --node-id and --state-dir, for a node without a corosync.conf
-  --node-id ID`
+  --node-id ID
+  --revoke NAME,...     revoke these credentials, because a restore undoes the revocations since the backup
+  --keep-credentials    revoke none; a backup with added credentials needs one of these two options
+  --secrets-dir DIR, --credentials-file FILE
+                        as for serve: also list, and allow to revoke, the credentials of init`
 
 const COMMAND_STATUS = `with a COMMAND: its status; 124 if it was stopped because the lock or job was lost; 125 after an error;
   126 if it cannot be run; 127 if it was not found`

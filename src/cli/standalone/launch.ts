@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { basename, dirname } from 'node:path'
 import { disk } from '../../base/sys/disk.js'
 import { syncDirectory } from '../../base/sys/durable-files.js'
+import type { RestoreInfo } from '../../library/backup/restore.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { nodeDirectoryPath } from '../../library/coordination/replica/disk/service-directories.js'
 import { WaitTimeoutError } from '../../library/core/errors.js'
@@ -15,9 +16,10 @@ import type { ClusterMember } from '../../library/membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../../library/membership/settings.js'
 import { DirectoryLock } from '../../library/replication/storage/lock.js'
 import { joinCluster } from '../../library/startup/join.js'
-import { restoreBackup } from '../../library/startup/restore.js'
+import { restoreOnHost } from '../../library/startup/restore.js'
 import { type StartOptions, startNode } from '../../library/startup/start.js'
 import { withoutPartialFiles } from '../interruption.js'
+import { validCredentialsText } from '../restore-credentials.js'
 import { Failure } from '../tool.js'
 import type { StandaloneOptions, StandaloneRing } from './options.js'
 
@@ -99,9 +101,14 @@ export async function launchStandalone(
 
 /** Resolves with the text for the user. */
 export async function restoreStandalone(file: string, options: StandaloneOptions): Promise<string> {
-  const { ring } = options
   const node = await startOptionsOf(options)
-  const { takenAt, directory, nodes } = await withoutPartialFiles(() => restoreBackup(file, node))
+  const request = { ...options.credentialDecision, mayHaveDaemon: false }
+  const restored = await withoutPartialFiles(() => restoreOnHost(file, node, request))
+  const credentials = validCredentialsText(restored.credentials, node.listen?.address !== undefined)
+  return `${nextStepsText(restored, options.ring)}\n${credentials}`
+}
+
+function nextStepsText({ takenAt, directory, nodes }: RestoreInfo, ring: StandaloneRing): string {
   const done = `restored the backup of ${takenAt.toISOString()} into ${directory}`
   // Without --nodes, this is often only a check of the file.
   if (ring.kind !== 'listed')

@@ -11,8 +11,10 @@ import { checkAddress, KNET_NODE_ID_MAX } from '../../library/membership/member-
 import type { ClusterMember } from '../../library/membership/node-list.js'
 import { localSocketPath } from '../../library/network-client/local-socket.js'
 import type { JoinClusterOptions } from '../../library/startup/join.js'
+import type { CredentialDecision } from '../../library/startup/restored-credentials.js'
 import type { StartOptions } from '../../library/startup/start.js'
 import { getopt, wholeNumber } from '../getopt.js'
+import { credentialDecisionOf } from '../restore-credentials.js'
 import { integerOption, type OptionValues } from '../services/options.js'
 import { LISTEN_FLAGS, listenOptionsOf, sizeOption } from '../services/serve-options.js'
 import { Failure } from '../tool.js'
@@ -51,6 +53,8 @@ clients:
 this node:
   --state-dir DIR          where to store the state (~/.local/state/corosync-ts)
   --restore FILE           write this backup to the empty state directory, and exit
+  --revoke NAME,...        with --restore: revoke these credentials, because it undoes later revocations
+  --keep-credentials       with --restore: revoke none; a backup with added credentials needs one of the two
   --set-aside              move the state of a stopped node to DIR/set-aside-TIME, and exit; it refuses a disk that
                            the cluster may still count. Without --state-dir, it uses the systemd unit's settings
   --force                  with --set-aside: do not ask the cluster
@@ -80,16 +84,18 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'node-id': ['nodes', 'join'],
   'ring-port': ['nodes', 'join'],
   'next-key-file': ['nodes', 'join'],
+  revoke: ['restore'],
+  'keep-credentials': ['restore'],
   'status-names': ['status'],
   'status-token-file': ['status'],
   'status-cert-file': ['status'],
   'status-key-file': ['status'],
 }
 const STATUS_FILES = ['status-token-file', 'status-cert-file', 'status-key-file']
-const SWITCHES = ['verbose', 'status-names', 'no-fast-path', 'no-token-pacing']
+const SWITCHES = ['verbose', 'status-names', 'no-fast-path', 'no-token-pacing', 'keep-credentials']
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
-  ...['state-dir', 'restore', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
+  ...['state-dir', 'restore', 'revoke', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
 ]
 
 const OPTION_NAMES = { withValue: VALUE_OPTIONS, switches: SWITCHES }
@@ -113,6 +119,7 @@ export interface StandaloneOptions {
     readonly listen: { readonly socket: string }
   }
   readonly backupFile: string | undefined
+  readonly credentialDecision: CredentialDecision
   /** The variables that a new host can take over. */
   readonly shared: Readonly<Record<string, string>>
 }
@@ -212,6 +219,7 @@ function checkedOptions(options: OptionValues): Omit<StandaloneOptions, 'shared'
     ring: ringOf(options),
     node: nodeOf(options),
     backupFile: options.get('restore'),
+    credentialDecision: credentialDecisionOf(options),
   }
 }
 

@@ -5,6 +5,7 @@ import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import type { CallSession, CallTable, Credential } from '../call-protocol/session.js'
 import { defineCall } from '../coordination/handlers/define.js'
 import { ClusterError, withFate } from '../core/errors.js'
+import { withRevoked } from './credential-sources.js'
 import { CredentialStore } from './credential-store.js'
 import { CREDENTIAL_CHECKS, createCredential, withoutHash } from './credentials.js'
 
@@ -82,12 +83,7 @@ export const CREDENTIAL_CALLS: CallTable = {
       const revoking = store.change(stored => {
         const named = store.validWith(stored).filter(each => each.name === name && manages(session, each))
         if (named.length === 0) throw refusal(CsError.NOT_EXIST, `there is no credential '${name}' on this node`)
-        const inFile = named.filter(each => !stored.credentials.includes(each))
-        return {
-          credentials: stored.credentials.filter(each => !named.includes(each)),
-          revoked: [...stored.revoked, ...inFile.map(({ sha256 }) => sha256)],
-          addedBy: { ...stored.addedBy, ...Object.fromEntries(named.map(({ id }) => [id, undefined])) },
-        }
+        return withRevoked(stored, named)
       })
       await revoking.catch(async error => {
         // A caller that repeats a failed revocation takes this error for a confirmation.

@@ -15,7 +15,7 @@ import { ClusterError, CommandOutdatedError, NoQuorumError, ResultUnknownError }
 import type { ClusterHandle } from '../core/handle.js'
 import { checkedCredentials, type HashedCredential } from './credentials.js'
 
-const KEY = 'list'
+export const CREDENTIALS_KEY = 'list'
 const STAMP_LIMIT = 2 ** 48
 
 export interface StoredCredentials {
@@ -26,7 +26,7 @@ export interface StoredCredentials {
   readonly addedBy?: Readonly<Record<string, string | undefined>> | undefined
 }
 
-function jsonOf(entry: VersionedValue | undefined): string {
+export function jsonOf(entry: VersionedValue | undefined): string {
   return entry === undefined ? '{"credentials":[],"revoked":[]}' : new TextDecoder().decode(entry.value)
 }
 
@@ -36,6 +36,24 @@ export function parseStoredCredentials(json: string): StoredCredentials {
     return { credentials: checkedCredentials(credentials), revoked: revoked.map(String), addedBy }
   } catch (cause) {
     throw new ClusterError(CsError.LIBRARY, `the map '${CREDENTIALS_MAP}' has an invalid entry`, { cause })
+  }
+}
+
+/** The credentials that a node with this file accepts. */
+export function validCredentials(
+  file: readonly HashedCredential[],
+  { credentials, revoked }: StoredCredentials,
+): readonly HashedCredential[] {
+  return [...file.filter(({ sha256 }) => !revoked.includes(sha256)), ...credentials]
+}
+
+/** The list after the revocation of some results of `validCredentials`. */
+export function withRevoked(stored: StoredCredentials, named: readonly HashedCredential[]): StoredCredentials {
+  const inFile = named.filter(each => !stored.credentials.includes(each))
+  return {
+    credentials: stored.credentials.filter(each => !named.includes(each)),
+    revoked: [...stored.revoked, ...inFile.map(({ sha256 }) => sha256)],
+    addedBy: { ...stored.addedBy, ...Object.fromEntries(named.map(({ id }) => [id, undefined])) },
   }
 }
 
@@ -58,11 +76,11 @@ export class CredentialSources {
 
   /** The list in this node's maps, which may be stale. */
   get local(): string {
-    return jsonOf(this.maps.machine.store.find(CREDENTIALS_MAP, KEY))
+    return jsonOf(this.maps.machine.store.find(CREDENTIALS_MAP, CREDENTIALS_KEY))
   }
 
   get localVersion(): number {
-    return this.maps.machine.store.find(CREDENTIALS_MAP, KEY)?.version ?? 0
+    return this.maps.machine.store.find(CREDENTIALS_MAP, CREDENTIALS_KEY)?.version ?? 0
   }
 
   /** True if `readCopy` is expected to succeed. */
@@ -72,7 +90,7 @@ export class CredentialSources {
 
   /** Overtakes the writes that wait for room. */
   async readOriginal(): Promise<string> {
-    return jsonOf((await this.maps.sync(true)).store.find(CREDENTIALS_MAP, KEY))
+    return jsonOf((await this.maps.sync(true)).store.find(CREDENTIALS_MAP, CREDENTIALS_KEY))
   }
 
   /** Undefined if the locks have no copy. */
@@ -85,7 +103,7 @@ export class CredentialSources {
     const decide = (entry: VersionedValue | undefined): { value: Uint8Array } => ({
       value: Buffer.from(JSON.stringify(next(parseStoredCredentials(jsonOf(entry))))),
     })
-    await this.#service.modify(CREDENTIALS_MAP, KEY, decide, {})
+    await this.#service.modify(CREDENTIALS_MAP, CREDENTIALS_KEY, decide, {})
     await this.confirmCopy()
   }
 

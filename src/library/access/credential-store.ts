@@ -17,6 +17,7 @@ import {
   isInterruptedByRing,
   parseStoredCredentials,
   type StoredCredentials,
+  validCredentials,
 } from './credential-sources.js'
 import type { HashedCredential } from './credentials.js'
 import type { ConnectionRefusal } from './refusals.js'
@@ -138,8 +139,8 @@ export class CredentialStore {
     await this.outlastViews()
   }
 
-  validWith({ credentials, revoked }: StoredCredentials): readonly HashedCredential[] {
-    return [...this.#file.filter(({ sha256 }) => !revoked.includes(sha256)), ...credentials]
+  validWith(stored: StoredCredentials): readonly HashedCredential[] {
+    return validCredentials(this.#file, stored)
   }
 
   /** Starts to copy the list to the locks, unless they have it. */

@@ -100,6 +100,17 @@ class FileSet<Value> {
   }
 }
 
+function credentialsIn(path: string): FileSet<readonly HashedCredential[]> {
+  return new FileSet('the credentials', [path], parseCredentialsFile)
+}
+
+/** Rejects with an error that names the file. */
+export async function readCredentialsFile(path: string): Promise<readonly HashedCredential[]> {
+  const file = credentialsIn(path)
+  await file.load()
+  return file.value!
+}
+
 export class SecretFiles {
   readonly #credentials: FileSet<readonly HashedCredential[]>
   readonly #certificate: FileSet<ServerCertificate> | undefined
@@ -116,7 +127,7 @@ export class SecretFiles {
   }
 
   private constructor({ credentialsFile, tls }: NetworkSettings) {
-    this.#credentials = new FileSet('the credentials', [credentialsFile], parseCredentialsFile)
+    this.#credentials = credentialsIn(credentialsFile)
     this.#certificate = tls && new FileSet('the certificate', [tls.certFile, tls.keyFile], parseCertificate)
   }
 

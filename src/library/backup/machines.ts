@@ -71,14 +71,14 @@ export async function restoredState(
   saved: SavedSnapshot | undefined,
   restoredAt: number,
   takenAt: number,
-  readMaps: (maps: MapTable, restoredAt: number) => void,
+  visitMaps: (maps: MapTable, restoredAt: number) => void,
 ): Promise<RestoredState> {
   const table = MACHINES.get(service)!()
   const machine = connected(table)
   machine.featureLevelChanged(V0_1_LEVEL)
   const { histories = [], snapshot } = saved === undefined ? {} : await splitHistories(saved)
   if (snapshot !== undefined) await load(machine, snapshot)
-  if (service === 'maps' && table instanceof MapTable) readMaps(table, saved?.restoredAt ?? 0)
+  if (service === 'maps' && table instanceof MapTable) visitMaps(table, saved?.restoredAt ?? 0)
   machine.prepareRestore(
     counterFloor(service, machine, restoredAt, { takenAt, featureLevel: saved?.featureLevel ?? 0 }),
   )

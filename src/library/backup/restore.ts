@@ -20,6 +20,24 @@ import { type BackupContent, newerBackup, readBackupFile } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, type RestoredState, restoredState } from './machines.js'
 
+/** The third argument of `restoreBackup`. */
+export interface RestoreOptions {
+  /**
+   * The names of the credentials to revoke, because a restore undoes the revocations since the backup. `[]` keeps all.
+   * Required if the backup has credentials that were added with `credential add`.
+   */
+  readonly revoke?: readonly string[] | undefined
+}
+
+/** A credential that is valid after a restore. */
+export interface RestoredCredential {
+  readonly name: string
+  readonly role: 'read' | 'write' | 'admin'
+  readonly prefix: string
+  /** `cluster` if it was added with `credential add`, and `file` if it is in the node's `credentials.json`. */
+  readonly source: 'cluster' | 'file'
+}
+
 /** The result of `restoreBackup`. */
 export interface RestoreInfo {
   /** When the backup was taken. */
@@ -28,29 +46,33 @@ export interface RestoreInfo {
   readonly directory: string
   /** The node list of the cluster that was backed up, if it was ever changed. The restored cluster does not use it. */
   readonly nodes?: readonly { readonly nodeId: number; readonly address: string }[]
+  /** The credentials that are valid now. Those of `credentials.json` are included if `listen` names that file. */
+  readonly credentials: readonly RestoredCredential[]
 }
+
+type RestoredNode = Pick<RestoreInfo, 'takenAt' | 'directory'>
 
 /** The node that gets the state. */
 export interface RestoreTarget {
   readonly directory: string
   readonly nodeId: number
   readonly allowedLevel: number
-  /** Gets the maps of the backup, and when their cluster was restored (0: never). */
-  readonly readMaps: (maps: MapTable, restoredAt: number) => void
+  /** Gets the maps of the backup, which it may change, and when their cluster was restored (0: never). */
+  readonly visitMaps: (maps: MapTable, restoredAt: number) => void
   /** Adds files to the folder that will become `directory`. */
   readonly addFiles: (folder: string, restoredAt: number) => Promise<void>
 }
 
 /** Restores the backup at `path`. On failure it rejects with BackupError and has restored nothing. */
-export function restoreNode(path: string, target: RestoreTarget): Promise<RestoreInfo> {
+export function restoreNode(path: string, target: RestoreTarget): Promise<RestoredNode> {
   return readBackupFile(path, content => restoreContent(path, content, target))
 }
 
 async function restoreContent(
   path: string,
   content: BackupContent,
-  { directory, nodeId, allowedLevel, readMaps, addFiles }: RestoreTarget,
-): Promise<RestoreInfo> {
+  { directory, nodeId, allowedLevel, visitMaps, addFiles }: RestoreTarget,
+): Promise<RestoredNode> {
   // This timestamp is the new cluster id and the base of counter-floors.ts. The local clock may be behind that of the
   // node that took the backup.
   // rule: restore-floor
@@ -62,7 +84,7 @@ async function restoreContent(
     const level = restoredLevel(path, content, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
       for (const service of RESTORED_SERVICES) {
-        const { state, histories } = await stateOf(service, path, content, restoredAt, readMaps)
+        const { state, histories } = await stateOf(service, path, content, restoredAt, visitMaps)
         const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
         await writeRestoredDirectory(
           join(folder, serviceFolderName(service)),
@@ -91,10 +113,10 @@ function stateOf(
   path: string,
   { snapshots, takenAt }: BackupContent,
   restoredAt: number,
-  readMaps: RestoreTarget['readMaps'],
+  visitMaps: RestoreTarget['visitMaps'],
 ): Promise<RestoredState> {
   const saved = snapshots.find(each => each.service === service)
-  return restoredState(service, saved, restoredAt, takenAt, readMaps).catch((error: Error) => {
+  return restoredState(service, saved, restoredAt, takenAt, visitMaps).catch((error: Error) => {
     if (error instanceof BackupError) throw error
     const message = `${path} has a state of '${service}' that this release cannot read: ${error.message}`
     throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })

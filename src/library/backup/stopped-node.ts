@@ -145,7 +145,7 @@ async function addService(
   const { features } = await load(files, machine).catch(error => {
     throw error instanceof BackupError ? error : refused(CsError.MESSAGE_ERROR, directory, error.message)
   })
-  const view = withHistories(machine.openSnapshot(), machine.level, features.histories)
+  const view = withHistories(machine.openBackup(), machine.level, features.histories)
   const origin = { service, featureLevel: machine.level, restoredAt: features.restoredAt }
   await sink.add(origin, pacedChunks(view)).finally(() => view.close())
   return machine.time.timeOfDay

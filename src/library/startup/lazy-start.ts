@@ -1,7 +1,7 @@
 // The entry points of embedded nodes. They load the engine at their first call: it is half of the library, and a client
 // of a daemon would pay for it in start time and memory.
 
-import type { RestoreInfo } from '../backup/restore.js'
+import type { RestoreInfo, RestoreOptions } from '../backup/restore.js'
 import type { StoppedNodeBackupInfo, StoppedNodeOptions } from '../backup/stopped-node.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { JoinClusterOptions } from './join.js'
@@ -75,12 +75,16 @@ export async function joinClusterLazily(options: JoinClusterOptions): Promise<Cl
  * Restores a file of `cluster.backup()` for the node that `startNode(options)` will start. One voter is enough; the
  * others must start without a state. Invalid options are rejected as by `startNode`.
  *
- * @throws `BackupError` if the node already has a state, or if the file is truncated, damaged or from a newer release.
- *   Nothing is changed then.
+ * @throws `BackupError` if the node already has a state; if the file is truncated, damaged or from a newer release; or
+ *   if it has added credentials, and `decision` does not say which to revoke. Nothing is changed then.
  */
-export async function restoreBackupLazily(path: string, options: StartOptions): Promise<RestoreInfo> {
-  const copy = copyOf(options)
-  return (await import('./restore.js')).restoreBackup(path, copy)
+export async function restoreBackupLazily(
+  path: string,
+  options: StartOptions,
+  decision?: RestoreOptions,
+): Promise<RestoreInfo> {
+  const copies = copyOf([options, decision] as const, COPIED_LEVELS + 1)
+  return (await import('./restore.js')).restoreBackup(path, ...copies)
 }
 
 /**

@@ -4,27 +4,52 @@
 import { CsError } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
 import type { Configuration } from '../../engine/config/index.js'
+import { networkSettingsOf } from '../access/options.js'
+import { readCredentialsFile } from '../access/secret-files.js'
 import { BackupError, checkBackupPath } from '../backup/file-system.js'
-import type { RestoreInfo } from '../backup/restore.js'
+import type { RestoreInfo, RestoreOptions } from '../backup/restore.js'
 import { mountPointOf } from '../coordination/replica/disk/folder-check.js'
 import { isAbsence, readMarker, writeMarker } from '../coordination/replica/disk/host-marker.js'
 import { configuredFolderIn } from '../coordination/replica/disk/service-directories.js'
+import { wrongArgument } from '../core/validation/arguments.js'
+import { checkOptions } from '../core/validation/options.js'
 import { writeListFile } from '../membership/list-file.js'
 import { listIn } from '../membership/list-store.js'
 import { givenList, restoredClusterId } from '../membership/node-list.js'
 import { settingsOf } from '../membership/settings.js'
 import { isUnedited } from '../membership/unedited.js'
+import { type CredentialDecision, restoreCredentials } from './restored-credentials.js'
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 import { describedNodes } from './start-membership.js'
 
-/** Documented in lazy-start.ts. */
-export function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
-  // A description belongs to an embedded node, which looks into its own folder before it joins the ring.
-  return restoreOnHost(path, options, typeof options?.config === 'string')
+const LIBRARY_ADVICE =
+  "Add a third argument to restoreBackup: { revoke: ['NAME'] } revokes those, and { revoke: [] } keeps all"
+
+interface HostRestore extends CredentialDecision {
+  /** It also marks the host, unless the daemon's state directory does not exist. */
+  readonly mayHaveDaemon: boolean
+  /** Defaults to that of `listen`. */
+  readonly credentialsFile?: string | undefined
 }
 
-/** With `mayHaveDaemon`, it also marks the host, unless the daemon's state directory does not exist. */
-export async function restoreOnHost(path: string, options: StartOptions, mayHaveDaemon: boolean): Promise<RestoreInfo> {
+function checkNames(name: string, value: unknown): void {
+  if (!Array.isArray(value) || !value.every(each => typeof each === 'string'))
+    throw wrongArgument(name, 'an array of the names of credentials', value)
+}
+
+/** Documented in lazy-start.ts. */
+export function restoreBackup(
+  path: string,
+  options: StartOptions,
+  decision: RestoreOptions = {},
+): Promise<RestoreInfo> {
+  checkOptions(decision, { revoke: checkNames }, 'restoreBackup', { isStrict: true })
+  // A description belongs to an embedded node, which looks into its own folder before it joins the ring.
+  const mayHaveDaemon = typeof options?.config === 'string'
+  return restoreOnHost(path, options, { revoke: decision.revoke, advice: LIBRARY_ADVICE, mayHaveDaemon })
+}
+
+export async function restoreOnHost(path: string, options: StartOptions, restore: HostRestore): Promise<RestoreInfo> {
   checkBackupPath(path)
   checkStart(options)
   const configuration = await startConfiguration(options, () => {})
@@ -36,12 +61,16 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
   // Imported lazily: it loads the state machines of all services, which few applications need.
   const { restoreNode } = await import('../backup/restore.js')
   const { config } = options
+  const { mayHaveDaemon, credentialsFile = networkSettingsOf(options.listen ?? {})?.credentialsFile } = restore
+  const inFile = credentialsFile === undefined ? [] : await readCredentialsFile(credentialsFile)
+  let credentials: RestoreInfo['credentials'] = []
   let nodes: RestoreInfo['nodes']
   const restored = await restoreNode(path, {
     directory: folder,
     nodeId,
     allowedLevel: configuredLevel(configuration),
-    readMaps: (maps, restoredAt) => {
+    visitMaps: (maps, restoredAt) => {
+      credentials = restoreCredentials(maps, inFile, restore)
       const list = listIn(maps, restoredAt)
       const staying = list && !isUnedited(list) ? list.nodes.filter(({ isLeaving }) => !isLeaving) : undefined
       nodes = staying?.map(({ nodeId, address }) => ({ nodeId, address }))
@@ -64,7 +93,7 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
     })
     if (warning !== undefined) process.emitWarning(warning)
   }
-  return { ...restored, ...(nodes && { nodes }) }
+  return { ...restored, credentials, ...(nodes && { nodes }) }
 }
 
 function isVoter({ map }: Configuration): boolean {

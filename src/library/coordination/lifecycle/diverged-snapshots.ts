@@ -12,7 +12,7 @@ export const DIVERGED_QUERY = '?diverged'
 /** Throws if there is none. The caller must close the snapshots. */
 export function snapshotDiverged(replicas: ReadonlyMap<string, AnyServiceReplica>): ServiceSnapshot[] {
   const snapshots = [...replicas].flatMap(([service, { divergedMachine: machine }]) =>
-    machine === undefined ? [] : { service, featureLevel: machine.level, restoredAt: 0, state: machine.openSnapshot() },
+    machine === undefined ? [] : { service, featureLevel: machine.level, restoredAt: 0, state: machine.openBackup() },
   )
   if (snapshots.length > 0) return snapshots
   const advice = 'For a state on disk, stop the node and use --stopped-node'

@@ -3,12 +3,13 @@
 //
 //   0xfffffff0 | count u32 | count times two u32
 //
-// No snapshot of a state machine starts with that tag, so one without the prefix is read as before.
+// Older levels and exports of diverged states lack the prefix. Their locks may start with the same tag, followed by
+// the stamp of ../state/credential-copy.ts: a 64-bit float below 2 ** 48, whose low word is a multiple of 32.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
-import { readHistories, writeHistories } from '../../replication/consensus/features.js'
+import { HISTORIES_MAX, readHistories, writeHistories } from '../../replication/consensus/features.js'
 import type { Fingerprint } from '../../replication/consensus/term.js'
 
 const TAG = 0xffff_fff0
@@ -22,13 +23,18 @@ export function withHistories(state: SnapshotView, level: number, histories: rea
 }
 
 /** The first chunk must contain the whole prefix. Throws a RangeError if that is malformed. */
-export async function splitHistories<Saved extends { bytes: number; chunks: AsyncIterable<Uint8Array> }>(
-  saved: Saved,
-): Promise<{ readonly histories: readonly Fingerprint[]; readonly snapshot: Saved }> {
+export async function splitHistories<
+  Saved extends { featureLevel: number; bytes: number; chunks: AsyncIterable<Uint8Array> },
+>(saved: Saved): Promise<{ readonly histories: readonly Fingerprint[]; readonly snapshot: Saved }> {
   const chunks = saved.chunks[Symbol.asyncIterator]()
   const first: Uint8Array = (await chunks.next()).value ?? new Uint8Array()
-  const fields = new FieldReader(first)
-  const hasPrefix = first.length >= 4 && fields.u32() === TAG
+  const head = new FieldReader(first)
+  const hasPrefix =
+    hasRule(saved.featureLevel, 'recordedRecoveries') &&
+    first.length >= 8 &&
+    head.u32() === TAG &&
+    head.u32() <= HISTORIES_MAX
+  const fields = new FieldReader(first.subarray(4))
   const histories = hasPrefix ? readHistories(fields) : []
   const rest = hasPrefix ? fields.rest() : first
   async function* remaining(): AsyncGenerator<Uint8Array> {

@@ -435,6 +435,13 @@ export class MapTable {
     return openMapsSnapshot(this.#version, this.#store, this.#isTimed ? this.#history : undefined)
   }
 
+  /** Omits the history, which has deleted values. A restore starts a new one anyway. */
+  openBackup(): SnapshotView {
+    const history = this.#newHistory()
+    history.reset(this.#version)
+    return openMapsSnapshot(this.#version, this.#store, this.#isTimed ? history : undefined)
+  }
+
   snapshot(): Uint8Array {
     return bytesOf(this.openSnapshot())
   }

@@ -8,7 +8,7 @@ import type { ReplicasChange, StateMachine } from '../../replication/machine/typ
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
 import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
-import { CREDENTIAL_COPY, CREDENTIAL_COPY_PREFIX, NO_CREDENTIAL_COPY } from './credential-copy.js'
+import { CREDENTIAL_COPY, CREDENTIAL_COPY_PREFIX, type CredentialCopy, NO_CREDENTIAL_COPY } from './credential-copy.js'
 import { decodeEnvelope, type EpochStamp } from './envelope.js'
 import { GATE_STATE, GrantGate, OPEN_GATE } from './grant-gate.js'
 import { concernsMark, HolderMarks, MARKS_STATE, withoutMark } from './holder-marks.js'
@@ -18,7 +18,7 @@ import { RetentionStarts } from './retention-starts.js'
 import { ROLES_STATE } from './role-marks.js'
 import { NO_TIME, stampedTime, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { SESSION_COMMAND } from './session-commands.js'
-import { NO_SESSIONS, SESSIONS_STATE, type SessionOutput, SessionTable } from './sessions.js'
+import { NO_SESSIONS, SESSIONS_STATE, type SessionOutput, type SessionsState, SessionTable } from './sessions.js'
 import { checkStateSize, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
 
@@ -484,14 +484,38 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   openSnapshot(): SnapshotView {
+    return this.#openSnapshot(
+      this.#machine.openSnapshot?.() ?? this.#machine.snapshot(),
+      this.sessions.state,
+      this.credentials,
+    )
+  }
+
+  /**
+   * Omits the stored results of sessions, which have deleted keys and earlier counts, and the copy of the credentials.
+   * A restore drops both.
+   */
+  openBackup(): SnapshotView {
+    const machine = this.#machine
+    const { state } = this.sessions
+    const sessions = state.sessions.map(each => ({ ...each, forgotten: each.lastSequence, results: [] }))
+    const content = machine.openBackup?.() ?? machine.openSnapshot?.() ?? machine.snapshot()
+    return this.#openSnapshot(content, { ...state, sessions }, NO_CREDENTIAL_COPY)
+  }
+
+  #openSnapshot(
+    content: SnapshotView | Uint8Array,
+    sessions: SessionsState,
+    credentials: CredentialCopy,
+  ): SnapshotView {
     const fields = new FieldWriter()
     const parts: (Uint8Array | SnapshotView)[] = []
     const { revoked } = this.sessions
     if (hasRule(this.#level, 'serviceTime')) {
       const head = new FieldWriter()
-      if (this.credentials.stamp !== 0) {
+      if (credentials.stamp !== 0) {
         head.u32(CREDENTIAL_COPY_PREFIX)
-        CREDENTIAL_COPY.write(head, this.credentials)
+        CREDENTIAL_COPY.write(head, credentials)
       }
       const marks = this.#marks.state
       if (marks.length > 0) {
@@ -513,13 +537,13 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
     // A restore writes at level 4 to drop the clocks, but the layout with sessions always has them.
     else if (this.sessions.wasUsed) CLOCKS_EXTENSION.write(fields, { epoch: 0, reports: [] })
-    if (this.sessions.wasUsed) SESSIONS_STATE.write(fields, this.sessions.state)
+    if (this.sessions.wasUsed) SESSIONS_STATE.write(fields, sessions)
     if (revoked.length > 0) SESSION_IDS.write(fields, revoked)
     fields.list([...this.#connections], ([replica, connections]) => {
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
     })
-    return viewOf(...parts, fields.finish(), this.#machine.openSnapshot?.() ?? this.#machine.snapshot())
+    return viewOf(...parts, fields.finish(), content)
   }
 
   restore(snapshot: Uint8Array): void {

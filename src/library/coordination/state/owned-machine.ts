@@ -22,6 +22,8 @@ export interface OwnedMachine<Result> {
   restore(snapshot: Uint8Array): void
   /** Replicas use this instead of `snapshot`. */
   openSnapshot?(): SnapshotView
+  /** Backups use this instead, if the snapshot has deleted or overwritten data. It has the same format. */
+  openBackup?(): SnapshotView
   /**
    * Replicas use this instead of `restore`. The current state may apply commands during the steps, and
    * `featureLevelChanged` may come as late as just before the new state is installed.

@@ -112,12 +112,16 @@ describe('a memory-only service whose replicas have diverged', { timeout: 120_00
     const { folder, backup, start } = await siteOf(t, [1, 2])
     const [one, two] = await Promise.all([start(1), start(2)])
     await Promise.all([one.ready(), two.ready()])
+    await one.map('m').set('gone', 'a deleted value')
+    await one.map('m').delete('gone')
+    await eventually('the deletion', async () => !(await two.map('m').has('gone')))
     alterDelivery(t, 2, changeValue)
     await one.map('m').set('key', 'agreed')
     await eventually('the conflict', () => hasDiverged(two))
     for (const cluster of [two, await clientOfServer(t, two, folder)]) {
       assert.deepEqual((await cluster.backup(backup, { diverged: true })).services, ['maps'])
       assert.ok(readFileSync(backup).includes('unique'))
+      assert.ok(!readFileSync(backup).includes('a deleted value'))
     }
   })
 })

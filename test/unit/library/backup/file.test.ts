@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { BackupError, restoreBackup } from '../../../../src/index.js'
-import { RESTORED_SERVICES } from '../../../../src/library/backup/machines.js'
+import { emptyMachine, RESTORED_SERVICES } from '../../../../src/library/backup/machines.js'
 import { SERVICE_NAMES } from '../../../../src/library/operations/services.js'
 import {
   type BackupContent,
@@ -39,6 +39,17 @@ async function withBackup(t: TestContext, snapshots: readonly ServiceSnapshot[] 
 }
 
 describe('a backup file', () => {
+  for (const featureLevel of [6, 7, 8])
+    it(`is restored if its locks start with a copy of the credentials, at feature level ${featureLevel}`, async t => {
+      const locks = emptyMachine('locks')
+      locks.featureLevelChanged(featureLevel)
+      locks.credentials = { stamp: 2 ** 47 + 1, json: '{"credentials":[],"revoked":[]}' }
+      const { restore } = await withBackup(t, [
+        { service: 'locks', featureLevel, restoredAt: 0, state: locks.snapshot() },
+      ])
+      assert.deepEqual(fs.readdirSync((await restore()).directory).length, SERVICE_NAMES.length + 1)
+    })
+
   it('reads back as it was written, and is readable only by its owner', async t => {
     const large = { ...MAPS, service: 'events', restoredAt: 7, state: new Uint8Array(2 ** 21 + 1).fill(3) }
     const { path } = await withBackup(t, [large, { ...MAPS, state: new Uint8Array() }])
