@@ -188,7 +188,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses writes that add data."
-          description: Its log names the quota or the volume. Deletes still work.
+          description: Its log names the quota, the volume or the node without a directory. Deletes still work.
 
       # Lower the threshold for certificates that are renewed later than a week before their expiry.
       - alert: CorosyncCertificateExpiring

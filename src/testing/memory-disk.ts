@@ -120,7 +120,6 @@ export class MemoryDiskStorage extends ServiceStorage {
 
   constructor(cluster: ClusterHandle, disk: MemoryDisk) {
     super(cluster)
-    this.useMemory()
     this.#cluster = cluster
     this.#disk = disk
   }

@@ -1,7 +1,9 @@
 // The programs of examples/together, several of each on this machine: what the documentation shows works as it stands.
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
-import { afterEach, describe, it } from 'node:test'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, afterEach, describe, it } from 'node:test'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
@@ -10,6 +12,9 @@ import { unless } from '../support/requirements.js'
 const EXAMPLES = new URL('../../examples/together/', import.meta.url)
 const SOURCES = new URL('../../../examples/together/', import.meta.url)
 const LINES_MAX = 20
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-together-'))
+after(() => rmSync(FOLDER, { recursive: true }))
 
 const children: Child[] = []
 afterEach(async () => {
@@ -36,7 +41,7 @@ async function start(names: readonly string[], inputs: readonly string[]): Promi
     'example',
   ]
   const started = inputs.map(
-    (input, i) => new Child(process.execPath, [...program, `${i + 1}`, port, ...addresses], { input }),
+    (input, i) => new Child(process.execPath, [...program, `${i + 1}`, port, ...addresses], { input, cwd: FOLDER }),
   )
   children.push(...started)
   return started

@@ -108,7 +108,6 @@ export async function serve(
   // Exit for an invalid hold, with which no replica would start.
   await LevelHold.of(cluster)
   const folder = await nodeFolderOf(cluster, options.stateDir)
-  cluster.context.isMemoryOnly = folder === undefined
   const except = (await hasDaemonAgent(cluster)) ? ['amf'] : []
   const problem =
     (await unlessAborted(late.signal, useNodeFolder(cluster, folder, { chosen: options.stateDir, except }))) ??

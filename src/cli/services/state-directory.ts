@@ -44,7 +44,7 @@ export async function useNodeFolder(
   const storage = storageOf(cluster)
   await storage.findHost()
   if (folder === undefined) {
-    storage.useMemory()
+    cluster.context.isMemoryOnly = true
     storage.marksHost = true
     return undefined
   }

@@ -77,7 +77,7 @@ const SERVE_OPTIONS = `  --socket PATH         the socket for clients (/run/coro
   --group GROUP         the group of the socket, by name or number (the server's group)
                         the availability manager also requires root, the server's user, or a uidgid entry
   --state-dir DIR       where to store the state (the daemon's state directory)
-  --memory-only         keep the state in memory only
+  --memory-only         store nothing, and accept writes that are lost when all nodes stop
   --quota SIZE          the most data that all services may store, such as 256MiB (what fits the memory)
   --total-memory SIZE   the memory from which all limits for clients follow (that of the container or host)
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})

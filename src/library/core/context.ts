@@ -22,7 +22,7 @@ export class ClusterContext {
   logSaCall: ((name: string, pid: number, rc?: number) => void) | undefined
   /** The `strict` option of `startNode` or `connect`. */
   isStrict = false
-  /** True if the user chose to keep the built-in services in memory only. This suppresses the warning about it. */
+  /** True if the user has asked for memory, so that writes need no disk. Set it before any service starts. */
   isMemoryOnly = false
   /** False for a client of a daemon without a nodelist, which knows only its own node. */
   hasNodelist = true

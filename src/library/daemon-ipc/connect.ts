@@ -33,6 +33,11 @@ export interface ConnectOptions extends DaemonAddress {
    * watches and replicas. Locks are lost. Calls wait for the reconnection for at most `timeoutMs`.
    */
   readonly reconnect?: boolean
+  /**
+   * Accepts this handle's writes to maps, queues and retained events even while that state is only in memory, as when
+   * a voter runs no coordination server. They are lost when the last process with a replica exits.
+   */
+  readonly memoryOnly?: boolean
 }
 
 const MAX_QUEUED_BYTES = 64 << 20
@@ -57,6 +62,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
       log: checkFunction,
       strict: checkBoolean,
       reconnect: checkBoolean,
+      memoryOnly: checkBoolean,
     },
     'connect',
     { isStrict: options?.strict === true },
@@ -87,6 +93,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
   })
   const { context } = cluster
   context.isStrict = options.strict === true
+  context.isMemoryOnly = options.memoryOnly === true
   context.logger = options.log ?? undefined
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   context.sharesHostWithDaemon = true

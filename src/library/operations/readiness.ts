@@ -4,7 +4,6 @@
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { SERVER_IS_DOWN } from '../coordination/lifecycle/server-choice.js'
 import { runningStatus } from '../coordination/lifecycle/service-replica.js'
-import { storageOf } from '../coordination/replica/disk/service-storage.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from '../coordination/replica/service-status.js'
 import { askServerStatus } from '../coordination/server-connection/server-requests.js'
 import { ClosedError, WaitTimeoutError } from '../core/errors.js'
@@ -54,7 +53,6 @@ export async function completeStatus(cluster: ClusterHandle): Promise<readonly S
 
 export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
   checkOptions(options, WAIT_CHECKS, 'ready', cluster.context)
-  if (cluster.engine === 'native' || cluster.engine === 'dgram') storageOf(cluster).noteUse()
   return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options, cluster.context.timers)
 }
 

@@ -35,6 +35,8 @@ const OPTIMISTIC_STATUS = {
   stateId: undefined,
   restoredAt: 0,
   memoryOnlyReason: 'a replica runs an older release',
+  votersWithoutDirectory: [],
+  unreportedVoters: [],
   missingVoters: [],
   stalledVoters: [],
   settledVoters: undefined,

@@ -97,10 +97,11 @@ export interface StartOptions {
   /**
    * A directory for the ring id and for the state of maps, queues and the other built-in services. It must exist, and
    * several nodes may share it. If `config` is a file, the default is the state directory of that configuration. If it
-   * is a description, there is no default: state is kept in memory only, and ring ids are derived from the time of day.
+   * is a description, there is no default. Maps, queues and retained events store data only if every voter has a
+   * directory, or with `memoryOnly`. Groups, locks and elections need none.
    */
   readonly stateDir?: string
-  /** Keeps the state of the built-in services in memory only, without a warning. */
+  /** Stores nothing on this node, and accepts its writes although they are lost when all nodes stop. */
   readonly memoryOnly?: boolean
   /**
    * The most data that the built-in services may store together. Writes that would add more are refused. The lowest
@@ -175,7 +176,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   const { context } = cluster
   if (typeof options.log !== 'function') context.logger = undefined
   context.isStrict = options.strict === true
-  context.isMemoryOnly = options.memoryOnly === true
+  context.isMemoryOnly = options.memoryOnly === true || stateDirOf(configuration, options) === ''
   context.unlistedGroups = () => unusedGroups(cluster)
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   cluster.once(
@@ -240,16 +241,13 @@ async function chooseStorage(
   const storage = storageOf(cluster)
   if (folder !== undefined) storage.host = new HostStorage(cluster, folder, marker)
   if (memoryOnly === true) {
-    storage.useMemory()
     const advice =
       'The services will not start with an empty state while it exists. To discard it, move that folder away ' +
       'and restart.'
     if (marker !== undefined) context.alert('warning', `memoryOnly ignores the stored state in ${folder}. ${advice}`)
   } else if (stateDir === '') {
-    storage.useMemory()
     context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
-  } else if (folder === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
-  else {
+  } else if (folder !== undefined) {
     const isOptional = typeof stateDir !== 'string' && marker === undefined
     const problem = isOptional ? undefined : await folderProblem(folder)
     if (problem !== undefined) throw problem

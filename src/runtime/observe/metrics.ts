@@ -269,7 +269,12 @@ function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void 
   ]
   for (const [name, help, samples] of gauges) out.family(`corosync_${name}`, 'gauge', help, samples)
   const refused = each(({ size }) => size?.refusedWrites)
-  out.family('corosync_replica_refused_writes', 'counter', 'Writes refused by the quota or a full volume.', refused)
+  out.family(
+    'corosync_replica_refused_writes',
+    'counter',
+    'Writes refused by the quota, a full volume or a missing directory.',
+    refused,
+  )
   const violations = each(one => one.violations)
   out.family(
     'corosync_replica_invariant_violations',

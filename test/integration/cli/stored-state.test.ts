@@ -26,10 +26,14 @@ async function startHost(t: TestContext) {
     data: join(daemon.folder, 'data'),
     marker: join(daemon.folder, 'state/marker-services-shop-7'),
     /** Runs `use` with a client, and with a server unless `options` is undefined. */
-    async run(options: readonly string[] | undefined, use: (client: Cluster, server?: Child) => Promise<unknown>) {
+    async run(
+      options: readonly string[] | undefined,
+      use: (client: Cluster, server?: Child) => Promise<unknown>,
+      more = {},
+    ) {
       const server =
         options && new Child(process.execPath, [SERVICES, 'serve', ...options], { env: daemon.environment })
-      const client = await connect({ prefix, log: () => {} })
+      const client = await connect({ prefix, log: () => {}, ...more })
       client.context.serverSocket = daemon.environment.COROSYNC_SERVICES_SOCKET
       try {
         await server?.until(/serves programs/)
@@ -98,7 +102,7 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
   it('detects that state after a restore, and even if the file that records its location is damaged', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     const backup = join(daemon.folder, 'backup')
-    await run(undefined, client => store(client).then(() => client.backup(backup)))
+    await run(undefined, client => store(client).then(() => client.backup(backup)), { memoryOnly: true })
     const config = join(daemon.folder, 'corosync.conf')
     assert.equal((await daemon.call(servicesTool, 'restore', backup, '--config', config, '--state-dir', data)).code, 0)
     await run(undefined, client =>
@@ -138,7 +142,7 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
     await run([], expectBlocked)
   })
 
-  it('refuses an unusable configured state directory, but runs in memory if the default is unusable', async t => {
+  it('refuses an unusable configured state directory, and refuses writes if the default is unusable', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     mkdirSync(data)
     for (const name of ['data', 'state']) writeFileSync(join(daemon.folder, name, 'services-shop-7'), '')
@@ -147,8 +151,38 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
     assert.match(stderr, /data\/services-shop-7 cannot be used: ENOTDIR/)
     await run([], async (client, server) => {
       await expectEmpty(client)
-      await server?.until(/in memory only/)
+      await server?.until(/cannot store shared state on disk/)
+      await assert.rejects(store(client), { applied: 'no', message: /cannot use its directory: .*services-shop-7/ })
     })
     assert.equal(existsSync(marker), false)
+  })
+})
+
+describe('a client of a daemon whose state is in memory only', { timeout: 280_000 }, () => {
+  const refusal = {
+    code: 'CS_ERR_FAILED_OPERATION',
+    applied: 'no',
+    message: /on node 7\. Run 'corosync-services serve'/,
+  }
+
+  it('cannot store a job without a coordination server, unless it asks for memory', async t => {
+    const { run } = await startHost(t)
+    await run(undefined, client => assert.rejects(client.queue('mails').put('receipt'), refusal))
+    await run(undefined, client => client.queue('mails').put('receipt'), { memoryOnly: true })
+  })
+
+  it('stores data through a server that has asked for memory', async t => {
+    const { run } = await startHost(t)
+    await run(['--memory-only'], store)
+  })
+
+  it('stores data through a server that has not, if the client has', async t => {
+    const { daemon, run } = await startHost(t)
+    writeFileSync(join(daemon.folder, 'state/services-shop-7'), '')
+    const use = async (client: Cluster) => {
+      await store(client)
+      await assert.rejects(client.ready({ waitMs: 0 }), /maps: this node refuses writes/)
+    }
+    await run([], use, { memoryOnly: true })
   })
 })

@@ -181,19 +181,6 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     assert.equal(await node.map('carts').get('bob'), undefined)
   })
 
-  it('warn about a missing directory only when a service is used', async t => {
-    const { start, warnings } = await site(t, 2)
-    const [node, user] = await Promise.all([start(1), start(2, { memoryOnly: true })])
-    await user.ready(WAIT)
-    assert.deepEqual([warnings, await node.cpg.groups()], [[], []])
-    await user.map('carts').set('bob', 4)
-    await user.queue('mails').put(1)
-    await eventually(() => warnings.length > 0)
-    await node.ready(WAIT)
-    assert.equal(warnings.length, 1, warnings.join('\n'))
-    assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)
-  })
-
   it('keep their files inside that directory for any cluster name', () => {
     assert.equal(nodeDirectoryPath('/s', '../a b', 7), '/s/services-..%2fa%20b-7')
     assert.match(nodeDirectoryPath('/s', 'ä'.repeat(100), 7), /^\/s\/services-[0-9a-f]{64}-7$/)
@@ -203,6 +190,102 @@ describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
     const { start } = await site(t, 1)
     await assert.rejects(start(1, { handOverMs: -1 }), /handOverMs must be a whole number/)
     await assert.rejects(start(1, { memoryOnly: 'yes' as never }), /memoryOnly must be true or false/)
+  })
+})
+
+describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, () => {
+  const refusal = (message: RegExp) => ({ code: 'CS_ERR_FAILED_OPERATION', applied: 'no', message })
+
+  it('refuse every call that stores data, without a directory', async t => {
+    const { startAll } = await site(t, 1)
+    const [node] = (await startAll()) as [Cluster]
+    const [map, channel] = [node.map<number>('orders'), await node.channel('news')]
+    const calls = [
+      () => map.set('a', 1),
+      () => map.set('a', 1, { ttlMs: 60_000 }),
+      () => map.increment('a'),
+      () => map.update('a', () => 1),
+      () => map.compareAndSet('a', undefined, 1),
+      () =>
+        map.transaction({
+          writes: [
+            { key: 'e', value: 1, ephemeral: true },
+            { key: 'a', value: 1 },
+          ],
+        }),
+      () => node.lock('l', lock => lock.map('orders').set('a', 1)),
+      () => node.queue('mails').put(1),
+      () => node.queue('mails').put(1, { delayMs: 10, deduplicationId: 'a' }),
+      () => channel.publish(1, { retainMs: 60_000 }),
+    ]
+    for (const call of calls)
+      await assert.rejects(call(), /no state directory on node 1\. Pass stateDir.*memoryOnly: true/)
+    await assert.rejects(map.set('a', 1), refusal(/the maps are in memory only/))
+    assert.deepEqual([await map.get('a'), await map.get('e')], [undefined, undefined])
+  })
+
+  it('need no directory for locks, elections, ephemeral entries and events that are not retained', async t => {
+    const { startAll, warnings } = await site(t, 2)
+    const [node] = (await startAll()) as [Cluster]
+    const map = node.map<number>('workers')
+    await node.lock('printer', () => map.set('a', 1, { ephemeral: true }))
+    await node.elect('scheduler')
+    await Promise.all([map.update('a', count => count! + 1), map.increment('a')])
+    await (await node.channel('news')).publish(1)
+    assert.equal(await map.get('a'), 3)
+    await node.ready(WAIT)
+    assert.deepEqual([warnings, await storageOf(node)], [[], ['memory only']])
+  })
+
+  it('name the voter without a directory, and are not ready until its data is deleted or finished', async t => {
+    const { start, stateDir } = await site(t, 2)
+    const [node, user] = await Promise.all([start(1, { stateDir }), start(2, { memoryOnly: true })])
+    await node.ready(WAIT)
+    await user.map('carts').set('bob', 4)
+    await user.queue('mails').put(1)
+    await assert.rejects(node.map('carts').set('bob', 5), refusal(/no state directory on node 2\./))
+    assert.equal(await node.map('carts').get('bob'), 4)
+    const job = await node.queue('mails').take()
+    await assert.rejects(node.ready({ waitMs: 0 }), /maps, queues: this node refuses writes.* on node 2\./)
+    assert.match((await node.health.readiness()).reasons.join(), /refuses writes/)
+    await user.ready(WAIT)
+    await Promise.all([node.map('carts').delete('bob'), job.done()])
+    await node.ready(WAIT)
+  })
+
+  it('keep the data and accept writes when the last voter has got a directory', async t => {
+    const { start, startAll, stateDir } = await site(t, 3)
+    const nodes = await startAll({ stateDir: '', handOverMs: WAIT_MS })
+    await nodes[0]!.map('carts').set('bob', 4)
+    for (const i of [0, 1, 2]) {
+      nodes[i]!.context.departure.absentMs = WAIT_MS
+      await nodes[i]!.close()
+      nodes[i] = await start(i + 1, { stateDir, handOverMs: WAIT_MS })
+      if (i === 1) await assert.rejects(nodes[0]!.map('carts').set('ada', 1), refusal(/directory on node 3\./))
+    }
+    await Promise.all(nodes.map(node => node.ready(WAIT)))
+    await nodes[0]!.map('carts').set('ada', 1)
+    assert.deepEqual([await nodes[2]!.map('carts').get('bob'), await storageOf(nodes[2]!)], [4, ['disk']])
+  })
+
+  it('let the writes of a first start wait for the disks, in their order', async t => {
+    const { start, stateDir } = await site(t, 3)
+    const write = async (nodeId: number) => {
+      const node = await start(nodeId, { stateDir })
+      const [map, key] = [node.map('carts'), `${nodeId}`]
+      const [, existed, , value] = await Promise.all([map.set(key, 1), map.delete(key), map.set(key, 2), map.get(key)])
+      const status = await node.serviceStatus()
+      assert.deepEqual([existed, value, status.find(({ service }) => service === 'maps')!.storage], [true, 2, 'disk'])
+    }
+    await Promise.all([1, 2, 3].map(write))
+  })
+
+  it('store data through a non-voter without a directory', async t => {
+    const { start, stateDir } = await site(t, 2, 1)
+    const [voter, other] = await Promise.all([start(1, { stateDir }), start(2)])
+    await voter.ready(WAIT)
+    await other.map('carts').set('bob', 4)
+    assert.equal(await voter.map('carts').get('bob'), 4)
   })
 })
 
@@ -252,7 +335,7 @@ describe('with "shared_state: follow", the survivor of two nodes', {
   for (const [title, quorum] of Object.entries(QUORUMS)) {
     it(title, async t => {
       const { start } = await site(t, 2, 0, { quorum: { ...quorum, shared_state: 'follow' } })
-      const [one, two] = await Promise.all([start(1), start(2)])
+      const [one, two] = await Promise.all([start(1, { memoryOnly: true }), start(2, { memoryOnly: true })])
       await eventually(() => one.members.length === 2 && two.members.length === 2)
       await Promise.all([one.ready(WAIT), two.ready(WAIT)])
       await one.map('settings').set('colour', 'red')

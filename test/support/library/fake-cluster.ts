@@ -60,6 +60,7 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
       link.open = rung => InlineConnection.prototype.open.call(link, () => whenRunning(rung))
     return link
   })
+  cluster.context.isMemoryOnly = true
   if (skippingTimers !== undefined) cluster.context.timers = skippingTimers
   // The lock service looks for the groups of listeners, and the fake ring has none.
   Object.assign(cluster.cpg, { groups: async () => [] })

@@ -41,6 +41,8 @@ export class ServiceAttachment implements StateFollower {
   readonly replica: AnyServiceReplica
   readonly self: Owner
   state: 'opening' | 'attached' | 'closed' = 'opening'
+  /** True if the client has set `memoryOnly`. */
+  acceptsMemory = false
   readonly #send: (event: AttachmentEvent) => void
   readonly #tickets: TicketFeed
   readonly #ownWrites = new Set<Promise<unknown>>()
@@ -80,7 +82,7 @@ export class ServiceAttachment implements StateFollower {
   async #submit(command: CommandSource, isOwner: boolean): Promise<unknown> {
     const { clients, timers } = this.replica
     if (clients.replica === undefined) throw new ClosedError('the service')
-    const write = clients.replica.submit(command, undefined, isOwner ? this.self.pid : undefined)
+    const write = clients.replica.submit(command, undefined, isOwner ? this.self.pid : undefined, this.acceptsMemory)
     if (isOwner) this.#ownWrites.add(write)
     try {
       return await write

@@ -97,6 +97,11 @@ export const LIBRARY_CALLS: CallTable = {
       return { ...attachment.self, namedWrites: true } satisfies AttachReply
     },
   }),
+  ...defineCall('service.acceptMemory', {
+    run(_, { session }) {
+      attachmentOf(session).acceptsMemory = true
+    },
+  }),
   ...defineCall('service.sync', {
     async run(_, { session }) {
       await attachmentOf(session).replica.sync()

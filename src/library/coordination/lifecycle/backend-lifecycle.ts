@@ -24,8 +24,6 @@ export interface BackendOwner<Backend> {
   start(): Promise<Backend>
   /** The result of `start` has become `ready`. */
   started(): void
-  /** The application or a client uses the service. */
-  used(): void
   /** See `StateListener`. */
   closed(error: Error, willRestart: boolean): void
 }
@@ -123,14 +121,9 @@ export class BackendLifecycle<Backend extends { readonly state: string }> {
     return this.#send(action)
   }
 
-  markUsed(): void {
-    this.isUsed = true
-    this.#owner.used()
-  }
-
   /** Like `open`, for a call of the application, which has a time limit. */
   use(): Promise<Backend> {
-    if (!this.isUsed) this.markUsed()
+    this.isUsed = true
     return this.open(true)
   }
 

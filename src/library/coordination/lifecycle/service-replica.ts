@@ -117,7 +117,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.lifecycle = new BackendLifecycle(cluster, {
       start: () => this.#start(),
       started: () => this.#losses.compare(this.identity),
-      used: () => this.#noteUse(),
       closed: (error, willRestart) => this.#notifyClosed(error, willRestart),
     })
     this.lifecycle.deadline.diskStall = () => storageOf(cluster).stallOf(service)
@@ -262,6 +261,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       mustStore: storage.isResponsibleFor(this.#service),
       isMemoryOnly: storage.marksHost && !storage.keepsState,
       failure: storage.failureOf(this.#service),
+      refusal: this.clients.replica?.refusalReason,
     }
   }
 
@@ -341,7 +341,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** Marks the service as in use and keeps its replica running, like `hold`. */
   keepRunning(): void {
-    this.lifecycle.markUsed()
+    this.lifecycle.isUsed = true
     this.hold()
   }
 
@@ -403,10 +403,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.lifecycle.isUsed || (this.driver?.algorithm.index ?? 0) > 0
   }
 
-  #noteUse(): void {
-    if (this.driver !== undefined) storageOf(this.cluster).noteUse()
-  }
-
   async #start(): Promise<ServiceBackend<Result>> {
     this.#copy = undefined
     if (this.#halt !== undefined) {
@@ -452,12 +448,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {
     const cluster = this.cluster
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
-    const storage = storageOf(cluster)
     const follower: MachineFollower = {
-      applied: (owner, number, command) => {
-        storage.noteUse()
-        this.clients.applied(owner, number, command)
-      },
+      applied: (owner, number, command) => this.clients.applied(owner, number, command),
       left: owners => this.clients.left(owners),
       levelChanged: level => {
         this.#level = level
@@ -487,7 +479,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     })
     this.clients.replica = replica
     this.#connected = machine
-    if (this.lifecycle.isUsed) this.#noteUse()
     return replica
   }
 
@@ -512,7 +503,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     if (state !== 'active') return
     this.lifecycle.failure = undefined
     this.#haltNotice.withdraw()
-    if (this.driver !== undefined && this.isInUse) storageOf(this.cluster).noteUse()
     this.#losses.compare(this.identity)
   }
 

@@ -93,6 +93,8 @@ export function decodeMapCommand(bytes: Uint8Array, isTimed: boolean): MapComman
 export const NODE_LIST_MAP = 'corosync-ts/nodes'
 /** The map with the credentials of clients. A full cluster must still be able to revoke one. */
 export const CREDENTIALS_MAP = 'corosync-ts/credentials'
+/** These maps are no data of the user. */
+export const INTERNAL_MAPS: readonly string[] = [NODE_LIST_MAP, CREDENTIALS_MAP]
 
 export function changesCredentials(bytes: Uint8Array): boolean {
   const command = tryDecodeWith(COMMAND, withoutMark(bytes))
@@ -103,10 +105,29 @@ export function changesCredentials(bytes: Uint8Array): boolean {
 export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
   const command = tryDecodeWith(COMMAND, bytes)
   if (command === undefined || command.kind === 'clear' || command.kind === 'expire') return undefined
-  if (command.map === NODE_LIST_MAP || command.map === CREDENTIALS_MAP) return 'essential'
+  if (INTERNAL_MAPS.includes(command.map)) return 'essential'
   if (command.kind === 'increment') return 'value'
   const writes = command.kind === 'change' ? [command] : command.writes
   return writes.some(({ flags }) => (flags & MapFlag.DELETE) === 0) ? 'value' : 'removal'
+}
+
+/** True if the command stores a user's entry that is not ephemeral. `isEphemeral` is undefined for an absent entry. */
+export function writesPersistentEntry(
+  bytes: Uint8Array,
+  isEphemeral: (map: string, key: string) => boolean | undefined,
+): boolean {
+  if (writeKindOf(bytes) !== 'value') return false
+  const command = decodeWith(COMMAND, bytes)
+  if (command.kind === 'increment') return isEphemeral(command.map, command.key) !== true
+  if (command.kind !== 'transact') return !makesEphemeral(bytes)
+  // An update keeps the owner of an ephemeral entry. If the entry is gone, its condition fails.
+  const staysEphemeral = ({ flags, key }: MapWrite): boolean =>
+    (flags & MapFlag.KEEP_OWNER) !== 0 &&
+    command.conditions.some(condition => condition.key === key && condition.version !== 0) &&
+    isEphemeral(command.map, key) !== false
+  return command.writes.some(
+    write => (write.flags & (MapFlag.DELETE | MapFlag.EPHEMERAL)) === 0 && !staysEphemeral(write),
+  )
 }
 
 /** True if the command may make its sender the owner of an ephemeral entry. Throws a RangeError if it is malformed. */

@@ -14,7 +14,16 @@ import { entryWork } from '../state/entry-work.js'
 import { STATE_BYTES_MAX, stateSizeOf } from '../state/size-limit.js'
 import { type Owner, ownerKey, type Stake } from '../state/tickets.js'
 import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
-import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite, writeKindOf } from './commands.js'
+import {
+  decodeMapCommand,
+  INTERNAL_MAPS,
+  isExpireCommand,
+  type MapCommand,
+  MapFlag,
+  type MapWrite,
+  writeKindOf,
+  writesPersistentEntry,
+} from './commands.js'
 import { COUNTER_BYTES_MAX, decodeCounter, encodeCounter } from './counter.js'
 import { copiedEntry, entryBytes, entryDeadline, mapBytes, type PlacedEntry, type SharedEntry } from './entry-record.js'
 import { EntryStore } from './entry-store.js'
@@ -76,6 +85,11 @@ export class MapTable {
       },
     ),
     kindOf: writeKindOf,
+    persistent: {
+      isWrittenBy: (command: Uint8Array): boolean =>
+        writesPersistentEntry(command, (map, key) => this.#store.find(map, key)?.isEphemeral),
+      isEmpty: (): boolean => this.#persistentCount <= 0,
+    },
     historyBytes: (): number => this.#history.bytes,
     limitHistory: (bytesMax: number): void => {
       this.#historyBytesMax = bytesMax
@@ -125,6 +139,14 @@ export class MapTable {
   /** The number of entries in all maps. */
   get size(): number {
     return this.#store.totals.count
+  }
+
+  /** The number of the user's entries that are not ephemeral. */
+  get #persistentCount(): number {
+    const store = this.#store
+    const ephemeral = store.owners.all.map(owner => store.owners.totalsOf(owner)!.count)
+    const internal = INTERNAL_MAPS.map(name => store.mapNamed(name)?.totals.count ?? 0)
+    return [...ephemeral, ...internal].reduce((rest, count) => rest - count, this.size)
   }
 
   /** The revision of the last change; 0 at feature level 1. */

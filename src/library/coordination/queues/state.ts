@@ -80,6 +80,10 @@ export class QueueTable {
       ),
       withoutOptionalData: withoutErrorTexts,
       kindOf: (bytes: Uint8Array): WriteKind | undefined => (isTake(bytes) ? 'removal' : undefined),
+      persistent: {
+        isWrittenBy: QUEUE_COMMAND.hasKind('put', 'add'),
+        isEmpty: (): boolean => this.#set.records.sizes.bytes === 0,
+      },
     },
   )
   readonly ticketMemory = Object.assign(

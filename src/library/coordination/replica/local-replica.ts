@@ -232,7 +232,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const settle = (): Promise<unknown> | undefined =>
       this.#time?.isReady === false ? this.#afterSettling(this.#time, async () => {}) : undefined
     const { followsQuorum } = voters
-    this.#space = new ServiceSpace(cluster, { service, machine, driver, directory, followsQuorum, settle })
+    const directoryFailure = storageOf(cluster).failureOf(service)
+    this.#space = new ServiceSpace(cluster, {
+      service,
+      machine,
+      driver,
+      directory,
+      directoryFailure,
+      followsQuorum,
+      settle,
+    })
     this.#batches = new CommandBatches((batch, resolve, reject) => {
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
       const entry = this.#time!.stamp(this.#space.withQuota(batch), this.#time!.clock.lowerBound())
@@ -311,14 +320,20 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return stateId === undefined ? undefined : { stateId, isDurable, isUsed: this.driver.algorithm.index > 0 }
   }
 
-  submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
+  /** Why this replica is not ready, although it works. */
+  get refusalReason(): string | undefined {
+    return this.#space.disk.notReadyReason
+  }
+
+  /** `acceptsMemory`: the command is from a client of the coordination server that has set `memoryOnly`. */
+  submit(command: CommandSource, placed?: () => void, connection?: number, acceptsMemory = false): Promise<Result> {
     const { algorithm, relayedCommands, isClosed } = this.driver
     const pending = algorithm.pending - relayedCommands + this.#batches.hiddenCommands + this.#space.admission.waiting
     const { max } = this.#limit
     if (this.#waiting >= max || (pending >= max && !isClosed)) {
       return Promise.reject(new QueueFullError(`${max} commands`))
     }
-    if (connection !== undefined) return this.relayFor(connection, 0, command) as Promise<Result>
+    if (connection !== undefined) return this.relayFor(connection, 0, command, acceptsMemory) as Promise<Result>
     const send = (own: Uint8Array): Promise<unknown> => {
       if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
         return this.#batches.add(own)
@@ -326,14 +341,14 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       return submitCommand(this.driver, this.#nextEntry(this.#space.withQuota(directCommand(own))), placed, max)
     }
     // The cast is safe: only the command that reports a closed connection has no result.
-    return this.#admit(command, this.#self, send) as Promise<Result>
+    return this.#admit(command, this.#self, send, acceptsMemory) as Promise<Result>
   }
 
   /** Submits a command for a client of the coordination server. `number` is the client's number for it, or 0. */
-  relayFor(connection: number, number: number, command: CommandSource): Promise<unknown> {
-    return this.#admit(command, { nodeId: this.#self.nodeId, pid: connection }, own =>
-      relayCommand(this.driver, this.#nextEntry(this.#space.withQuota(connectionCommand(connection, number, own)))),
-    )
+  relayFor(connection: number, number: number, command: CommandSource, acceptsMemory = false): Promise<unknown> {
+    const send = (own: Uint8Array): Promise<unknown> =>
+      relayCommand(this.driver, this.#nextEntry(this.#space.withQuota(connectionCommand(connection, number, own))))
+    return this.#admit(command, { nodeId: this.#self.nodeId, pid: connection }, send, acceptsMemory)
   }
 
   get sessions(): SessionTable {
@@ -380,12 +395,17 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     source: CommandSource,
     owner: Member | undefined,
     send: (command: Uint8Array) => Promise<unknown>,
+    acceptsMemory = false,
   ): Promise<unknown> {
     return this.#whenReady(() => {
       const command = typeof source === 'function' ? source(this.#machine.level) : source
       const space = this.#space
+      const sendData = (): Promise<unknown> => {
+        const applied = send(space.fitted(command))
+        return acceptsMemory ? applied : space.disk.confirm(command, applied)
+      }
       return space.memory.admit(command, owner, () =>
-        space.stored === undefined ? send(command) : space.admission.submit(command, () => send(space.fitted(command))),
+        space.stored === undefined ? send(command) : space.admission.submit(command, sendData, acceptsMemory),
       )
     })
   }

@@ -32,6 +32,8 @@ export interface ReplicaExpectations {
   readonly isMemoryOnly?: boolean
   /** Why the directory could not be opened. */
   readonly failure?: string | undefined
+  /** Why the replica refuses the writes of applications. */
+  readonly refusal?: string | undefined
 }
 
 export function unavailableStatus(service: string, notReadyReason: string): ServiceStatus {
@@ -69,6 +71,7 @@ export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExp
   const failure = (isDurable || state !== 'active' ? expected.failure : undefined) ?? driver.diskError?.message
   if (failure !== undefined) return `this node cannot write the state to disk: ${failure}`
   if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
+  if (expected.refusal !== undefined) return expected.refusal
   // A replica without `control` runs the algorithm of older releases, which has no voters.
   if (expected.voters.includes(nodeId) && control !== undefined && !settledVoters?.includes(nodeId)) {
     const lacksDirectory = isDurable && expected.isMemoryOnly

@@ -99,7 +99,10 @@ export class ThinConnection {
     const { server } = this
     try {
       await server.greet()
-      this.#attached(await server.call('service.attach', { service: this.#options.service }))
+      const reply = await server.call<AttachReply>('service.attach', { service: this.#options.service })
+      // It precedes every write. A server of 0.5.0 rejects it, and accepts those writes anyway.
+      if (this.#options.cluster.context.isMemoryOnly) server.call('service.acceptMemory').catch(() => {})
+      this.#attached(reply)
       return this
     } catch (error) {
       server.client.close()

@@ -37,7 +37,15 @@ export type Quota = Decoded<typeof QUOTA>
 
 export type MemoryCount = Pick<StateSize, 'bytes' | 'growthOf'>
 
+/** The data that outlives its writer, and therefore needs a disk. */
+export interface PersistentData {
+  isWrittenBy(command: Uint8Array): boolean
+  isEmpty(): boolean
+}
+
 export interface StateSize {
+  /** Present for maps, queues and retained events. */
+  readonly persistent?: PersistentData
   /** The memory of queues and maps, beside their content. Only the quota counts it: snapshots do not have it. */
   readonly overhead?: MemoryCount | undefined
   /** The size of the stored data. It depends only on the replicated state, and is at least its size in a snapshot. */

@@ -6,7 +6,7 @@ import { type AnyServiceReplica, loadedReplicas } from '../../coordination/lifec
 import { LockKind } from '../../coordination/locks/kind.js'
 import { pausedRequestsOf } from '../../coordination/locks/paused-requests.js'
 import type { LockTable } from '../../coordination/locks/state.js'
-import { CREDENTIALS_MAP, NODE_LIST_MAP } from '../../coordination/maps/commands.js'
+import { INTERNAL_MAPS } from '../../coordination/maps/commands.js'
 import type { MapTable } from '../../coordination/maps/state.js'
 import type { QueueTable } from '../../coordination/queues/state.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -15,9 +15,6 @@ import type { ChannelTable } from '../../saforum/evt/state.js'
 import type { LckTable } from '../../saforum/lck/state.js'
 import type { MsgTable } from '../../saforum/msg/state.js'
 import { messageQueueInfosOf } from '../sa-overview.js'
-
-/** These maps are no data of the user. */
-export const INTERNAL_MAPS: readonly string[] = [NODE_LIST_MAP, CREDENTIALS_MAP]
 
 const COUNTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Partial<SharedCounts>>> = {
   locks(table: LockTable, cluster) {

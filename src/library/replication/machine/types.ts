@@ -174,6 +174,10 @@ export interface ReplicaHealth {
   readonly restoredAt: number
   /** Why the state is in memory only; undefined if it is durable. */
   readonly memoryOnlyReason: string | undefined
+  /** For a state in memory: the voters whose replicas have all reported that they have no directory. */
+  readonly votersWithoutDirectory: readonly number[]
+  /** For a state in memory: the voters that may have none, because this replica joined after their reports. */
+  readonly unreportedVoters: readonly number[]
   /** The voters on which no replica holds the state; for a durable state, also those that cannot store it. */
   readonly missingVoters: readonly number[]
   /** The voters of a durable state that lack committed entries, and have stored nothing for some seconds. */
@@ -209,6 +213,8 @@ export interface UpgradeState {
 /** The operations of the majority algorithm that concern its lifecycle, not its commands. */
 export interface MajorityControl {
   readonly status: ReplicaHealth
+  /** As in `status`, and cheap enough for every command. */
+  readonly isDurable: boolean
   /** See consensus/positions.ts. */
   readonly position: string
   lacksPosition(position: string): boolean

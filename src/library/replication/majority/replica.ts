@@ -50,7 +50,7 @@ import { haltError } from './halt-errors.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
-import { nodesReaching, replicaHealth } from './status.js'
+import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
 import { upgradeState, versionOfMember } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
 
@@ -338,6 +338,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get control(): MajorityControl {
     return this
+  }
+
+  get isDurable(): boolean {
+    return isOnDisk(this.#core)
   }
 
   get status(): ReplicaHealth {

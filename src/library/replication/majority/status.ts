@@ -5,8 +5,17 @@ import type { ConsensusCore } from '../consensus/core.js'
 import { RULE_LEVELS } from '../consensus/feature-rules.js'
 import { awaitsVote } from '../consensus/handover.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
-import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
+import { hasDirectory } from '../consensus/status/report.js'
 import type { RecordedDirectories, ReplicaHealth } from '../machine/types.js'
+
+type MissingDirectories = Pick<ReplicaHealth, 'votersWithoutDirectory' | 'unreportedVoters'>
+
+const ALL_DIRECTORIES: MissingDirectories = { votersWithoutDirectory: [], unreportedVoters: [] }
+
+/** True if acknowledged commands survive a power cut of all nodes. */
+export function isOnDisk({ kernel: { log } }: ConsensusCore): boolean {
+  return log.isDurable && !log.isBecomingDurable
+}
 
 export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
   const { group, kernel, options } = core
@@ -15,7 +24,8 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
   const isHolder = isActive && core.follows && core.blockingReason === undefined && group.isHolder(self)
   const mustStore = log.isDurable && directoryId !== undefined && log.voters.includes(self.nodeId)
   const isStored = !mustStore || group.withoutStored([self.nodeId], log.directoryIds).length === 0
-  const isDurable = log.isDurable && !log.isBecomingDurable
+  const isDurable = isOnDisk(core)
+  const directories = log.isDurable ? ALL_DIRECTORIES : missingDirectories(core)
   // A takeover has removed the voters that were absent.
   const allVoters = [...new Set([...log.voters, ...options.voters])]
   const voters =
@@ -26,7 +36,8 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     featureLevel: log.features.levelOf(log.committed),
     stateId: kernel.remembers ? log.stateId.join('.') : undefined,
     restoredAt: log.features.restoredAt,
-    memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
+    memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core, directories),
+    ...directories,
     missingVoters: log.isDurable ? group.withoutStored(voters, log.directoryIds) : group.withoutHolder(voters),
     stalledVoters: voters.filter(voter => core.stalled.has(voter)),
     settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
@@ -57,7 +68,21 @@ export function nodesReaching({ group, kernel, comparison }: ConsensusCore, leng
   return group.holders.filter(reaches).map(({ nodeId }) => nodeId)
 }
 
-function memoryOnlyReason({ group, kernel, options, follows }: ConsensusCore): string {
+function missingDirectories({ group, kernel }: ConsensusCore): MissingDirectories {
+  const [votersWithoutDirectory, unreportedVoters]: [number[], number[]] = [[], []]
+  for (const voter of new Set(kernel.log.voters)) {
+    const reports = group.members.filter(({ nodeId }) => nodeId === voter).map(member => group.reportOf(member))
+    if (reports.length === 0 || reports.some(report => report !== undefined && hasDirectory(report))) continue
+    if (reports.includes(undefined)) unreportedVoters.push(voter)
+    else votersWithoutDirectory.push(voter)
+  }
+  return { votersWithoutDirectory, unreportedVoters }
+}
+
+function memoryOnlyReason(
+  { group, kernel, options, follows }: ConsensusCore,
+  { votersWithoutDirectory, unreportedVoters }: MissingDirectories,
+): string {
   if (options.directoryId === undefined && kernel.log.voters.includes(options.self.nodeId)) {
     return `node ${options.self.nodeId} has no directory`
   }
@@ -67,11 +92,7 @@ function memoryOnlyReason({ group, kernel, options, follows }: ConsensusCore): s
   const { voters } = kernel.log
   const absent = group.withoutHolder(voters)
   if (absent.length > 0) return `all voters must hold the state once, and it is missing on ${nodesInWords(absent)}`
-  const reports = group.reportsOfAll
-  // A replica that has joined a running ring does not know the reports of the others.
-  if (reports === undefined) return 'a voter has no directory, or a replica runs an older release'
-  const withoutDirectories = nodesWithoutDirectory(voters, directoryIdsOf(reports))
-  return withoutDirectories.length > 0
-    ? `there is no directory on ${nodesInWords(withoutDirectories)}`
-    : 'the switch to disk storage is in progress'
+  if (votersWithoutDirectory.length > 0) return `there is no directory on ${nodesInWords(votersWithoutDirectory)}`
+  if (unreportedVoters.length > 0) return `there is no directory on node ${unreportedVoters.join(' or ')}`
+  return 'the switch to disk storage is in progress'
 }

@@ -35,8 +35,8 @@ const PERMITTED = {
     node.setAddress cluster.finalizeUpgrade cluster.forceRecovery backup.start backup.read session.end`),
 }
 const SOCKET_ONLY = [
-  ...words(`service.submit lock.acquire election.campaign election.publish queue.take job.done job.fail job.putBack
-    job.postpone lease lost mark renew`),
+  ...words(`service.submit service.acceptMemory lock.acquire election.campaign election.publish queue.take job.done
+    job.fail job.putBack job.postpone lease lost mark renew`),
   ...Object.keys({ ...SA_CALLS, ...SA_BULK_CALLS }),
 ]
 const ALL = Object.keys(LISTENER_CALLS)

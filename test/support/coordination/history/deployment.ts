@@ -214,6 +214,7 @@ export class Deployment {
     const process = new SimulatedProcess(pid ?? ++this.#lastPid, host, this.#scheduler.now)
     return this.runIn(process, async () => {
       const cluster = host.daemon!.connect()
+      cluster.context.isMemoryOnly = true
       if (this.engines !== undefined) await once(cluster, 'ring')
       else {
         host.listed.serve(cluster, {
@@ -248,7 +249,6 @@ export class Deployment {
     const server = isServer ? new CoordinationServer(options) : undefined
     host.keeper = { process, cluster, server, isSettled: false, isReady: false }
     this.#options.tell(`process ${process.pid} starts the replicas of node ${host.nodeId}`)
-    storageOf(cluster).useMemory()
     if (this.#setup.isDurable && this.isVoter(host)) this.#mountDisks(host, cluster)
     this.settle(host.keeper)
     if (!isServer) this.#addClient(host, cluster)

@@ -9,11 +9,9 @@ import type { Timer } from '../../../core/timers.js'
 import { readReplica } from '../../../replication/commands.js'
 import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import { majorityOf } from '../../../replication/consensus/voters.js'
-import type { ReplicaDriver } from '../../../replication/driver.js'
 import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
 import { Volume } from '../../../replication/storage/volume.js'
 import { SPACE_REPORT_MS, type VolumeUser } from '../../../replication/storage/volume-files.js'
-import type { ConnectedMachine } from '../../state/connections.js'
 import { quotaCommand } from '../../state/envelope.js'
 import { growthWithMark, withoutMark } from '../../state/holder-marks.js'
 import {
@@ -29,6 +27,7 @@ import {
   volumeError,
 } from '../../state/size-limit.js'
 import { ServiceMemory } from '../service-memory.js'
+import { DiskRequirement, type DiskRequirementOptions } from './disk-requirement.js'
 import { SpaceLog } from './space-log.js'
 import { SpaceReports } from './space-reports.js'
 import { type AdmissionRules, WriteAdmission } from './write-admission.js'
@@ -70,10 +69,7 @@ export function spaceOf({ context }: ClusterHandle): NodeSpace {
   }))
 }
 
-export interface SpaceOptions extends Pick<AdmissionRules, 'settle'> {
-  readonly service: string
-  readonly machine: ConnectedMachine<unknown>
-  readonly driver: ReplicaDriver<unknown>
+export interface SpaceOptions extends Pick<AdmissionRules, 'settle'>, DiskRequirementOptions {
   readonly directory: ReplicaDirectory | undefined
   readonly followsQuorum: boolean
 }
@@ -82,6 +78,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   readonly admission = new WriteAdmission(this)
   readonly stored: StateSize | undefined
   readonly memory: ServiceMemory
+  readonly disk: DiskRequirement
   quota: NodeLimit | undefined
   room: NodeLimit | undefined
   refusals = 0
@@ -101,6 +98,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   constructor(cluster: ClusterHandle, options: SpaceOptions) {
     const { service, machine, driver, directory } = options
     this.stored = machine.stored
+    this.disk = new DiskRequirement(cluster, options)
     this.#options = options
     this.#context = cluster.context
     this.#nodeId = cluster.nodeId
@@ -328,7 +326,11 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     }
   }
 
-  refusalOf(command: Uint8Array, growth: number): Error | undefined {
+  refusalOf(command: Uint8Array, growth: number, acceptsMemory: boolean): Error | undefined {
+    return (acceptsMemory ? undefined : this.disk.refusalOf(command)) ?? this.#limitError(command, growth)
+  }
+
+  #limitError(command: Uint8Array, growth: number): Error | undefined {
     if (this.#fits(Math.max(growth, command.length))) return undefined
     const { quota, dataLimit, room } = this
     const [total, used] = [this.#totalBytes, this.#usedQuotaBytes]
@@ -355,6 +357,8 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     await Promise.all([readReplica(driver), this.measure()]).catch(error => {
       throw driver.isClosed ? driver.closeError('no') : error
     })
+    await this.disk.settle()
+    if (driver.isClosed) throw driver.closeError('no')
     this.review()
   }
 

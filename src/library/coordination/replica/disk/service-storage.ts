@@ -1,4 +1,4 @@
-// Opens the directories of a node's coordination services. In: the node's folder, or why it has none. Out: directories,
+// Opens the directories of a node's coordination services. In: the node's folder, if it has one. Out: directories,
 // or an error. Only a default folder that has never had a state gives way to memory, with one warning.
 
 import { basename, dirname, join } from 'node:path'
@@ -51,8 +51,6 @@ export class ServiceStorage {
   #path: string | undefined
   #except: readonly string[] = []
   #isOptional = false
-  /** Why there is no directory, unless the user has chosen that. */
-  #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
   /** Why the directory of a service could not be opened. */
   readonly #failures = new Map<string, string>()
   readonly #handedOver = new Set<string>()
@@ -71,12 +69,11 @@ export class ServiceStorage {
     return this.#path
   }
 
-  /** Call this or `useMemory` before any service starts. */
+  /** Call this before any service starts. Without it, the services have no directory. */
   async useFolder(path: string, { except = [], isOptional = false }: FolderOptions = {}): Promise<void> {
     this.#path = path
     this.#except = except
     this.#isOptional = isOptional
-    this.#lack = undefined
     const names = await hostDisk.readdir(path).catch(() => undefined)
     this.#existing = new Set(names)
     const others = names === undefined ? await foldersOfSameNode(path, this.#cluster.nodeId) : []
@@ -84,11 +81,6 @@ export class ServiceStorage {
     const advice = `If the cluster was renamed, stop this node, move the new folder away, and rename that folder to ${basename(path)}.`
     const message = `${path} is new, and does not have the state in ${others.join(', ')}. ${advice}`
     this.#cluster.context.log('warning', message)
-  }
-
-  /** Keeps the services in memory only. `lack` is the reason to warn about; omit it if the user has chosen this. */
-  useMemory(lack?: string): void {
-    this.#lack = lack
   }
 
   /** True if this process has a folder, unless that is a default which it cannot create. */
@@ -178,7 +170,7 @@ export class ServiceStorage {
         this.openError = this.#unavailable(service, error as Error, isSilent, guard?.hasOtherFolder)
         throw this.openError
       }
-      this.#warn(message, true)
+      this.#warn(message)
       return undefined
     } finally {
       this.#stalls.delete(service)
@@ -192,11 +184,6 @@ export class ServiceStorage {
     const code = cause instanceof ClusterError ? cause.number : CsError.LIBRARY
     if (!isRepeated) this.#cluster.context.alert('error', `The service is unavailable on this node: ${text}`)
     return Object.assign(new ReplicaFilesError(code, text, { cause }), { applied: 'no' as const })
-  }
-
-  /** Warns about memory-only storage once a service is in use. A node that uses no service needs no directory. */
-  noteUse(): void {
-    if (this.#lack !== undefined) this.#warn(this.#lack, false)
   }
 
   async #markHost(): Promise<void> {
@@ -237,12 +224,11 @@ export class ServiceStorage {
     }
   }
 
-  #warn(reason: string, isAlert: boolean): void {
+  #warn(reason: string): void {
     if (this.#hasWarned) return
     this.#hasWarned = true
-    const { context } = this.#cluster
-    const message = `This node keeps locks, maps, queues and other shared state in memory only: ${reason.replace(/\.$/, '')}.`
-    const warn = (): void => (isAlert ? context.alert('warning', message) : context.log('warning', message))
+    const message = `This node cannot store shared state on disk: ${reason.replace(/\.$/, '')}.`
+    const warn = (): void => this.#cluster.context.alert('warning', message)
     ConfiguredNodes.of(this.#cluster).then(configured => configured.whenVoting('memory only', warn))
   }
 }

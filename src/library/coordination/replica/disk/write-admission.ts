@@ -13,9 +13,9 @@ export interface AdmissionRules {
   readonly windowBytes: number
   /** An upper bound of what the command adds to the data. */
   growthOf(command: Uint8Array): number
-  /** The error for a command that does not fit beside the commands in flight. */
-  refusalOf(command: Uint8Array, growthBytes: number): Error | undefined
-  /** Resolves when this replica knows all deletes that were acknowledged before the call. */
+  /** The error for a command that needs a disk, or does not fit beside the commands in flight. */
+  refusalOf(command: Uint8Array, growthBytes: number, acceptsMemory: boolean): Error | undefined
+  /** Resolves when a refusal is final: this replica knows all deletes that were acknowledged before the call. */
   catchUp(): Promise<void>
   /** Measures the free space, unless that was just done. */
   measure(): Promise<void> | undefined
@@ -28,6 +28,7 @@ interface Call {
   readonly number: number
   readonly command: Uint8Array | undefined
   readonly send: () => Promise<unknown>
+  readonly acceptsMemory: boolean
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
 }
@@ -52,14 +53,23 @@ export class WriteAdmission {
   }
 
   /** Calls `send`, which must not throw, in order; or rejects. Without a `command`, it only keeps the order. */
-  submit(command: Uint8Array | undefined, send: () => Promise<unknown>): Promise<unknown> {
+  submit(command: Uint8Array | undefined, send: () => Promise<unknown>, acceptsMemory = false): Promise<unknown> {
     const number = ++this.#lastNumber
-    const result = this.#calls.length === 0 && !this.#isPaused ? this.#decide(number, command, send) : undefined
-    return result ?? new Promise((resolve, reject) => this.#calls.push({ number, command, send, resolve, reject }))
+    const result =
+      this.#calls.length === 0 && !this.#isPaused ? this.#decide(number, command, send, acceptsMemory) : undefined
+    return (
+      result ??
+      new Promise((resolve, reject) => this.#calls.push({ number, command, send, acceptsMemory, resolve, reject }))
+    )
   }
 
   /** Returns undefined if the call must wait. */
-  #decide(number: number, command: Uint8Array | undefined, send: Call['send']): Promise<unknown> | undefined {
+  #decide(
+    number: number,
+    command: Uint8Array | undefined,
+    send: Call['send'],
+    acceptsMemory: boolean,
+  ): Promise<unknown> | undefined {
     if (command === undefined) return send()
     const rules = this.#rules
     const growth = rules.growthOf(command)
@@ -68,7 +78,7 @@ export class WriteAdmission {
       return undefined
     const measuring = this.#flightBytes + bytes > UNMEASURED_BYTES_MAX ? rules.measure() : undefined
     if (measuring !== undefined) return this.#pauseFor(measuring)
-    const refusal = rules.refusalOf(command, growth)
+    const refusal = rules.refusalOf(command, growth, acceptsMemory)
     if (refusal !== undefined) return this.#refuse(number, refusal)
     const result = send()
     this.#flightBytes += bytes
@@ -116,7 +126,7 @@ export class WriteAdmission {
 
   #sendWaiting(): void {
     for (let call = this.#calls.peek(); call !== undefined && !this.#isPaused; call = this.#calls.peek()) {
-      const result = this.#decide(call.number, call.command, call.send)
+      const result = this.#decide(call.number, call.command, call.send, call.acceptsMemory)
       if (result === undefined) return
       this.#calls.shift()
       result.then(call.resolve, call.reject)

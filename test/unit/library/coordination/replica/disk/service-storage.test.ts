@@ -39,7 +39,7 @@ describe('an embedded node with stored state', () => {
     assert.equal(await run(read), 'paid')
   })
 
-  it('falls back to in-memory state only if its unusable state directory is the default one and holds no state', async t => {
+  it('starts, and refuses writes, if its unusable state directory is the default one and holds no state', async t => {
     const { folder } = await nodeWithState(t)
     const stateDir = dirname(folder)
     const config = join(stateDir, 'corosync.conf')
@@ -52,8 +52,12 @@ describe('an embedded node with stored state', () => {
     try {
       await cluster.ready({ waitMs: 60_000 })
       assert.deepEqual((await cluster.health.readiness()).reasons, [])
-      await cluster.map('orders').set('first', 'open')
-      assert.equal(lines.filter(line => /in memory only: .*services-new-1\/.* cannot be used/.test(line)).length, 1)
+      await assert.rejects(cluster.map('orders').set('first', 'open'), /cannot use its directory: .*services-new-1/)
+      assert.equal(
+        lines.filter(line => /cannot store shared state on disk: .*services-new-1\/.* cannot be used/.test(line))
+          .length,
+        1,
+      )
       assert.match((await cluster.serviceStatus())[0]!.memoryOnlyReason!, /services-new-1/)
     } finally {
       await cluster.close()
