@@ -99,6 +99,27 @@ function inlinePages() {
   if (!hasText(module, text)) replaceFile(module, text)
 }
 
+/**
+ * Puts the program of the client's lease thread into the module that provides its text, for the same reason.
+ * @returns {Promise<void>}
+ */
+async function inlineLeaseThread() {
+  const folder = join(modules, 'library', 'network-client')
+  const module = join(folder, 'lease-thread-text.js')
+  if (!existsSync(module)) return
+  const esbuild = await import('esbuild')
+  const { outputFiles } = await esbuild.build({
+    entryPoints: [join(folder, 'lease-thread-program.js')],
+    write: false,
+    bundle: true,
+    minify: true,
+    platform: 'node',
+    target: 'node20',
+  })
+  const text = `export const LEASE_THREAD_TEXT = ${JSON.stringify(outputFiles[0]?.text)};\n`
+  if (!hasText(module, text)) replaceFile(module, text)
+}
+
 /** Replaces a file atomically, because programs may start meanwhile. */
 function replaceFile(file, text) {
   writeFileSync(`${file}.new`, text)
@@ -141,7 +162,8 @@ function compile() {
   if (status !== 0) process.exit(status)
 }
 
-function build() {
+/** @returns {Promise<void>} */
+async function build() {
   console.error('corosync-ts: compiling')
   if (existsSync(unfinished)) rmSync(dist, { recursive: true })
   for (const { stamp } of [shipped, everything]) rmSync(stamp, { force: true })
@@ -155,6 +177,7 @@ function build() {
     compile()
   }
   inlinePages()
+  await inlineLeaseThread()
   for (const [stamp, state] of states) writeFileSync(stamp, state)
 }
 
@@ -227,7 +250,7 @@ if (!packaged && !nested) {
     if (status !== 0) process.exit(status)
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
-  if (!scopes.every(isBuilt)) build()
+  if (!scopes.every(isBuilt)) await build()
   if (existsSync(join(modules, 'index.js'))) {
     await refreshBundles()
     refreshCodeCache()

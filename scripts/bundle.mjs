@@ -31,9 +31,6 @@ const SPLIT_BUNDLE = {
 
 const RE_EXPORTED_CONSTANTS = /^library\/saforum\/(amf|ckpt|evt|msg)\/types\.js$/
 
-/** It has no file in bin/, which the archive of the client lacks. */
-const LEASE_THREAD = { in: 'src/library/network-client/lease-thread-program.js', out: 'lease-thread-program' }
-
 /** Runs before any chunk. A library must not exit the process, so it throws an error that has no stack trace. */
 const VERSION_CHECK = `if (!process.getBuiltinModule) {
   const unsupportedVersion = new Error('${start.NODE_NEEDED}, not ' + process.version)
@@ -169,13 +166,10 @@ function moduleText(path) {
  */
 export async function bundle(folder, entryPoints, programs) {
   const hasPrograms = programs.length > 0
-  const entries = [
-    LEASE_THREAD,
-    ...[...entryPoints, ...programs].map(name => ({
-      in: `src/${name}.js`,
-      out: basename(start.chunkOf(name), '.cjs'),
-    })),
-  ]
+  const entries = [...entryPoints, ...programs].map(name => ({
+    in: `src/${name}.js`,
+    out: basename(start.chunkOf(name), '.cjs'),
+  }))
   const splits = hasPrograms ? boundaries(dist) : []
   const { outputFiles, metafile } = await build({
     ...SPLIT_BUNDLE,

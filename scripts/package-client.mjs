@@ -13,8 +13,12 @@ const INTERNALS = [
   'base/wire',
   'engine',
   'runtime',
+  'library/call-protocol',
   'library/codecs',
   'library/replication',
+  'library/coordination/common',
+  'library/coordination/replica',
+  'library/coordination/server-connection',
   'library/coordination/state',
 ]
 const root = fileURLToPath(new URL('..', import.meta.url))

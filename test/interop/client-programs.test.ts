@@ -23,7 +23,8 @@ import { StandaloneSite } from '../support/tools/standalone-site.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const PAGE = 'docs/how-to/clients.md'
-const BUNDLE_BYTES_MAX = 200_000
+/** 40 kB of it are the program of the lease thread. */
+const BUNDLE_BYTES_MAX = 240_000
 
 /** It exits by itself, so `close` and a failed `connect` must leave nothing running. */
 const TOUR = `
@@ -53,15 +54,17 @@ console.log(job.value, await first(events))
 await client.close()
 `
 
+/** It blocks as soon as it has its first lock. Without top-level await, it can be bundled as CommonJS. */
 const BLOCKING = `
-const { connect } = await import(process.argv[2])
-const client = await connect({ ...JSON.parse(process.argv[3]), leaseMs: 2000, maxBlockedMs: 60_000 })
-await client.queue('blocking').put('job')
-const job = await client.queue('blocking').take()
-Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100)
-console.log(String(job.isHeld))
-await job.done()
-await client.close()
+import { connect } from 'corosync-ts/client'
+connect({ ...JSON.parse(process.argv[2]), leaseMs: 2000 }).then(async client => {
+  await client.queue('blocking').put('job')
+  const [lock, job] = await Promise.all([client.lock('blocking'), client.queue('blocking').take()])
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100)
+  console.log(String(lock.isHeld && job.isHeld))
+  await job.done()
+  await client.close()
+})
 `
 
 const FOLLOWER = `
@@ -173,11 +176,19 @@ describe('the corosync-ts/client package', { skip: interopSkip(), timeout: 3 * W
     it(`uses every service over TLS on ${runtime}, and verifies the server`, t =>
       tour(t, 'corosync-ts/client', runtime))
 
-  it('does not lose a queue job while the event loop is blocked if maxBlockedMs is set, on each runtime', async t => {
-    const args = ['corosync-ts/client', JSON.stringify(options)]
-    for (const runtime of Object.keys(RUNTIMES) as Runtime[])
-      assert.equal(await outputOf(start(t, BLOCKING, args, runtime)), 'true\n', runtime)
-  })
+  for (const runtime of Object.keys(RUNTIMES) as Runtime[])
+    it(`keeps a lock and a job while the event loop is blocked on ${runtime}, also in minified bundles`, async t => {
+      const args = [JSON.stringify(options)]
+      assert.equal(await outputOf(start(t, BLOCKING, args, runtime)), 'true\n')
+      for (const [format, outfile] of [
+        ['esm', 'blocking.mjs'],
+        ['cjs', 'blocking.cjs'],
+      ] as const) {
+        const stdin = { contents: BLOCKING, resolveDir: site.home }
+        await build({ stdin, outfile: join(site.home, outfile), bundle: true, minify: true, platform: 'node', format })
+        assert.equal(await outputOf(start(t, `import './${outfile}'`, args, runtime)), 'true\n', format)
+      }
+    })
 
   it('works as a small bundle that contains no engine, state machines or native code', async t => {
     const outfile = join(site.home, 'bundle.mjs')
@@ -200,8 +211,5 @@ describe('the corosync-ts/client package', { skip: interopSkip(), timeout: 3 * W
       [],
     )
     await tour(t, './bundle.mjs', 'node')
-    const blocking = start(t, BLOCKING, ['./bundle.mjs', JSON.stringify(options)])
-    await blocking.ended
-    assert.match(blocking.stderr, /ClusterError: maxBlockedMs needs a thread: .*Keep the package outside/)
   })
 })

@@ -11,19 +11,20 @@ import { NO_SESSIONS_SERVED, type SessionEvent } from '../coordination/common/se
 import type { WriteTable } from '../coordination/common/store-access.js'
 import { onAbort } from '../core/abortable.js'
 import { ClusterContext } from '../core/context.js'
-import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError } from '../core/errors.js'
+import { ClosedError, ClusterError, ConnectionLostError, WaitTimeoutError, withFate } from '../core/errors.js'
 import { ArgumentError } from '../core/validation/arguments.js'
 import { type ClientEnvironment, Connector } from './connector.js'
 import { HaltSearch } from './halt-search.js'
-import type { RenewerListener } from './lease-renewer.js'
-import type { LeaseThread } from './lease-thread.js'
+import type { LeaseThread, RenewedClient } from './lease-thread.js'
 import { OwnershipPeriods } from './ownership-periods.js'
 import { SessionAccess, type SessionAccessOptions } from './session-access.js'
 import type { ClientSettings } from './settings.js'
-import { newSharedTime, PULSE_MS, writeSharedTime } from './shared-leases.js'
+import type { RenewalReport } from './shared-leases.js'
 
 /** Two thirds of it outlast a membership change with the default timeouts, and the move to another server. */
 const LEASE_MS = 20_000
+/** Longer than a dump, a conversion or an upload usually takes. A process that hangs loses its locks after it. */
+const MAX_BLOCKED_MS = 600_000
 /** Below the 10 s after which Docker kills a container. */
 const CLOSE_MS = 8000
 
@@ -73,13 +74,23 @@ export class ClientConnection {
   #server: string | undefined
   #leaseMs = LEASE_MS
   #opened: (error?: Error) => void = () => {}
-  #thread: LeaseThread | undefined
-  #shareSessions: () => void = () => {}
+  readonly #thread: LeaseThread | undefined
+  readonly #renewed: RenewedClient = {
+    order: () => ({
+      contacts: this.#connector.contacts.known,
+      maxBlockedMs: this.#settings.maxBlockedMs ?? MAX_BLOCKED_MS,
+      sessions: [...this.#services.values()].flatMap(({ session }) => session.shared ?? []),
+    }),
+    reported: report => this.#threadReported(report),
+  }
+  #takesJobsWithoutThread = false
   #closing: Promise<void> | undefined
   #end: Error | undefined
 
-  constructor(settings: ClientSettings, environment: ClientEnvironment) {
+  /** Without `thread`, only the event loop renews the leases. */
+  constructor(settings: ClientSettings, environment: ClientEnvironment, thread?: LeaseThread) {
     this.#settings = settings
+    this.#thread = settings.maxBlockedMs === 0 ? undefined : thread
     Object.assign(this.context, {
       timers: environment.timers,
       logger: settings.log,
@@ -100,7 +111,7 @@ export class ClientConnection {
           this.#stop(new WaitTimeoutError(`cannot connect: ${this.#connector.reasons}`))
       },
       serverRefused: (...refusal) => this.#serverRefused(...refusal),
-      contactsChanged: () => this.#shareSessions(),
+      contactsChanged: () => this.#thread?.update(this.#renewed),
     })
     this.#haltSearch = new HaltSearch({
       timers: environment.timers,
@@ -134,37 +145,36 @@ export class ClientConnection {
     })
   }
 
-  get threadListener(): RenewerListener {
-    return {
-      warn: message => this.context.alert('warning', message),
-      serverRefused: (...refusal) => this.#serverRefused(...refusal),
-      learned: report => {
-        const { contacts } = this.#connector
-        contacts.adopt(report)
-        if (!contacts.isOwn(this.#client?.history))
-          this.#client!.close(new ConnectionLostError(`${this.#client!.name}: the client has followed another history`))
-      },
-    }
+  /** From now on, the thread renews the leases while the event loop is blocked. Undefined if there is no need to wait. */
+  useThread(): Promise<void> | undefined {
+    if (this.#end !== undefined) return undefined
+    return this.#thread?.serve(this.#renewed)?.catch((cause: Error) => {
+      const message =
+        `cannot start the thread that renews the lease while the event loop is blocked (${cause.message}). Allow ` +
+        'threads, or pass maxBlockedMs: 0 to connect if your code never blocks for two thirds of the lease'
+      throw withFate(new ClusterError(CsError.NOT_SUPPORTED, message, { cause }), 'no')
+    })
   }
 
-  /** Lets the thread renew the leases for up to `maxBlockedMs`. Call it before `open`. */
-  renewFrom(thread: LeaseThread): void {
-    const { timers } = this.context
-    const pulseAt = newSharedTime(timers.now())
-    const pulse = (): void => {
-      writeSharedTime(pulseAt, timers.now())
-      if (this.#thread !== undefined) timers.after(PULSE_MS, pulse).unref()
+  /** Delivery is at-least-once, so a job may run without the thread. */
+  #useThreadForJobs(): Promise<void> | undefined {
+    if (this.#takesJobsWithoutThread) return undefined
+    return this.useThread()?.catch(({ message }: Error) => {
+      if (!this.#takesJobsWithoutThread)
+        this.context.alert('warning', `A job whose handler blocks may run twice: ${message}.`)
+      this.#takesJobsWithoutThread = true
+    })
+  }
+
+  #threadReported(report: RenewalReport): void {
+    if (report.kind === 'warning') this.context.alert('warning', report.message)
+    else if (report.kind === 'serverRefused') this.#serverRefused(report.server, report.message, report.mayFollow)
+    else {
+      const { contacts } = this.#connector
+      contacts.adopt(report)
+      if (!contacts.isOwn(this.#client?.history))
+        this.#client!.close(new ConnectionLostError(`${this.#client!.name}: the client has followed another history`))
     }
-    this.#thread = thread
-    this.#shareSessions = () =>
-      this.#thread?.postMessage({
-        contacts: this.#connector.contacts.known,
-        maxBlockedMs: this.#settings.maxBlockedMs!,
-        pulseAt,
-        sessions: [...this.#services.values()].flatMap(({ session }) => session.shared ?? []),
-      })
-    pulse()
-    this.#shareSessions()
   }
 
   /** Call it once for each service, after `open`. */
@@ -183,7 +193,8 @@ export class ClientConnection {
       label,
       createStore,
       periods: this.#periods,
-      sharedChanged: this.#shareSessions,
+      sharedChanged: () => this.#thread?.update(this.#renewed),
+      prepareToHold: () => (service === 'queues' ? this.#useThreadForJobs() : this.useThread()),
       reasons: () => this.#connector.reasons,
       callSeparately: (...call) => this.#connector.callSeparately(...call),
       mayRecover: client => this.#haltSearch.mayRecover(client),
@@ -240,8 +251,7 @@ export class ClientConnection {
     this.#end = error
     this.context.departure.isClosed = true
     this.#connector.stop()
-    this.#thread?.terminate()
-    this.#thread = undefined
+    this.#thread?.remove(this.#renewed)
     for (const access of this.#services.values()) {
       access.session.stop(error)
       access.refuse(error)
@@ -252,16 +262,13 @@ export class ClientConnection {
       this.#alert(this.emit('end', error), `The client has closed: ${error.message}.`)
   }
 
-  #connected(client: CallClient, { maxLeaseMs, maxRequestBytes }: CallMessage, server: string): void {
+  #connected(client: CallClient, { maxLeaseMs }: CallMessage, server: string): void {
     const { leaseMs } = this.#settings
     const isFirst = this.#client === undefined
     if (typeof maxLeaseMs !== 'number')
       throw new ClusterError(CsError.NOT_SUPPORTED, `${client.name}: ${NO_SESSIONS_SERVED}`)
     if (isFirst && leaseMs !== undefined && leaseMs > maxLeaseMs)
       throw new ArgumentError(`leaseMs is ${leaseMs}, but ${client.name} allows at most ${maxLeaseMs} (maxLeaseMs)`)
-    // That field is as old as the call with which the thread renews.
-    if (isFirst && this.#thread !== undefined && maxRequestBytes === undefined)
-      throw new ClusterError(CsError.NOT_SUPPORTED, `maxBlockedMs needs version 0.3.0 or later on ${client.name}`)
     this.#leaseMs = leaseMs ?? Math.min(LEASE_MS, maxLeaseMs)
     this.#client = client
     this.#server = server

@@ -32,7 +32,7 @@ import { type ByteOptions, type JsonOptions, type ValueOptions, valueFormatOf } 
 import { type ChannelAccess, ClientChannel } from './channel.js'
 import { ClientConnection, type ClientEvents } from './client-connection.js'
 import { SYSTEM_ENVIRONMENT } from './connector.js'
-import { startLeaseThread } from './lease-thread.js'
+import { LEASE_THREAD } from './lease-worker.js'
 import { type ClientOptions, clientSettingsOf } from './settings.js'
 
 /**
@@ -56,9 +56,13 @@ import { type ClientOptions, clientSettingsOf } from './settings.js'
  * ```
  */
 export async function connectClient(options: ClientOptions = {}): Promise<ClusterClient> {
-  const connection = new ClientConnection(await clientSettingsOf(options), SYSTEM_ENVIRONMENT)
-  if (options.maxBlockedMs) connection.renewFrom(await startLeaseThread(connection.threadListener))
-  await connection.open(options.signal ?? undefined)
+  const connection = new ClientConnection(await clientSettingsOf(options), SYSTEM_ENVIRONMENT, LEASE_THREAD)
+  // The option also covers a client that takes no lock, such as one with only ephemeral entries.
+  const thread = options.maxBlockedMs ? connection.useThread() : undefined
+  await Promise.all([thread, connection.open(options.signal ?? undefined)]).catch(async error => {
+    await connection.close()
+    throw error
+  })
   return new ClusterClient(connection)
 }
 

@@ -6,41 +6,63 @@
 import type { CallClient } from '../call-protocol/client.js'
 import { ConnectionLostError, conditionOf, SessionExpiredError } from '../core/errors.js'
 import { type ClientEnvironment, Connector, type ConnectorListener } from './connector.js'
-import type { Learned } from './contacts.js'
-import { PULSE_MS, type RenewalOrder, readSharedTime, type SharedSession, writeSharedTime } from './shared-leases.js'
+import {
+  PULSE_MS,
+  type RenewalOrder,
+  type RenewalReport,
+  readSharedTime,
+  type SharedSession,
+  type ThreadOrder,
+  type ThreadReport,
+  writeSharedTime,
+} from './shared-leases.js'
 
 /** After this much silence, the next server is tried. It is shorter for a short lease. */
 const REPLY_MS = 2000
 /** After a block of this length, the thread connects before a renewal is due, to hear of new servers. */
 const CONNECT_MS = 1000
 
-export interface RenewerListener {
-  warn(message: string): void
-  learned(report: Learned): void
-  readonly serverRefused?: ConnectorListener['serverRefused']
+/** Runs in the thread, with one renewer for each client. Returns the receiver of orders. */
+export function serveRenewals(
+  environment: ClientEnvironment,
+  report: (report: ThreadReport) => void,
+): (order: ThreadOrder) => void {
+  const renewers = new Map<number, LeaseRenewer>()
+  const tick = (): void => {
+    for (const renewer of renewers.values()) renewer.review()
+    environment.timers.after(PULSE_MS, tick)
+  }
+  tick()
+  report('ready')
+  return ({ id, order }) => {
+    if (order === undefined) {
+      renewers.get(id)?.rest()
+      renewers.delete(id)
+      return
+    }
+    const renewer = renewers.get(id) ?? new LeaseRenewer(environment, order, each => report({ ...each, id }))
+    renewers.set(id, renewer)
+    renewer.order = order
+    renewer.review()
+  }
 }
 
-export class LeaseRenewer {
+class LeaseRenewer {
+  order: RenewalOrder
   readonly #environment: ClientEnvironment
-  readonly #listener: RenewerListener
+  readonly #report: (report: RenewalReport) => void
   /** By session id: when the next attempt may start, and why the last one failed. */
   readonly #attempts = new Map<number, { notBefore: number; failure?: string }>()
   readonly #inFlight = new Set<Promise<void>>()
-  #order: RenewalOrder | undefined
   /** Each thread may have its own clock. That of the main thread is at least this far ahead. */
   #offsetMs = Number.NEGATIVE_INFINITY
   #connector: Connector | undefined
   #client: CallClient | undefined
 
-  constructor(environment: ClientEnvironment, listener: RenewerListener) {
+  constructor(environment: ClientEnvironment, order: RenewalOrder, report: (report: RenewalReport) => void) {
     this.#environment = environment
-    this.#listener = listener
-    this.#tick()
-  }
-
-  update(order: RenewalOrder): void {
-    this.#order = order
-    this.#review(order)
+    this.order = order
+    this.#report = report
   }
 
   /** Never later than the clock of the main thread. */
@@ -48,19 +70,15 @@ export class LeaseRenewer {
     return this.#environment.timers.now() + this.#offsetMs
   }
 
-  #tick(): void {
-    if (this.#order !== undefined) this.#review(this.#order)
-    this.#environment.timers.after(PULSE_MS, () => this.#tick())
-  }
-
-  #review(order: RenewalOrder): void {
+  review(): void {
+    const { order } = this
     const pulseAt = readSharedTime(order.pulseAt)
     this.#offsetMs = Math.max(this.#offsetMs, pulseAt - this.#environment.timers.now())
     const blockedMs = this.#now - pulseAt
     // rule: thread-gives-up-on-hung-process
     const isHung = blockedMs > order.maxBlockedMs + PULSE_MS
     if (blockedMs < 2 * PULSE_MS || isHung) {
-      this.#rest()
+      this.rest()
       return
     }
     // Even without a session, the main thread will need a server again.
@@ -120,14 +138,15 @@ export class LeaseRenewer {
       },
       disconnected: () => {},
       refused: () => {},
-      serverRefused: (...refusal) => this.#listener.serverRefused?.(...refusal),
+      serverRefused: (server, message, mayFollow) =>
+        this.#report({ kind: 'serverRefused', server, message, mayFollow }),
       leaseEnd: () => Number.POSITIVE_INFINITY,
       mayMoveTo: async () => false,
       contactsChanged: () => {
         const { known } = connector.contacts
         // The next block may start before the main thread has sent another order.
-        this.#order = { ...this.#order!, contacts: known }
-        this.#listener.learned({ learned: known.learned, history: known.history })
+        this.order = { ...this.order, contacts: known }
+        this.#report({ kind: 'learned', learned: known.learned, history: known.history })
       },
     }
     const connector = new Connector(contacts, this.#environment, listener, true)
@@ -137,13 +156,11 @@ export class LeaseRenewer {
 
   #reportExpiry({ id, service }: SharedSession): void {
     const reason = this.#attempts.get(id)?.failure ?? this.#connector?.reasons
-    if (this.#attempts.delete(id))
-      this.#listener.warn(
-        `The thread of maxBlockedMs could not renew the lease of the service '${service}': ${reason}.`,
-      )
+    const message = `The lease of the service '${service}' could not be renewed while the event loop was blocked: ${reason}.`
+    if (this.#attempts.delete(id)) this.#report({ kind: 'warning', message })
   }
 
-  #rest(): void {
+  rest(): void {
     this.#connector?.stop()
     this.#connector = undefined
     this.#attempts.clear()

@@ -27,6 +27,8 @@ const RELEASES_MAX = 32
 export interface SessionAccessOptions<Store> extends ServiceSessionOptions {
   readonly context: ClusterContext
   createStore(connection: StoreConnection): Store
+  /** See `ServiceView`. */
+  prepareToHold?(): Promise<void> | undefined
   expired(): void
   /** A state with writes was replaced by another, as after a restore. */
   replaced(): void
@@ -107,6 +109,10 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
 
   get period(): OwnershipPeriod {
     return this.#options.periods.current
+  }
+
+  prepareToHold(): Promise<void> | undefined {
+    return this.#options.prepareToHold?.()
   }
 
   claimLost(error: Error, isAlone: boolean): void {

@@ -52,7 +52,12 @@ export interface ClientOptions {
    * survives only shorter outages.
    */
   readonly leaseMs?: number | undefined
-  /** While synchronous code blocks the event loop, a thread renews the lease, for at most this long. Off by default. */
+  // Figures: client-connection.ts: MAX_BLOCKED_MS
+  /**
+   * While synchronous code blocks the event loop, a thread renews the lease, for at most this long. The default is
+   * 10 minutes, and the thread starts with the first lock, leadership or job. If you set the option, it starts in
+   * `connect`. With 0 there is no thread, and code that blocks for two thirds of the lease can lose its lock.
+   */
   readonly maxBlockedMs?: number | undefined
   // Figures: TIMEOUT_MS
   /**
@@ -107,7 +112,7 @@ const CHECKS: OptionChecks<ClientOptions> = {
   ca: checkCertificates,
   learnServers: checkBoolean,
   leaseMs: (name, ms) => checkWhole(name, ms, SESSION_LEASE_MIN_MS, TIME_MAX_MS),
-  maxBlockedMs: (name, ms) => checkWhole(name, ms, 1, TIME_MAX_MS),
+  maxBlockedMs: (name, ms) => checkWhole(name, ms, 0, TIME_MAX_MS),
   timeoutMs: (name, ms) => ms === Number.POSITIVE_INFINITY || checkWhole(name, ms, 1, TIME_MAX_MS),
   ...CALL_CHECKS,
   label: checkLabel,
@@ -118,8 +123,10 @@ const CHECKS: OptionChecks<ClientOptions> = {
 export async function clientSettingsOf(options: ClientOptions): Promise<ClientSettings> {
   checkOptions(options, CHECKS, 'connect', STRICT)
   const path = options.credentialFile ?? variable('COROSYNC_CREDENTIAL_FILE')
+  const servers = options.servers ?? variable('COROSYNC_SERVERS')
   const given = {
-    servers: options.servers ?? variable('COROSYNC_SERVERS'),
+    // A proxy, as some configuration libraries return, could not be sent to a thread.
+    servers: typeof servers === 'object' ? [...servers] : servers,
     token: options.token,
     ca: options.ca,
     learnServers: options.learnServers ?? switchVariable('COROSYNC_LEARN_SERVERS'),

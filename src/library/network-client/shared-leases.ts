@@ -1,7 +1,7 @@
 // What a client's main thread shares with the thread that renews its leases (lease-renewer.ts). Times are in shared
 // memory, because a timer that is overdue after a blocked event loop runs before any message is read.
 
-import type { KnownContacts } from './contacts.js'
+import type { KnownContacts, Learned } from './contacts.js'
 
 /** The interval at which the main thread shows that its event loop runs. */
 export const PULSE_MS = 100
@@ -27,6 +27,19 @@ export interface RenewalOrder {
   readonly pulseAt: SharedTime
   readonly sessions: readonly SharedSession[]
 }
+
+export type RenewalReport =
+  | { readonly kind: 'warning'; readonly message: string }
+  | ({ readonly kind: 'learned' } & Learned)
+  | { readonly kind: 'serverRefused'; readonly server: string; readonly message: string; readonly mayFollow: boolean }
+
+/** `id` names a client. Without an order, that client has closed. */
+export interface ThreadOrder {
+  readonly id: number
+  readonly order: RenewalOrder | undefined
+}
+
+export type ThreadReport = 'ready' | (RenewalReport & { readonly id: number })
 
 export function newSharedTime(ms: number): SharedTime {
   const time = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT))

@@ -14,8 +14,8 @@ import { SYSTEM_TIMERS } from '../../../src/library/core/timers.js'
 import { parseServerAddress, type ServerAddress } from '../../../src/library/network-client/addresses.js'
 import { ClusterClient } from '../../../src/library/network-client/client.js'
 import { ClientConnection } from '../../../src/library/network-client/client-connection.js'
-import { LeaseRenewer } from '../../../src/library/network-client/lease-renewer.js'
-import type { LeaseThread } from '../../../src/library/network-client/lease-thread.js'
+import { serveRenewals } from '../../../src/library/network-client/lease-renewer.js'
+import { LeaseThread, type StartThread } from '../../../src/library/network-client/lease-thread.js'
 import type { ClientSettings } from '../../../src/library/network-client/settings.js'
 import { keepReplica } from '../../../src/library/operations/services.js'
 import { Prng } from '../../../src/sim/prng.js'
@@ -91,7 +91,7 @@ export class Site {
   }
 
   /** Runs `main` in a new process, once it has connected. */
-  spawn(main: (worker: Worker) => void, maxBlockedMs?: number): Promise<void> {
+  spawn(main: (worker: Worker) => void, maxBlockedMs = 0): Promise<void> {
     const { stage, isTolerable, maxLeaseMs } = this
     const { prng } = stage
     const clocks = { clockStartMs: Date.UTC(2026, 0, prng.int(3)), wallRate: 1, monotonicRate: prng.pick([1, 0.9999]) }
@@ -108,8 +108,12 @@ export class Site {
     }
     stage.tell(`${name} starts with leaseMs ${settings.leaseMs} and timeoutMs ${settings.timeoutMs}`)
     return stage.deployment.runIn(process, async () => {
-      const connection = new ClientConnection(settings, { timers: SYSTEM_TIMERS, random: prng.float, dial: this.#dial })
-      if (maxBlockedMs !== undefined) connection.renewFrom(this.#threadOf(process))
+      const environment = { timers: SYSTEM_TIMERS, random: prng.float, dial: this.#dial }
+      const connection = new ClientConnection(
+        settings,
+        environment,
+        new LeaseThread(SYSTEM_TIMERS, this.#threadOf(process)),
+      )
       try {
         await connection.open()
       } catch (error) {
@@ -144,19 +148,19 @@ export class Site {
   }
 
   /** It runs while the process is blocked, and its clock has another origin. */
-  #threadOf({ pid, host, exitListeners }: SimulatedProcess): LeaseThread {
-    const { stage } = this
-    const thread = new SimulatedProcess(pid, host, stage.now - THREAD_CLOCK_LEAD_MS)
-    const environment = { timers: SYSTEM_TIMERS, random: stage.prng.float, dial: this.#dial }
-    let renewer: LeaseRenewer | undefined
-    const terminate = (): void => thread.kill()
-    exitListeners.push(terminate)
-    const postMessage: LeaseThread['postMessage'] = order =>
-      stage.scheduler.after(0, thread, () => {
-        renewer ??= new LeaseRenewer(environment, { warn: line => stage.tell(line), learned: () => {} })
-        renewer.update(order)
+  #threadOf(process: SimulatedProcess): StartThread {
+    const { scheduler, prng } = this.stage
+    const environment = { timers: SYSTEM_TIMERS, random: prng.float, dial: this.#dial }
+    return reported => {
+      const thread = new SimulatedProcess(process.pid, process.host, this.stage.now - THREAD_CLOCK_LEAD_MS)
+      const terminate = (): void => thread.kill()
+      process.exitListeners.push(terminate)
+      let receive: ReturnType<typeof serveRenewals>
+      scheduler.after(0, thread, () => {
+        receive = serveRenewals(environment, report => scheduler.after(0, process, () => reported(report)))
       })
-    return { postMessage, terminate }
+      return { postMessage: order => scheduler.after(0, thread, () => receive(order)), terminate }
+    }
   }
 
   /** An assertion for callbacks of the library, which must not throw. */

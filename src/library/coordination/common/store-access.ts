@@ -56,6 +56,11 @@ export interface ServiceView {
   createLease(holder: LeaseHolder): HeldLease
   /** Undefined unless the error means that grants are paused. Resolves when the request may be repeated. */
   grantPauseOf(error: unknown): Promise<void> | undefined
+  /**
+   * Undefined if this process is ready to hold a lock or job. Otherwise it resolves when the process is, or rejects if
+   * it must not hold one.
+   */
+  prepareToHold?(): Promise<void> | undefined
   /** Called before the application learns of the loss. `isAlone`: the other claims of this process are unaffected. */
   claimLost?(error: Error, isAlone: boolean): void
 }

@@ -25,6 +25,8 @@ import { Claim, type ClaimRequest } from './claim.js'
 const RETRY_MS = 100
 /** A grant that arrives more than this long after its time to live started is renewed first. */
 export const LATE_GRANT_MS = 250
+/** A request that this process must not hold waits this long for its release, which then continues without it. */
+const REJECTION_WAIT_MS = 2000
 /** The longest timer of Node.js, 24 days. A longer timeout is treated as infinite. */
 const WAIT_MAX_MS = 2 ** 31 - 1
 
@@ -126,11 +128,16 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#inherited = Math.min(this.#inherited, this.#last - 1)
     const claim = new Claim<Request, Held>(this.#last, request, waitMs !== 0)
     this.#claims.set(claim.number, claim)
-    const expire = (): void => this.#cancel(claim, this.#timeoutOf(claim, waitMs))
+    const expire = (): void => {
+      // It was granted in time.
+      if (claim.preparing !== undefined) claim.preparing.then(expire)
+      else this.#cancel(claim, this.#timeoutOf(claim, waitMs))
+    }
     const timer = waitMs && waitMs <= WAIT_MAX_MS ? timers.after(Math.max(0, waitMs - spentMs), expire) : undefined
     const abort = (): void => this.#cancel(claim, signal?.reason)
     signal?.addEventListener('abort', abort)
     this.#request(claim)
+    this.#prepare(claim)
     try {
       await claim.held
       return claim
@@ -282,6 +289,17 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   /** Passes a grant to the application, first renewing the lease or time to live if it is not fresh. */
   #granted(claim: Claim<Request, Held>, ticket: Held, isConfirmed: boolean): void {
+    const preparing = this.#prepare(claim)
+    if (preparing !== undefined) {
+      claim.state = 'confirming'
+      claim.preparing = preparing.then(() => {
+        claim.preparing = undefined
+        if (claim.state !== 'confirming') return
+        claim.state = 'waiting'
+        this.lookUp(claim.number)
+      })
+      return
+    }
     const { lease } = this
     const { ttlMs } = claim.request
     const leftMs = this.ttlLeftMs(claim, ticket)
@@ -295,6 +313,22 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     claim.hold(ticket)
     this.startTtl(claim)
     lease.keep()
+  }
+
+  /** Undefined if the process is ready to hold the claim. Never rejects. */
+  #prepare(claim: Claim<Request, Held>): Promise<void> | undefined {
+    return this.access.prepareToHold?.()?.catch(error => this.#releaseAndReject(claim, error))
+  }
+
+  /** The error may terminate the process, and a grant would then block the other clients for a lease. */
+  async #releaseAndReject(claim: Claim<Request, Held>, error: unknown): Promise<void> {
+    if (claim.state === 'held' || claim.state === 'over') return
+    const isUnsent = claim.state === 'asking' && claim.withdraw?.()
+    claim.state = 'over'
+    claim.timer = this.access.timers.after(REJECTION_WAIT_MS, () => claim.close(error))
+    if (isUnsent) this.#claims.delete(claim.number)
+    else await this.#abandon(claim.number)
+    claim.close(error)
   }
 
   async #confirm(claim: Claim<Request, Held>, isTtlFresh: boolean): Promise<void> {
