@@ -51,7 +51,7 @@ export {
 } from './library/core/errors.js'
 export type { DisposableTracking, Tracking } from './library/core/event-stream.js'
 export type { CallOptions } from './library/core/validation/call-options.js'
-export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
+export { type ByteOptions, DELETE, type JsonOptions } from './library/core/validation/values.js'
 export type { WaitOptions } from './library/core/validation/wait-options.js'
 export type { ClientChannel, ClientEvent, ClientSubscribeOptions } from './library/network-client/channel.js'
 export { type ClusterClient, connectClient as connect } from './library/network-client/client.js'

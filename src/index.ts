@@ -114,7 +114,7 @@ export type {
 export type { MissedEvents, ReconnectEvent } from './library/core/reconnect/reconnector.js'
 export type { Bytes } from './library/core/validation/arguments.js'
 export type { CallOptions } from './library/core/validation/call-options.js'
-export type { ByteOptions, JsonOptions } from './library/core/validation/values.js'
+export { type ByteOptions, DELETE, type JsonOptions } from './library/core/validation/values.js'
 export type { WaitOptions } from './library/core/validation/wait-options.js'
 export type {
   ExpectedVotesChange,

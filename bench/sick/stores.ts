@@ -113,7 +113,7 @@ export class EmbeddedCluster extends StoreCluster {
   protected launch(host: Host): HostProcess {
     const nodes = this.testbed.hosts.map(each => ({ nodeId: each.index, address: each.address() }))
     const config = { nodeId: host.index, nodes, ...(this.#removesSlowNodes && { removeSlowNodes: true }) }
-    return spawnRole(host, { config, stateDir: STATE_DIRECTORY, encryption: false, strict: true })
+    return spawnRole(host, { config, stateDir: STATE_DIRECTORY, encryption: false })
   }
 
   protected serving(host: Host): Promise<void> {

@@ -33,9 +33,12 @@ class CallError(Exception):
 def encode(message: dict) -> bytes:
     data = bytearray()
 
-    def attach(value: bytes) -> dict:
-        data.extend(value)
-        return {"$bytes": [len(data) - len(value), len(value)]}
+    def attach(value: object) -> dict:
+        if not isinstance(value, (bytes, bytearray, memoryview)):
+            raise TypeError(f"a value of type {type(value).__name__} cannot be sent: pass bytes or JSON text")
+        start = len(data)
+        data.extend(bytes(value))
+        return {"$bytes": [start, len(data) - start]}
 
     text = json.dumps(message, default=attach, allow_nan=False).encode()
     if len(text) > TEXT_BYTES_MAX:

@@ -52,6 +52,17 @@ c.call("map.set", map="raw", key="out", value=c.call("map.get", map="raw", key="
     await site.fails(`$cs set m $'\\xff' 1`, 1, /an argument is not UTF-8/)
   })
 
+  it('stores a large integer exactly, and watches a value that is not JSON', async () => {
+    await site.output('$cs set --json exact k 9007199254740993')
+    const watch = site.start('exec $cs watch --json exact')
+    await printed(watch, /"value":9007199254740993/)
+    await site.output('$cs set --bytes exact k text')
+    await printed(watch, /"event":"set","key":"k","revision":\d+,"base64":"dGV4dA=="/)
+    watch.child.stdout!.destroy()
+    await site.output('$cs delete exact k')
+    assert.equal(await finished(watch), 0)
+  })
+
   it('can list a map that has the same name as a subcommand', async () => {
     assert.equal(await site.output('$cs set lock a b; $cs lock'), 'map lock: 1 entry\n')
     assert.equal(JSON.parse(await site.output('$cs lock --json')).maps[0].name, 'lock')

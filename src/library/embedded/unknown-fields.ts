@@ -1,9 +1,9 @@
 // Reports the unknown fields in the options of `startNode`, at every level. In: options whose types are checked. Out:
-// process warnings, or a TypeError in strict mode. A field that is valid at another level is reported with that place.
+// a TypeError, or process warnings. A field that is valid at another level is reported with that place.
 
 import { findKey } from '../../engine/config/keys.js'
 import { SCHEMA } from '../../engine/config/schema.js'
-import type { Strictness } from '../core/validation/ignored-input.js'
+import { LENIENT, type Strictness } from '../core/validation/ignored-input.js'
 import { nearestOption } from '../core/validation/nearest-option.js'
 import { reportUnknownOption } from '../core/validation/options.js'
 import type { NodeDescription } from './node-description.js'
@@ -26,6 +26,9 @@ const NODE_FIELDS = Object.keys({
   name: true,
   sharedState: true,
 } satisfies Record<keyof NodeDescription['nodes'][number], true>)
+
+/** Names of a node's fields that suggest encryption, which no node configures for itself. */
+const ABOUT_ENCRYPTION = /crypt|cipher|secauth|secur|secret|tls|ssl|psk|cert|^(auth|(pre)?shared|private|ring)?_?key/i
 
 /** An object in the options, and its valid fields. */
 interface Level {
@@ -56,12 +59,19 @@ export function reportUnknownFields(
   const sections = (['totem', 'quorum'] as const).map(name => ({ name, path: `config.${name}`, fields: keysOf(name) }))
   const levels = typeof config === 'string' ? [top] : [top, description, ...sections, node]
   const report = (object: object, level: Level, name: string, path = level.path): void => {
-    const isEncryption = encryption.paths.includes(path === '' ? name : `${path}.${name}`)
+    const field = path === '' ? name : `${path}.${name}`
+    const isEncryption = encryption.paths.includes(field)
     if (isEncryption && encryption.areReported) return
     const advice =
       otherPlace(name, level, levels) ?? (isEncryption ? "Did you mean 'encryption' beside config?" : undefined)
     const call = level.path === '' ? 'startNode' : `startNode's ${level.path}`
-    reportUnknownOption(object, name, level.fields, call, strictness, advice)
+    // Programs keep their own data in the list of nodes, such as a zone.
+    const isOwn =
+      level === node &&
+      advice === undefined &&
+      !resemblesNodeSetting(name) &&
+      !encryption.paths.some(each => each.startsWith(`${field}.`))
+    reportUnknownOption(object, name, level.fields, call, isOwn ? LENIENT : strictness, advice)
   }
   const check = (object: object, level: Level, path?: string): void => {
     for (const name in object) if (!level.fields.includes(name)) report(object, level, name, path)
@@ -74,6 +84,11 @@ export function reportUnknownFields(
     const keys = config[section.name] ?? {}
     for (const name in keys) if (isUnknownKey(`${section.name}.${name}`)) report(keys, section, name)
   }
+}
+
+function resemblesNodeSetting(name: string): boolean {
+  const isKeyOfFile = !isUnknownKey(`nodelist.node.${name}`)
+  return isKeyOfFile || ABOUT_ENCRYPTION.test(name) || nearestOption(name, NODE_FIELDS)?.isLikely === true
 }
 
 /** True if `path`, such as `totem.token`, is not a known key of corosync.conf. */

@@ -1,5 +1,6 @@
 """The cases of test/interop/python-client.test.ts. They run in alphabetical order, and the last ends the cluster."""
 
+import array
 import asyncio
 import gc
 import itertools
@@ -180,12 +181,22 @@ class Cases(unittest.TestCase):
         self.assertEqual(call("next", handle=watch)["events"][0]["value"], b"\xff")
         call("stop", handle=watch)
         self.assertTrue(call("next", handle=watch)["done"])
+        self.check_values(call, name)
         channel = call("channel.open", name=name)["handle"]
         call("channel.publish", handle=channel, value="1", retainMs=60_000)
         events = call("channel.subscribe", handle=channel, retained=True)["handle"]
         self.assertEqual(call("next", handle=events)["events"][0]["value"], b"1")
         call("close", handle=channel)
         self.assertTrue(call("next", handle=events)["done"])
+
+    def check_values(self, call, name: str) -> None:
+        at = {"map": name, "key": "k"}
+        version = call("map.get", **at)["version"]
+        for value in ({1, 2}, range(3), array.array("i", [1, 2])):
+            self.assertRaisesRegex(TypeError, "cannot be sent", call, "map.set", value=value, **at)
+        self.assertEqual(call("map.get", **at)["version"], version)
+        call("map.swap", version=version, value=memoryview(b"12345678").cast("i"), **at)
+        self.assertEqual(call("map.get", **at)["value"], b"12345678")
 
     def check_jobs(self, call, name: str) -> None:
         self.fails("WaitTimeoutError", call, "queue.take", queue=name, waitMs=20)

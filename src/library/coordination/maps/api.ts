@@ -3,13 +3,13 @@
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
-import { ArgumentError, checkFunction, checkWhole } from '../../core/validation/arguments.js'
+import { ArgumentError, checkFunction, checkWhole, describeValue } from '../../core/validation/arguments.js'
 import { CALL_CHECKS, type CallOptions, trailingSignal } from '../../core/validation/call-options.js'
 import { STRICT } from '../../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/validation/options.js'
 import { isSameValue } from '../../core/validation/same-value.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
-import { checkName, type ValueFormat } from '../../core/validation/values.js'
+import { checkName, DELETE, type ValueFormat } from '../../core/validation/values.js'
 import { unlessAborted } from '../../core/validation/wait-options.js'
 import { decodeMapValue } from './decoding.js'
 import { visitEntries } from './entry-steps.js'
@@ -43,6 +43,7 @@ const CHECKS = {
 }
 /** A version in the JSON of a transaction's stored result, with its punctuation. */
 const VERSION_BYTES = 20
+const IMPORT_DELETE = "import { DELETE } from 'corosync-ts' or 'corosync-ts/client'"
 
 /** An entry with its metadata, from `map.getEntry`. */
 export interface EntryInfo<Value> {
@@ -181,7 +182,7 @@ export class SharedMap<Value> {
    * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
    * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it is safe,
    * unless that could overwrite another client's later write.
-   * @throws TypeError if the value cannot be encoded.
+   * @throws TypeError if JSON would change the value, as it would a `Set` or `NaN`. Nothing was written.
    * @example
    * ```ts
    * await client.map<string>('sessions').set('f3a9', 'ada', { ttlMs: 60_000 })
@@ -302,8 +303,10 @@ export class SharedMap<Value> {
 
   /**
    * Atomically sets the entry to `value` if its current value equals `expected`, and resolves with true if it did. In
-   * both arguments, undefined means no entry. The entry keeps its expiry unless an option changes it.
+   * both arguments, undefined means no entry, so a `value` of undefined or {@link DELETE} deletes it. The entry keeps
+   * its expiry unless an option changes it.
    *
+   * @throws TypeError if `value` is omitted, or JSON would change it. Nothing was written.
    * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
    * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. A repetition that
    * resolves with false may have seen the first call's write.
@@ -315,7 +318,7 @@ export class SharedMap<Value> {
   async compareAndSet(
     key: string,
     expected: Value | undefined,
-    value: Value | undefined,
+    value: Value | typeof DELETE | undefined,
     options: EntryOptions & CallOptions = {},
   ): Promise<boolean> {
     checkSurplusArguments(
@@ -326,18 +329,30 @@ export class SharedMap<Value> {
     )
     checkName('key', key)
     this.#check('map.compareAndSet', options, CHECKS.entry)
+    if (arguments.length < 3) {
+      throw new ArgumentError(
+        `${this.#placeOf(key)}, compareAndSet got no new value. To delete the entry, pass DELETE: ${IMPORT_DELETE}.`,
+      )
+    }
     // Round-trip the expected value through the value format, so that it compares equal to a stored one.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
-    const decision = { value: this.#bytesOf(value) }
-    const isExpected = (entry: VersionedValue | undefined): boolean => isSameValue(this.#valueOf(key, entry), seen)
-    return this.#maps.modify(this.name, key, entry => (isExpected(entry) ? decision : undefined), options, this.#access)
+    const stored = value === DELETE ? undefined : value
+    const decision = { value: this.#bytesOf(stored) }
+    const decide = (entry: VersionedValue | undefined): typeof decision | undefined => {
+      if (!isSameValue(this.#valueOf(key, entry), seen)) return undefined
+      this.#checkRewrite(entry, stored)
+      return decision
+    }
+    return this.#maps.modify(this.name, key, decide, options, this.#access)
   }
 
   /**
    * Atomically replaces a value with the result of `next`, and resolves with the new value. `next` gets undefined if
-   * there is no entry, and **deletes the entry if it returns nothing**. It is called again after a concurrent write, so
-   * it must have no side effects. The entry keeps its expiry unless an option changes it.
+   * there is no entry, and may then return nothing. To delete the entry, it returns {@link DELETE}. It is called again
+   * after a concurrent write, so it must have no side effects. The entry keeps its expiry unless an option changes it.
    *
+   * @throws TypeError if `next` returns nothing for an existing entry, a value that JSON would change, or an integer
+   * that was rounded when it was read. Nothing was written.
    * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
    * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied. Repeating it may apply
    * `next` twice.
@@ -348,7 +363,7 @@ export class SharedMap<Value> {
    */
   async update(
     key: string,
-    next: (value: Value | undefined) => Value | undefined,
+    next: (value: Value | undefined) => Value | typeof DELETE | undefined,
     options: EntryOptions & CallOptions = {},
   ): Promise<Value | undefined> {
     checkSurplusArguments('map.update', arguments, ['key', 'next', 'options'], this.#maps.strictness)
@@ -357,8 +372,16 @@ export class SharedMap<Value> {
     this.#check('map.update', options, CHECKS.entry)
     let value: Value | undefined
     const decide = (entry: VersionedValue | undefined): { value: Uint8Array | undefined } => {
-      value = next(this.#valueOf(key, entry))
-      return { value: this.#bytesOf(value) }
+      const result = next(this.#valueOf(key, entry))
+      if (result === undefined && entry !== undefined) {
+        throw new ArgumentError(
+          `${this.#placeOf(key)}, the function of update returned nothing. Return the new value or, to delete the entry, return DELETE: ${IMPORT_DELETE}.`,
+        )
+      }
+      value = result === DELETE ? undefined : result
+      const bytes = this.#bytesOf(value)
+      this.#checkRewrite(entry, value)
+      return { value: bytes }
     }
     await this.#maps.modify(this.name, key, decide, options, this.#access)
     return value
@@ -366,7 +389,8 @@ export class SharedMap<Value> {
 
   /**
    * Watches a key prefix: resolves with the current `entries`, and then yields every change in order. If changes are
-   * missing, a watch without `afterRevision` catches up with changes that have `isResync`.
+   * missing, a watch without `afterRevision` catches up with changes that have `isResync`. A value that is not JSON
+   * is reported like a delete, with an `error`.
    *
    * Without a majority, a watch is silent and may be stale, unless it has `requireQuorum`. Leaving the loop does not
    * stop it: call `stop()`, or declare it with `await using`.
@@ -436,6 +460,14 @@ export class SharedMap<Value> {
 
   #bytesOf(value: Value | undefined): Uint8Array | undefined {
     return value === undefined ? undefined : this.#format.encode(value)
+  }
+
+  #checkRewrite(entry: VersionedValue | undefined, value: Value | undefined): void {
+    if (entry !== undefined && value !== undefined) this.#format.checkRewrite?.(entry.value, value)
+  }
+
+  #placeOf(key: string): string {
+    return `For the key ${describeValue(key)} of the map ${describeValue(this.name)}`
   }
 
   #valueOf(key: string, entry: VersionedValue | undefined): Value | undefined {

@@ -20,7 +20,7 @@ export function decodeMapValue<Value>(format: ValueFormat<Value>, map: string, k
 export interface WatchDecoding<Value> {
   readonly map: string
   readonly format: ValueFormat<Value>
-  /** Called for each value that the watch skips. */
+  /** Called for each value that cannot be decoded. */
   readonly onUnreadable?: ((error: Error) => void) | undefined
 }
 

@@ -20,7 +20,7 @@ import type { WatchCursor } from './watch-cursor.js'
 export interface EntryChange<Value> {
   /** The key of the entry. */
   readonly key: string
-  /** The new value; undefined if the entry was deleted. */
+  /** The new value; undefined if the entry was deleted, or the change has an `error`. */
   readonly value: Value | undefined
   /** The previous value; undefined if the entry is new, or that value cannot be decoded. */
   readonly before: Value | undefined
@@ -28,6 +28,8 @@ export interface EntryChange<Value> {
   readonly revision: number
   /** True if earlier changes may be missing. The changes with this mark lead to the current entries. */
   readonly isResync: boolean
+  /** Set if the entry exists, but its new value is not JSON. A map that is opened with `{ bytes: true }` can read it. */
+  readonly error?: Error
 }
 
 /** A stream of changes, and the entries before the first of them. */
@@ -36,7 +38,7 @@ export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
   readonly entries: ReadonlyMap<string, Value>
   /** The revision at which the map had these entries. */
   readonly revision: number
-  /** The keys whose latest value is not JSON, kept up to date. `entries` and the changes omit such values. */
+  /** The keys whose latest value is not JSON, kept up to date. `entries` omits them, and a change has an `error`. */
   readonly unreadable: ReadonlyMap<string, Error>
 }
 
@@ -394,14 +396,13 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
     if (this.hasEnded) return
     try {
       const value = this.#decoder.latest(key, after?.value)
-      // Without its value, the change would look like a delete. The next one inherits its mark.
-      const isSkipped = after !== undefined && value === undefined
-      this.#isAfterGap = isSkipped && isResync
-      if (isSkipped) return
+      const error = value === undefined ? this.#decoder.unreadable.get(key) : undefined
+      this.#isAfterGap = false
       const previous = this.#decoder.previous(before?.value)
       const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)
       this.revision = revision
-      this.stream.push({ key, value, before: previous, revision, isResync }, bytes)
+      const change = { key, value, before: previous, revision, isResync }
+      this.stream.push(error === undefined ? change : { ...change, error }, bytes)
     } catch (error) {
       this.end(error as Error)
     }

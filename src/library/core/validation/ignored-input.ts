@@ -1,5 +1,5 @@
-// Reports input that the library accepts but cannot honor: unknown options, surplus arguments, and values that JSON
-// changes. In: a description of the mistake. Out: one process warning for each distinct one, or a TypeError if strict.
+// Reports input that the library cannot honor: unknown options, surplus arguments, and values that JSON changes. In: a
+// description of the mistake. Out: a TypeError or, with `strict: false`, one process warning for each distinct one.
 
 import { escapeControls } from '../../../base/printable.js'
 import { ArgumentError } from './arguments.js'
@@ -7,9 +7,15 @@ import { ArgumentError } from './arguments.js'
 /** The `strict` option of `startNode` and `connect`. ClusterContext implements this interface. */
 export interface Strictness {
   readonly isStrict: boolean
+  /** True if `strict: false` would allow the input. The error then says so. */
+  readonly hasStrictOption?: boolean
 }
 
-/** Warns instead of throwing. Used for calls that belong to no cluster. */
+export function strictnessOf(options: { readonly strict?: boolean | undefined } | undefined): Strictness {
+  return { isStrict: options?.strict !== false, hasStrictOption: true }
+}
+
+/** Always warns, regardless of the `strict` option. */
 export const LENIENT: Strictness = { isStrict: false }
 
 /** Always throws a TypeError, regardless of the `strict` option. */
@@ -17,6 +23,8 @@ export const STRICT: Strictness = { isStrict: true }
 
 /** The maximum number of distinct warnings per code. Field names may come from data, so nothing else limits them. */
 export const INPUT_WARNINGS_MAX = 256
+
+const OPT_OUT = ' To get only a warning, add strict: false to the options of the node or client.'
 
 const reported = {
   COROSYNC_UNKNOWN_OPTION: new Set<string>(),
@@ -31,7 +39,8 @@ export function reportIgnored(
   strictness: Strictness,
   describe: () => string,
 ): void {
-  if (strictness.isStrict) throw new ArgumentError(escapeControls(describe()))
+  if (strictness.isStrict)
+    throw new ArgumentError(escapeControls(describe()) + (strictness.hasStrictOption ? OPT_OUT : ''))
   const keys = reported[code]
   if (keys.size === INPUT_WARNINGS_MAX || keys.has(key)) return
   keys.add(key)

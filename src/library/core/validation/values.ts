@@ -2,24 +2,46 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { pooledCopy } from '../../../base/pooled-bytes.js'
+import { escapeControls } from '../../../base/printable.js'
 import { ClusterError } from '../errors.js'
 import { ArgumentError, argumentBytes, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { reportIgnored, type Strictness } from './ignored-input.js'
-import { findJsonLoss } from './json-loss.js'
+import { findJsonLoss, findRoundedInteger, type JsonLoss, pathToPart } from './json-loss.js'
 import { checkOptions, type OptionChecks } from './options.js'
 
 /** Bundlers turn this literal into a call of the constructor, which is too slow for each key. */
 export const UNPAIRED_SURROGATE = /\p{Surrogate}/u
 
+/**
+ * Deletes a map's entry: return it from the function of `update`, or pass it as the new value of `compareAndSet`.
+ * Anywhere else, it is refused as a value. All copies of the package share it.
+ *
+ * @example
+ * ```ts
+ * import { connect, DELETE } from 'corosync-ts/client'
+ *
+ * const client = await connect()
+ * await client.map<number>('stock').update('nails', (count = 0) => (count > 1 ? count - 1 : DELETE))
+ * ```
+ */
+export const DELETE: unique symbol = Symbol.for('corosync-ts.DELETE')
+
 export interface ValueFormat<Value> {
   encode(value: Value): Uint8Array
   /** Throws a ClusterError for a value of the other format. */
   decode(bytes: Uint8Array): Value
+  /** Reports a `value` that would write back a part of `stored` that `decode` has rounded. */
+  checkRewrite?(stored: Uint8Array, value: Value): void
 }
 
-/** A warning shows at most this many characters of the path to a field. */
+/** A message shows at most this many characters of the path to a field. */
 const PATH_MAX = 200
-const UTF8 = new TextDecoder()
+const UTF8 = new TextDecoder('utf-8', { fatal: true })
+const BROKEN_TEXT: JsonLoss = {
+  path: '',
+  found: 'text with an unpaired surrogate',
+  effect: 'UTF-8 stores that as U+FFFD. Convert it with toWellFormed()',
+}
 
 export const JSON_VALUES: ValueFormat<unknown> = {
   encode(value) {
@@ -28,9 +50,8 @@ export const JSON_VALUES: ValueFormat<unknown> = {
     return Buffer.from(text)
   },
   decode(bytes) {
-    const text = UTF8.decode(bytes)
     try {
-      return JSON.parse(text)
+      return JSON.parse(UTF8.decode(bytes))
     } catch (cause) {
       throw new ClusterError(CsError.MESSAGE_ERROR, 'a value is not JSON: use { bytes: true } to read it', { cause })
     }
@@ -76,17 +97,66 @@ export function valueFormatOf<Value>(
 ): ValueFormat<Value> {
   checkName('name', name)
   checkOptions(options, { bytes: checkBoolean, ...more }, call, strictness)
-  if (options.bytes === true) return BYTE_VALUES as ValueFormat<Value>
+  const place = (path: string): string => `In ${call} '${name}', value${path.slice(0, PATH_MAX)}`
+  const report = ({ path, found, effect }: JsonLoss): void => {
+    // The same mistake in another item of an array, or under another name, is not reported again.
+    const key = `${call} ${found} ${path.replace(/\d+/g, '').slice(0, PATH_MAX)}`
+    reportIgnored('COROSYNC_LOSSY_VALUE', key, strictness, () => `${place(path)} is ${found}: ${effect}.`)
+  }
+  if (options.bytes === true) {
+    const encode = (value: unknown): Uint8Array => {
+      if (typeof value === 'string' && UNPAIRED_SURROGATE.test(value)) report(BROKEN_TEXT)
+      return BYTE_VALUES.encode(value)
+    }
+    return { encode, decode: BYTE_VALUES.decode } as ValueFormat<Value>
+  }
   const encode = (value: unknown): Uint8Array => {
     try {
-      const bytes = JSON_VALUES.encode(value)
-      checkJson(value, call, name, strictness)
+      const bytes = encodeJson(value, place)
+      const loss = findJsonLoss(value)
+      if (loss === undefined) return bytes
+      refuseUnstorable(value, place)
+      report(loss)
       return bytes
     } catch (error) {
       throw structureError(error, `In ${call} '${name}', the value`) ?? error
     }
   }
-  return { encode, decode: JSON_VALUES.decode } as ValueFormat<Value>
+  const checkRewrite = (stored: Uint8Array, value: unknown): void => {
+    const integer = findRoundedInteger(UTF8.decode(stored))
+    if (integer === undefined) return
+    // The application may have calculated with the rounded integer, so any large number is suspect.
+    const path = pathToPart(value, part => part === Number(integer)) ?? pathToPart(value, isBeyondSafeIntegers)
+    if (path === undefined) return
+    const cause = `the entry has ${integer.slice(0, PATH_MAX)}, which JavaScript reads as ${Number(integer)}`
+    const effect = `${cause}. Store it as a string, or open the map with { bytes: true }`
+    report({ path, found: 'a rounded integer', effect })
+  }
+  return { encode, decode: JSON_VALUES.decode, checkRewrite } as ValueFormat<Value>
+}
+
+function isBeyondSafeIntegers(part: unknown): boolean {
+  return typeof part === 'number' && Math.abs(part) > Number.MAX_SAFE_INTEGER
+}
+
+function encodeJson(value: unknown, place: (path: string) => string): Uint8Array {
+  try {
+    return JSON_VALUES.encode(value)
+  } catch (error) {
+    if ((error as Error | undefined)?.name === 'TypeError') refuseUnstorable(value, place)
+    throw error
+  }
+}
+
+/** Throws for the parts that `strict: false` does not allow either. */
+function refuseUnstorable(value: unknown, place: (path: string) => string): void {
+  let reason = ''
+  const path = pathToPart(value, part => {
+    if (part === DELETE) reason = 'DELETE: only update and compareAndSet take it, in place of the whole value'
+    else if (typeof part === 'bigint') reason = 'a BigInt: JSON cannot store it. Convert it with String()'
+    return reason !== ''
+  })
+  if (path !== undefined) throw new ArgumentError(escapeControls(`${place(path)} is ${reason}.`))
 }
 
 /**
@@ -100,14 +170,4 @@ export function structureError(cause: unknown, subject: string): TypeError | und
   if (name === 'TypeError' && /(circular|cyclic) structure/.test(message ?? ''))
     return new ArgumentError(`${subject} contains itself, so it cannot be stored as JSON. ${message}`, { cause })
   return undefined
-}
-
-function checkJson(value: unknown, call: string, name: string, strictness: Strictness): void {
-  const loss = findJsonLoss(value)
-  if (loss === undefined) return
-  const { path, found, effect } = loss
-  // The same mistake in another item of an array, or under another name, is not reported again.
-  const key = `${call} ${found} ${path.replace(/\d+/g, '').slice(0, PATH_MAX)}`
-  const describe = (): string => `In ${call} '${name}', value${path.slice(0, PATH_MAX)} is ${found}: ${effect}.`
-  reportIgnored('COROSYNC_LOSSY_VALUE', key, strictness, describe)
 }

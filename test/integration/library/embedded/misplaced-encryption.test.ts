@@ -26,6 +26,7 @@ async function warningsOf(fields: object, options: object = {}): Promise<string>
     config: { nodeId: 4, nodes: [NODE], port: await freePort(), ...fields },
     log: ({ message }) => void (/in force|sent unencrypted/.test(message) && warnings.push(message)),
     engine: 'dgram',
+    strict: false,
     ...options,
   })
   await cluster.close()
@@ -39,7 +40,7 @@ async function refusalOf(fields: object, options: object = {}): Promise<string> 
   return error.message
 }
 
-describe('an encryption setting that would have no effect', () => {
+describe('an encryption setting that would have no effect, even with strict: false', () => {
   it('is refused if the option is misspelled or misplaced, even with a short key', async () => {
     const value = { key: key.slice(0, 32) }
     for (const name of ['encrytion', 'encyrption', 'Encryption', 'encrypt', 'enrcypt']) {

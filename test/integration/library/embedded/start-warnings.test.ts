@@ -120,11 +120,11 @@ describe('the encryption option of startNode', () => {
 })
 
 describe('unknown options of startNode', () => {
-  it('cause one warning each, with the correct name and location', async t => {
+  it('cause one warning each with strict: false, with the correct name and location', async t => {
     const warnings = warningsOf(t)
     const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}`, sharedstate: false }))
     const fields = { nodes, stateDir: '/unused', tls: true, totem: { tokn: 1 }, quorum: { provder: 'x' } }
-    await load({ dataDir: '/unused', port: 1, encryption: false }, fields)
+    await load({ dataDir: '/unused', port: 1, encryption: false, strict: false }, fields)
     assert.deepEqual(warnings().slice(0, -1), [
       "Unknown option 'dataDir' of startNode is ignored. Did you mean 'stateDir'?",
       "Unknown option 'port' of startNode is ignored. Did you mean 'port' in config?",
@@ -139,6 +139,31 @@ describe('unknown options of startNode', () => {
   it('are a TypeError in strict mode', async () => {
     for (const fields of [{ prot: 1 }, { tls: true }, { totem: { tokn: 1 } }]) {
       await assert.rejects(load({ strict: true }, fields), { name: 'TypeError', message: /^Unknown option/ })
+    }
+  })
+
+  it("cause only a warning in a node's entry, unless they resemble an option or concern encryption", async t => {
+    const warnings = warningsOf(t)
+    const loadWith = (fields: object) =>
+      load({ strict: true }, { nodes: [{ nodeId: 1, address: '127.0.0.1', ...fields }] })
+    const own = { zone: 'a', region: 'eu', rack: 4, role: 'web', httpPort: 80, url: 'http://a', weight: 1, tags: [] }
+    await loadWith(own)
+    assert.deepEqual(
+      warnings().map(text => text.split("'")[1]),
+      Object.keys(own),
+    )
+    for (const name of [
+      'sharedstate',
+      'host',
+      'port',
+      'stateDir',
+      'ring1_addr',
+      'quorum_votes',
+      'tls',
+      'key',
+      'encrypted',
+    ]) {
+      await assert.rejects(loadWith({ [name]: 1 }), { message: new RegExp(`^Unknown option '${name}'`) })
     }
   })
 })

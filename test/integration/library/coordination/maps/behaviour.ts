@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { RevisionUnavailableError } from '../../../../../src/index.js'
+import { DELETE, RevisionUnavailableError } from '../../../../../src/index.js'
 import { TRANSACTION_ITEMS_MAX } from '../../../../../src/library/coordination/maps/options.js'
 import { EventStream } from '../../../../../src/library/core/event-stream.js'
 import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
@@ -72,9 +72,63 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.equal(await one.compareAndSet('x', undefined, { by: 'a' }), true)
     assert.equal(await two.compareAndSet('x', undefined, { by: 'b' }), false)
     assert.equal(await two.compareAndSet('x', { by: 'a' }, { by: 'b' }), true)
+    assert.equal(await one.compareAndSet('x', { by: 'a' }, DELETE), false)
     assert.equal(await one.compareAndSet('x', { by: 'a' }, undefined), false)
-    assert.equal(await one.compareAndSet('x', { by: 'b' }, undefined), true)
+    assert.equal(await one.compareAndSet('x', { by: 'b' }, DELETE), true)
+    assert.equal(await one.compareAndSet('x', undefined, 1), true)
+    assert.equal(await one.compareAndSet('x', 1, undefined), true)
     assert.equal(await one.has('x'), false)
+  })
+
+  it('a map deletes an entry for DELETE, and not for a missing return or argument', async () => {
+    const map = stores.on(1).map<string[]>('carts')
+    await map.set('ada', ['nail'])
+    const before = await map.getEntry('ada')
+    const refusal = { name: 'TypeError', message: /key 'ada' of the map 'carts'.*import \{ DELETE \}/ }
+    await assert.rejects(
+      map.update('ada', cart => void cart!.push('hammer')),
+      refusal,
+    )
+    // @ts-expect-error The new value is missing.
+    await assert.rejects(map.compareAndSet('ada', ['nail']), refusal)
+    assert.deepEqual(await map.getEntry('ada'), before)
+    assert.equal(await map.update('ada', () => DELETE), undefined)
+    for (const result of [undefined, DELETE] as const) assert.equal(await map.update('ada', () => result), undefined)
+    assert.equal(await map.has('ada'), false)
+  })
+
+  it('a map refuses to write back an integer that it has rounded', async () => {
+    const [map, raw] = [stores.on(1).map<object>('wide'), stores.on(2).map('wide', { bytes: true })]
+    const stored = new TextEncoder().encode('{"n": 1, "user": {"id": 9007199254740993}}')
+    await raw.set('k', stored)
+    const refusal = { name: 'TypeError', message: /value\.user\.id is a rounded integer: .* 9007199254740993,/ }
+    await assert.rejects(
+      map.update('k', value => ({ ...value, n: 2 })),
+      refusal,
+    )
+    const read = await map.get('k')
+    await assert.rejects(map.compareAndSet('k', read, { ...read, n: 2 }), refusal)
+    assert.deepEqual(await raw.get('k'), stored)
+    assert.deepEqual(await map.update('k', () => ({ n: 2 ** 52 })), { n: 2 ** 52 })
+  })
+
+  it('a map watch reports a value that is not JSON like a delete, with an error', async () => {
+    const [map, raw] = [mapOn(1, 'mixed'), stores.on(2).map('mixed', { bytes: true })]
+    await map.set('k', 1)
+    await raw.set('old', Buffer.from('text'))
+    const watch = await map.watch()
+    assert.deepEqual([[...watch.entries], [...watch.unreadable.keys()]], [[['k', 1]], ['old']])
+    await raw.set('k', Buffer.from('"caf\xe9"', 'latin1'))
+    await map.set('k', 2)
+    await map.delete('k')
+    assert.deepEqual(
+      (await stores.drain(watch)).map(({ value, before, error }) => [value, before, error?.message.split(':')[0]]),
+      [
+        [undefined, 1, "the entry 'k' of the map 'mixed' cannot be read"],
+        [2, undefined, undefined],
+        [undefined, 2, undefined],
+      ],
+    )
   })
 
   it('concurrent update() calls on a large map value each run their callback once, in call order', async t => {

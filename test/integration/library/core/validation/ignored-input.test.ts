@@ -1,7 +1,9 @@
-// Unknown options, and values that JSON would change: one warning, or a TypeError in strict mode.
+// Unknown options, and values that JSON would change: a TypeError or, with `strict: false`, one warning.
 import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
 import { describe, it, type TestContext } from 'node:test'
-import { connect, replicate, supervise, witness } from '../../../../../src/index.js'
+import { runInNewContext } from 'node:vm'
+import { connect, DELETE, replicate, supervise, witness } from '../../../../../src/index.js'
 import { INPUT_WARNINGS_MAX, LENIENT } from '../../../../../src/library/core/validation/ignored-input.js'
 import { nearestOption } from '../../../../../src/library/core/validation/nearest-option.js'
 import { checkOptions } from '../../../../../src/library/core/validation/options.js'
@@ -9,6 +11,14 @@ import { valueFormatOf } from '../../../../../src/library/core/validation/values
 import { createTestCluster } from '../../../../../src/testing.js'
 
 const STRICT = { isStrict: true }
+
+class Money {
+  readonly #cents = 995
+  note: string | undefined
+  get cents() {
+    return this.#cents
+  }
+}
 
 function warningsOf(t: TestContext) {
   const { mock } = t.mock.method(process, 'emitWarning', () => {})
@@ -133,6 +143,17 @@ describe('the check for values that JSON encoding would change', () => {
       'value.user is a promise': { user: Promise.resolve() },
       'value.run is a function': { run: () => {} },
       'value.sum is Infinity': { toJSON: () => ({ sum: 1 / 0 }) },
+      'value.total is an object (Money) without public fields': { total: new Money() },
+      'value.at is an object (Date) without public fields': { at: { toJSON: () => new Date() } },
+      'value.heir is an object without public fields': { heir: Object.create({ a: 1 }) },
+      'value.list.total is a named field of an array': { list: Object.assign([1], { total: 1 }) },
+      'value[0] is undefined': [{ toJSON: () => {} }],
+      'value.toJSON is a Set': { toJSON: new Set() },
+      'value.boxed is NaN': { boxed: Object(Number.NaN) },
+      'value.ids[1] is a BigInt': { ids: [1, 2n] },
+      [`value${'[0]'.repeat(1000).slice(0, 200)} is NaN`]: Array(1000)
+        .fill(0)
+        .reduce(inner => [inner], Number.NaN),
     }
     for (const [text, value] of Object.entries(values)) {
       assert.throws(
@@ -150,11 +171,49 @@ describe('the check for values that JSON encoding would change', () => {
     assert.deepEqual(decode(encode(value)), { at: '1970-01-01T00:00:00.000Z', empty: null, set: [1] })
   })
 
+  it('accepts an instance with public fields, and empty objects of any realm', () => {
+    const { encode, decode } = valueFormatOf('m', {}, 'map', STRICT)
+    const value = [Object.assign(new Money(), { note: 'a' }), {}, Object.create(null), runInNewContext('({})')]
+    assert.deepEqual(decode(encode(value)), [{ note: 'a' }, {}, {}, {}])
+  })
+
+  it('refuses DELETE as a value, even without strict mode', () => {
+    for (const strictness of [STRICT, LENIENT]) {
+      const { encode } = valueFormatOf('m', {}, 'map', strictness)
+      assert.throws(() => encode(DELETE), /^TypeError: In map 'm', value is DELETE: only update/)
+      assert.throws(() => encode([Number.NaN, { a: DELETE }]), /value\[1\]\.a is DELETE/)
+      assert.throws(() => valueFormatOf('m', { bytes: true }, 'map', strictness).encode(DELETE), TypeError)
+    }
+  })
+
+  it('has the same DELETE in every copy of the package', async () => {
+    for (const name of ['corosync-ts', 'corosync-ts/client']) {
+      for (const copy of [await import(name), createRequire(import.meta.url)(name)]) assert.equal(copy.DELETE, DELETE)
+    }
+  })
+
+  it('refuses text that UTF-8 would change, as a binary value', () => {
+    const { encode } = valueFormatOf('m', { bytes: true }, 'map', STRICT)
+    assert.equal(encode('\u{1f528}').length, 4)
+    assert.throws(() => encode('\u{1f528}'.slice(0, 1)), /value is text with an unpaired surrogate/)
+  })
+
+  it('finds a rounded integer only if it would be written back as another one', () => {
+    const format = valueFormatOf('m', {}, 'map', STRICT)
+    const rewrite = (json: string) => format.checkRewrite!(Buffer.from(json), [JSON.parse(json), 1e300])
+    for (const json of ['9007199254740993', '[-9007199254740993]', `${2n ** 60n}`, `["\\\\",${10n ** 21n}]`]) {
+      assert.throws(() => rewrite(json), /value\[0\]\S* is a rounded integer/, json)
+    }
+    for (const json of [`${2 ** 53}`, `${2 ** 60}`, '"\\"9007199254740993"', '0.9007199254740993', '1e21'])
+      rewrite(json)
+    assert.throws(() => format.checkRewrite!(Buffer.from('9007199254740993'), 2 ** 53 + 1000), /rounded integer/)
+  })
+
   it('still stores such a value, warns once about it, and limits the total number of warnings', t => {
     const warnings = warningsOf(t)
     const { encode, decode } = valueFormatOf('m', {}, 'map', LENIENT)
     assert.deepEqual([decode(encode([Number.NaN])), decode(encode([1, Number.NaN]))], [[null], [1, null]])
-    assert.deepEqual(warnings(), ["In map 'm', value[0] is NaN: JSON stores it as null."])
+    assert.deepEqual(warnings(), ["In map 'm', value[0] is NaN: JSON stores it as null. Use null or a string."])
     for (let i = 0; i < 2 * INPUT_WARNINGS_MAX; i++) encode({ [String.fromCharCode(0x100 + i)]: Number.NaN })
     assert.equal(warnings().length, INPUT_WARNINGS_MAX)
     assert.match(warnings().at(-1)!, /Further warnings of this kind are suppressed/)

@@ -9,11 +9,11 @@ import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 
 describe('a map value that is not valid JSON', { timeout: 120_000 }, () => {
   for (const kind of ['an embedded node', 'a client of the coordination server']) {
-    it(`is skipped by the watches of ${kind}, and its key is named in read errors`, async t => {
+    it(`is reported as absent by the watches of ${kind}, and its key is named in read errors`, async t => {
       const nodes = await ClockedNodes.start(t)
       const cluster = kind === 'an embedded node' ? nodes.cluster(1) : await nodes.client(1)
       const lines: string[] = []
-      cluster.context.logger = ({ message }) => /skipped/.test(message) && lines.push(message)
+      cluster.context.logger = ({ message }) => /cannot be read/.test(message) && lines.push(message)
       const [map, raw] = [cluster.map('m'), cluster.map('m', { bytes: true })]
       const scenario = async () => {
         await raw.set('old', Buffer.from('hello'))
@@ -37,9 +37,12 @@ describe('a map value that is not valid JSON', { timeout: 120_000 }, () => {
         await map.delete('good')
         for (const watch of [live, await map.watch('', { afterRevision: live.revision })]) {
           const seen: unknown[] = []
-          for await (const { key, value, before } of watch) if (seen.push([key, value, before]) === 2) break
+          for await (const { key, value, before } of watch) if (seen.push([key, value, before]) === 23) break
           await watch.stop()
           assert.deepEqual(seen, [
+            ['good', undefined, null],
+            ...Array(19).fill(['good', undefined, undefined]),
+            ['empty', undefined, undefined],
             ['old', 0, undefined],
             ['good', undefined, undefined],
           ])
@@ -52,18 +55,25 @@ describe('a map value that is not valid JSON', { timeout: 120_000 }, () => {
     })
   }
 
-  it('does not make a watch that skips it miss the notice that it was resynchronised', async () => {
+  it('is reported by a resync', async () => {
     const request = { map: 'm', prefix: '', afterRevision: undefined, format: JSON_VALUES }
     const watcher = new MapWatchers().add(
       request,
       [],
       (what, stop) => new EventStream<EntryChange<unknown>>(what, stop),
     )
-    for (const [revision, text] of ['bad', 'bad', '1', '2'].entries())
-      watcher.forward({ key: 'k', value: Buffer.from(text), before: undefined, revision, isResync: revision === 0 })
+    const entry = (text: string) => ({ value: Buffer.from(text), version: 1 })
+    const resync = watcher.skipped(1, 9)
+    resync.add({ map: 'm', key: 'k', before: entry('1'), after: entry('bad') })
+    resync.end()
+    watcher.forward({ key: 'k', value: Buffer.from('2'), before: undefined, revision: 10, isResync: false })
     await watcher.stream.stop()
-    const marks: boolean[] = []
-    for await (const { isResync } of watcher.stream) marks.push(isResync)
-    assert.deepEqual(marks, [true, false])
+    const seen: unknown[] = []
+    for await (const { value, revision, isResync, error } of watcher.stream)
+      seen.push([value, revision, isResync, !!error])
+    assert.deepEqual(seen, [
+      [undefined, 9, true, true],
+      [2, 10, false, false],
+    ])
   })
 })
