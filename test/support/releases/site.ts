@@ -277,6 +277,7 @@ export class UpgradeSite {
     const listen = this.#listenOptions(host)
     const node = {
       config: { nodeId: host.index, nodes, token: TOKEN_MS },
+      encryption: false,
       stateDir: host.directory,
       ...(listen && { listen }),
     }

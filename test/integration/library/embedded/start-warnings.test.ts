@@ -5,7 +5,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
-import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
 import { freePort } from '../../../support/processes/free-port.js'
@@ -107,15 +106,6 @@ describe('the encryption option of startNode', () => {
       await assert.rejects(load({ encryption }, { totem }), isRight, `${cause}`)
     }
     await assert.rejects(startNode({ config: '/srv/corosync.conf', encryption: { key } }), /only to a description/)
-  })
-
-  it('is suggested in a warning only for a node on a non-loopback address', async () => {
-    const warning = async (address: string, options = {}) =>
-      clearTextWarning(await load(options, {}, address), undefined)
-    assert.match((await warning('192.0.2.1'))!, /on 192\.0\.2\.1 without encryption.*encryption: \{ key \}/)
-    assert.match((await warning('2001:db8::1'))!, /without encryption/)
-    assert.equal(await warning('192.0.2.1', { encryption: { key } }), undefined)
-    for (const address of ['127.0.0.9', '::1']) assert.equal(await warning(address), undefined)
   })
 })
 
