@@ -14,7 +14,7 @@ export type { ModelDescription } from './library/availability/manager/model/desc
 export type { ServicesDescription } from './library/availability/manager/model/describe-services.js'
 export type { ModelPreview } from './library/availability/manager/model/model-preview.js'
 export { BackupError } from './library/backup/file-system.js'
-export type { RestoreInfo } from './library/backup/restore.js'
+export type { RestoredCredential, RestoreInfo, RestoreOptions } from './library/backup/restore.js'
 export type { StoppedNodeBackupInfo, StoppedNodeOptions } from './library/backup/stopped-node.js'
 export type { Cluster } from './library/cluster/cluster.js'
 export type { MemberStatus } from './library/cluster/cluster-membership.js'

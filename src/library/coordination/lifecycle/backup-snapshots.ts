@@ -137,7 +137,7 @@ async function snapshotsAtMarkers(
   // All states are still at their markers, and stay there until this synchronous call returns.
   const snapshots = running.map(({ service, replica, driver }) => {
     const { featureLevel, restoredAt } = driver.status
-    const state = withHistories(replica.openSnapshot(), featureLevel, driver.algorithm.control?.histories ?? [])
+    const state = withHistories(replica.openBackup(), featureLevel, driver.algorithm.control?.histories ?? [])
     return { service, featureLevel, restoredAt, state }
   })
   const synced = await Promise.all(unused.map(syncService)).catch(error => {

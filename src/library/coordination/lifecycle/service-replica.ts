@@ -265,10 +265,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     }
   }
 
-  /** A view of the state after the last applied command. The caller must close it. */
-  openSnapshot(): SnapshotView {
+  /** A view of the state after the last applied command, without deleted data. The caller must close it. */
+  openBackup(): SnapshotView {
     if (this.#connected === undefined) throw new ClosedError(`the service of ${this.#service}`)
-    return this.#connected.openSnapshot()
+    return this.#connected.openBackup()
   }
 
   /** The service time of the last command, as the state machine has it. */

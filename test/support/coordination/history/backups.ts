@@ -25,7 +25,7 @@ export function backUp(fixture: Fixture, host: Host): Promise<FixtureBackup> {
 /** To be called in the process of that cluster. */
 export function backupOf({ setup }: Stage, cluster: Cluster): FixtureBackup {
   const replica = loadedReplicas(cluster).get(setup.services[0]!)!
-  return { state: bytesOf(replica.openSnapshot()).slice(), takenAt: clock(), featureLevel: replica.level }
+  return { state: bytesOf(replica.openBackup()).slice(), takenAt: clock(), featureLevel: replica.level }
 }
 
 /** Stops all hosts, empties their disks, restores on one, and starts them all. */

@@ -27,7 +27,7 @@ function fakeReplica(index: number, featureLevel = 4) {
     commitLatency: { add: () => {} },
     status: { featureLevel, restoredAt: 0 },
   }
-  return { algorithm, driver, sync: async () => {}, openSnapshot: () => viewOf(Uint8Array.of(algorithm.index)) }
+  return { algorithm, driver, sync: async () => {}, openBackup: () => viewOf(Uint8Array.of(algorithm.index)) }
 }
 
 async function statesOf(replicas: Record<string, ReturnType<typeof fakeReplica>>) {
