@@ -460,7 +460,7 @@ function setupOf(configuration: Configuration, options: StartOptions): Executive
     configuration,
     { otherwise: typeof log === 'function' ? levelRank(logLevel ?? 'info') : -1, ranks: {} },
     {
-      stateDir: stateDirOf(configuration, options),
+      stateDir: stateDirOf(configuration, options) || undefined,
       ...(typeof maxQueuedBytes === 'number' ? { maxQueuedBytes } : {}),
     },
   )

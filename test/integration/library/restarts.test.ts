@@ -257,6 +257,7 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
     const { start, startAll, stateDir } = await site(t, 3)
     const nodes = await startAll({ stateDir: '', handOverMs: WAIT_MS })
     await nodes[0]!.map('carts').set('bob', 4)
+    assert.ok(!readdirSync('.').includes('ringid_1'), 'an empty stateDir is not the working directory')
     for (const i of [0, 1, 2]) {
       nodes[i]!.context.departure.absentMs = WAIT_MS
       await nodes[i]!.close()
