@@ -41,6 +41,7 @@ export const FAULT_FIELDS: { readonly [K in FaultKind]: FieldsOf<K> } = {
   overflow: { host: 'host', readMs: 'amount', bufferBytes: 'count', forMs: 'duration' },
   pause: { host: 'host', forMs: 'duration', inputFirst: 'flag' },
   crash: { host: 'host', forMs: 'duration', disk: 'damage' },
+  stray: { host: 'host', forMs: 'duration', lateMs: 'duration' },
   poweroff: { host: 'host', forMs: 'duration' },
   reject: { host: 'host', senders: 'hosts', link: 'link', forMs: 'duration' },
   firewall: { hosts: 'hosts', link: 'link', count: 'count', incoming: 'flag', outgoing: 'flag', forMs: 'duration' },

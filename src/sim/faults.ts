@@ -61,6 +61,11 @@ export type Fault =
   | { readonly kind: 'pause'; readonly host: number; readonly forMs: number; readonly inputFirst: boolean }
   /** The node crashes. `disk`, if present, is the damage done to its ring-id file. */
   | { readonly kind: 'crash'; readonly host: number; readonly forMs: number; readonly disk?: DiskDamage }
+  /**
+   * The node crashes, runs for `forMs` with a ring sequence number from the clock, as without its ring-id file, and
+   * leaves. It then restarts with the file. The datagrams of the stray run arrive `lateMs` after that.
+   */
+  | { readonly kind: 'stray'; readonly host: number; readonly forMs: number; readonly lateMs: number }
   /** The host loses power. It sends no refusals or echo replies until it restarts. */
   | { readonly kind: 'poweroff'; readonly host: number; readonly forMs: number }
   /** The host's firewall rejects packets from `senders` on one link. Its node keeps running and can still send. */
@@ -342,6 +347,24 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
       startAgain(target, now + fault.forMs, host)
       break
     }
+    case 'stray': {
+      const host = target.hosts[fault.host]!
+      if (host.state === 'down') break
+      host.crash()
+      const stored = host.disk.read()
+      host.disk.write(stored + CLOCK_LEAD)
+      const deliver = network.divert(fault.host)
+      host.start(now)
+      later(fault.forMs, at => {
+        host.leave(at)
+        network.endDiversion(fault.host)
+        host.disk.write(stored)
+        target.diskDamaged(host)
+        startAgain(target, at, host)
+        later(fault.lateMs, deliver)
+      })
+      break
+    }
     case 'poweroff': {
       const host = target.hosts[fault.host]!
       if (host.state === 'down') break
@@ -461,6 +484,9 @@ function waysThroughFirewalls({ hosts, network }: FaultTarget, fault: Extract<Fa
   return ways.flatMap(links => [...links, ...links].slice(fault.link, fault.link + Math.min(fault.count, links.length)))
 }
 
+/** How far a ring sequence number from the clock is ahead of the stored one. */
+const CLOCK_LEAD = 1 << 20
+
 /** The minimum interval between two forged refusals. */
 const FORGERY_MS = 1
 
@@ -527,6 +553,8 @@ export function describeFault(hosts: readonly { readonly nodeId: number }[], fau
       return `node ${id(fault.host)} is stopped for ${ms(fault.forMs)}`
     case 'crash':
       return `node ${id(fault.host)} crashes${fault.disk === undefined ? '' : `, ${describeDamage(fault.disk)}`}, down for ${ms(fault.forMs)}`
+    case 'stray':
+      return `node ${id(fault.host)} runs for ${ms(fault.forMs)} without its ring-id file, and those datagrams arrive ${ms(fault.lateMs)} after its restart`
     case 'poweroff':
       return `the host of node ${id(fault.host)} loses its power for ${ms(fault.forMs)}`
     case 'reject':

@@ -4,6 +4,7 @@
 
 import type { LogLevel, LogSink, Subsystem } from '../base/log-types.js'
 import { isDeathNotice, nodeIdOfDeathNotice } from '../base/wire/death-notice.js'
+import { RUN_ID_MIN } from '../base/wire/run-id.js'
 import type { NodeOutput } from '../engine/node/types.js'
 import type { LifeSigns, TotemObserver, TotemState } from '../engine/totem/types.js'
 import { HostClock } from './clock.js'
@@ -102,6 +103,8 @@ export class SimHost {
    * The death notice of the latest incarnation. Undefined for nodes that send none, like C daemons and older releases.
    */
   deathNotice: SimDeathNotice | undefined
+  /** Whether the runs that start from now on have an id. Those of C daemons and of release 0.5.0 have none. */
+  hasRunIds = true
 
   constructor(
     index: number,
@@ -452,6 +455,7 @@ export class SimHost {
         droppedInput: () => this.#overflows,
         signs: this.#config.wire.name === '3' ? this.#signs() : undefined,
       },
+      runId: this.hasRunIds ? RUN_ID_MIN + this.incarnation : undefined,
       deathNotice: this.deathNotice,
       persistRingSequence: seq => {
         this.disk.write(seq)

@@ -98,6 +98,8 @@ export class Network {
   readonly #frozen: Map<number, Datagram[]> = new Map()
   readonly #clogged: Map<number, Datagram[]> = new Map()
   readonly #withheld: Map<number, Datagram[]> = new Map()
+  /** For each sender whose datagrams are diverted, those datagrams by way. */
+  readonly #diverted: (Map<number, Datagram[]> | undefined)[] = []
   readonly #refusalLimit: RefusalLimit
   readonly #delayFactor: Float64Array
   /** For each direction of each link, the earliest arrival time that preserves FIFO order. */
@@ -195,6 +197,22 @@ export class Network {
     }
   }
 
+  /**
+   * Holds what a host sends until `endDiversion`. Its later datagrams overtake these. Returns the function that
+   * releases them; they then arrive in order, even on a path that has been cut since.
+   */
+  divert(from: number): (now: number) => void {
+    const held = new Map<number, Datagram[]>()
+    this.#diverted[from] = held
+    return now => {
+      for (const way of [...held.keys()]) this.#pour(now, way, held)
+    }
+  }
+
+  endDiversion(from: number): void {
+    this.#diverted[from] = undefined
+  }
+
   /** Releases some of the datagrams that packet faults withhold from a host. */
   releaseWithheld(now: number, to: number): void {
     for (const way of [...this.#withheld.keys()]) {
@@ -235,6 +253,7 @@ export class Network {
     this.#cuts.fill(0)
     this.#freezes.fill(0)
     this.#clogs.fill(0)
+    this.#diverted.fill(undefined)
     this.links.endAll()
     this.packetFaults?.active.clear()
     for (const changed of [this.mtu, this.knownMtu, this.extraDelayMs, this.extraLoss, this.rejected]) changed.endAll()
@@ -259,8 +278,9 @@ export class Network {
       this.dropped++
       return
     }
-    if (this.#freezes[way] !== 0) {
-      this.#hold(way, datagram, this.#frozen)
+    const held = this.#diverted[datagram.from] ?? (this.#freezes[way] === 0 ? undefined : this.#frozen)
+    if (held !== undefined) {
+      this.#hold(way, datagram, held)
       return
     }
     const delays = this.packetFaults?.delaysOf(datagram.from, to)

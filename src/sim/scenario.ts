@@ -20,6 +20,9 @@ import type { SimNodeConfig } from './sim-node.js'
 import type { FloodPlan } from './workload/flood.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
 
+/** The share of the crashes with disk damage that become stray runs, in scenarios that also delay datagrams. */
+const STRAY_RUNS = 0.5
+
 export const SMALLEST_CLUSTER = 1
 export const LARGEST_CLUSTER = PROCESSOR_COUNT_MAX
 
@@ -285,7 +288,7 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
     ...(wire === undefined ? {} : { wire }),
     ...(knet === undefined ? {} : { knet }),
     ...(rings === undefined ? {} : { rings }),
-    faults: schedule,
+    faults: faults.includes('clog') && wire === undefined ? withStrayRuns(seed, schedule, passive, scale) : schedule,
     faultEndMs,
     stayDown: chooseStayDown(prng, nodes, faults),
     workload: options.committed
@@ -312,6 +315,26 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
   if (options.forwarding) return withForwarding(scenario)
   const sparing = rings !== undefined && faults.length === 1 && faults[0] === 'link' && nodes > 1
   return sparing ? withOneRingLeft(scenario, forRings) : scenario
+}
+
+/**
+ * Turns some crashes that damage a disk into stray runs. A node without run ids is exempt: only its ring id file tells
+ * its runs apart.
+ */
+function withStrayRuns(
+  seed: number,
+  schedule: readonly ScheduledFault[],
+  passive: readonly number[],
+  scale: number,
+): ScheduledFault[] {
+  const prng = new Prng(seed, 'stray runs')
+  return schedule.map(scheduled => {
+    const { fault } = scheduled
+    if (fault.kind !== 'crash' || fault.disk === undefined || passive.includes(fault.host)) return scheduled
+    if (!prng.chance(STRAY_RUNS)) return scheduled
+    const [forMs, lateMs] = [scale * prng.between(50, 600), scale * prng.between(0, 2000)]
+    return { ...scheduled, fault: { kind: 'stray', host: fault.host, forMs, lateMs } }
+  })
 }
 
 /** Whether a run must decode the packets that the nodes send. */

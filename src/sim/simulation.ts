@@ -202,6 +202,7 @@ export class Simulation implements FaultTarget, HostEvents {
         ),
     )
     for (const host of this.hosts) host.configuration.key = scenario.knet?.key ?? 0
+    for (const index of scenario.passive ?? []) this.hosts[index]!.hasRunIds = false
     if (options.explains) this.#explanations = new ExplanationChecker(scenario, this.hosts, this.network)
     const context = {
       plan: scenario.workload,

@@ -245,34 +245,96 @@ describe('a crash notification from a node that announced its authentication has
   })
 })
 
+/** Node 3 runs release 0.5.0, which has no run ids, from its next start on; or this release again. */
+const runIdsOf3 = (atMs: number, hasRunIds: boolean): NonNullable<Setting['actions']>[number] => [
+  atMs,
+  ({ hosts }) => Object.assign(hosts[2]!, { hasRunIds }),
+]
+const WITHOUT_RUN_IDS: Setting = { nodes: 3, actions: [runIdsOf3(-9000, false)] }
+const RESTART_OF_3: ScheduledFault = { atMs: -8000, fault: { kind: 'leave', host: 2, forMs: 50 } }
+
+/** For each time that node 2 has lost node 3, whether a leave message has proved its exit. */
+const leavesOf3 = (seen: Seen): boolean[] =>
+  eventsOf(seen, 'membershipFormed')
+    .filter(({ nodeId, left, ms }) => nodeId === 2 && left.includes(3) && ms >= 0)
+    .map(({ unannounced }) => !unannounced.includes(3))
+
+describe('the leave message of a run without the ring id file, delayed until the next run has joined', () => {
+  const stray: Fault = { kind: 'stray', host: 2, forMs: 1200, lateMs: 12_000 }
+  const CASES: Readonly<Record<string, Partial<Setting>>> = {
+    'in a ring of this release': {},
+    'on knet': { links: 2 },
+    'beside a C daemon that forwards the commit token': { nodes: 4, passive: [3] },
+    'if that run was rolled back to 0.5.0': { actions: [runIdsOf3(-1, false), runIdsOf3(1, true)] },
+    'if the next run is rolled back to 0.5.0': { actions: [runIdsOf3(1, false)] },
+  }
+
+  for (const [name, setting] of Object.entries(CASES)) {
+    it(`proves no exit of the running process ${name}`, () => {
+      const seen = watch({ nodes: 3, ...setting }, [stray], 30_000)
+      assert.ok(!leavesOf3(seen).includes(true))
+      assert.ok(seen.rings.get(2)!.includes(3))
+    })
+  }
+
+  it('proves no exit in random histories', () => {
+    for (let seed = 1; seed <= 40; seed++) {
+      const result = runSeed(seed, { faults: ['disk', 'clog'] })
+      assert.deepEqual(result.violations, [], formatFailure(result))
+    }
+  })
+})
+
+describe('the exit of the run that is in the ring', () => {
+  const SETTINGS: Readonly<Record<string, Setting>> = {
+    'with a run id': { nodes: 3 },
+    'without a run id': WITHOUT_RUN_IDS,
+    'between C daemons': { nodes: 4, passive: [0, 3] },
+  }
+
+  for (const [name, setting] of Object.entries(SETTINGS)) {
+    it(`is proved at once by its leave message or death notice, ${name}`, () => {
+      const left = watch(setting, [RESTART_OF_3, { kind: 'leave', host: 2, forMs: LONG }], 300)
+      assert.deepEqual(leavesOf3(left), [true])
+      const crashed = watch(setting, [RESTART_OF_3, crash(2)], 300)
+      assert.deepEqual(removedEarly(crashed), [3])
+    })
+  }
+
+  it('is proved by its death notice if it has started without its ring id file', () => {
+    const lost: Fault = { kind: 'crash', host: 2, forMs: 500, disk: { kind: 'lost' } }
+    assertRing(watch({ nodes: 3 }, [{ atMs: -9000, fault: lost }, crash(2)], 1000), [1, 2], 300)
+  })
+})
+
 describe('a leave message that arrives after its sender has restarted and rejoined', () => {
-  it('does not prove that the new process has exited', () => {
+  it('does not prove that the new process has exited, with or without run ids', () => {
     const faults: ScheduledFault[] = [
       { atMs: 0, fault: { kind: 'clog', from: 2, to: 1, forMs: 600 } },
       { atMs: 10, fault: { kind: 'leave', host: 2, forMs: 50 } },
       { atMs: 580, fault: { kind: 'leave', host: 0, forMs: LONG } },
       { atMs: 601, fault: { kind: 'pause', host: 2, forMs: LONG, inputFirst: true } },
     ]
-    const last = eventsOf(watch({ nodes: 3 }, faults, 12_000), 'membershipFormed').findLast(
-      ({ nodeId, left }) => nodeId === 2 && left.includes(3),
-    )
-    assert.deepEqual(last?.unannounced, [3])
+    for (const setting of [{ nodes: 3 }, WITHOUT_RUN_IDS])
+      assert.equal(leavesOf3(watch(setting, [RESTART_OF_3, ...faults], 12_000)).at(-1), false)
   })
 })
 
 describe('a death notice that arrives with its join after their sender has restarted and rejoined', () => {
-  it('does not prove that the next run has exited', () => {
+  it('does not prove that the next run has exited, with or without run ids', () => {
     const faults: ScheduledFault[] = [
       { atMs: 0, fault: crash(2, 500) },
       { atMs: 400, fault: { kind: 'clog', from: 2, to: 1, forMs: 2600 } },
       { atMs: 900, fault: crash(2, 100) },
       { atMs: 2995, fault: { kind: 'pause', host: 2, forMs: LONG, inputFirst: true } },
     ]
-    const seen = watch({ nodes: 3 }, faults, 15_000)
-    assertRing(seen, [1, 2])
-    assert.deepEqual(
-      eventsOf(seen, 'deathNoticeAccepted').filter(({ ms }) => ms > 2900),
-      [],
-    )
+    for (const setting of [{ nodes: 3 }, WITHOUT_RUN_IDS]) {
+      const seen = watch(setting, [RESTART_OF_3, ...faults], 15_000)
+      assertRing(seen, [1, 2])
+      assert.deepEqual(
+        eventsOf(seen, 'deathNoticeAccepted').filter(({ ms }) => ms > 2900),
+        [],
+      )
+    }
   })
 })

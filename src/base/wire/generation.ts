@@ -202,6 +202,8 @@ export interface JoinNotes {
     readonly hash: Uint8Array
     /** True if the sender or another member has accepted a death notice since the last ring was installed. */
     readonly isNotified: boolean
+    /** The run that the notice belongs to. Absent if the sender has no run id. */
+    readonly runId?: number
   }
 }
 
@@ -221,6 +223,8 @@ export interface Join {
   failedList: Processor[]
   ringSeq: number
   notes?: JoinNotes | undefined
+  /** In a leave message of 3.x: the run that leaves. */
+  runId?: number | undefined
   /** Sets QUERY_MARK. A reader finds it in the header. */
   answersQueries?: boolean
 }

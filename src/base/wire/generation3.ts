@@ -26,6 +26,7 @@ import {
   type WireGeneration,
 } from './generation.js'
 import { readNotes, writeNotes } from './join-notes.js'
+import { readRunIdOfLeave, writeRunIdOfLeave } from './run-id.js'
 
 // Common header. The magic's two bytes, as read, tell the sender's byte order.
 //
@@ -107,7 +108,7 @@ export const MERGE_LENGTH = 29
 
 // memb_join (3); a leave has header nodeid 0:
 //   13            17       21       25         33
-//   | system_from | n proc | m fail | ring_seq | n x u32 | m x u32 | notes, if any (join-notes.ts)
+//   | system_from | n proc | m fail | ring_seq | n x u32 | m x u32 | notes (join-notes.ts), or a run id (run-id.ts)
 //   | u32         | u32    | u32    | u64      |
 const JOIN_SYSTEM_FROM = 13
 const JOIN_PROC_ENTRIES = 17
@@ -327,6 +328,7 @@ class Generation3 implements WireGeneration {
     if (!readNodeIds(buf, off + JOIN_LISTS, procs, little, into.procList)) return false
     const listsEnd = this.joinLength(procs, failed)
     into.notes = readNotes(into.procList, buf, off + listsEnd, len - listsEnd, little)
+    into.runId = into.leave ? readRunIdOfLeave(buf, off + listsEnd, len - listsEnd, little) : undefined
     return readNodeIds(buf, failedAt, failed, little, into.failedList)
   }
 
@@ -425,6 +427,7 @@ class Generation3 implements WireGeneration {
     writeU64(buf, off + JOIN_RING_SEQ, join.ringSeq, little)
     const failedAt = writeNodeIds(buf, off + JOIN_LISTS, join.procList, little)
     const end = writeNodeIds(buf, failedAt, join.failedList, little)
+    if (join.leave && join.runId !== undefined) return end - off + writeRunIdOfLeave(join.runId, buf, end, little)
     return end - off + (join.notes === undefined ? 0 : writeNotes(join.notes, join.procList, buf, end, little))
   }
 

@@ -5,7 +5,8 @@
 //   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 ) | optional: hash of the death notice,
 //   | u32   | u8      | u8     | each of proc_list  |                           | 16 bytes, and notified, u8
 //
-// An optional last byte holds the features. `EMPTY_NOTES` are the magic alone.
+// An optional byte with the features follows. After a hash and that byte, there may be a run id, u32. `EMPTY_NOTES` are
+// the magic alone.
 
 import { readU32, writeU32 } from './cursor.js'
 import { DEATH_HASH_LENGTH } from './death-notice.js'
@@ -18,6 +19,7 @@ import {
   type JoinNotes,
   type Processor,
 } from './generation.js'
+import { RUN_ID_LENGTH } from './run-id.js'
 
 const MAGIC = 0x4e4f5431
 const MAGIC_LENGTH = 4
@@ -42,7 +44,7 @@ const Flag = {
 } as const
 
 export function notesLengthMax(procs: number): number {
-  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + NOTICE_LENGTH + 1
+  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + NOTICE_LENGTH + 1 + RUN_ID_LENGTH
 }
 
 /** Writes the notes of a join. Returns their length. */
@@ -79,8 +81,11 @@ export function writeNotes(
     buf[at + DEATH_HASH_LENGTH] = deathNotice.isNotified ? 1 : 0
     at += NOTICE_LENGTH
   }
-  if (features !== undefined) buf[at++] = features
-  return at - off
+  const runId = deathNotice?.runId
+  if (features !== undefined || runId !== undefined) buf[at++] = features ?? 0
+  if (runId === undefined) return at - off
+  writeU32(buf, at, runId, little)
+  return at + RUN_ID_LENGTH - off
 }
 
 /**
@@ -115,6 +120,8 @@ export function readNotes(
   const hasNotice = hashAt + NOTICE_LENGTH <= off + len
   const featuresAt = hasNotice ? hashAt + NOTICE_LENGTH : hashAt
   const hasFeatures = hasNotice ? featuresAt < off + len : featuresAt + 1 === off + len
+  const runIdAt = featuresAt + 1
+  const run = runIdAt + RUN_ID_LENGTH <= off + len ? { runId: readU32(buf, runIdAt, little) } : {}
   const notes = {
     evidence,
     lastRing: marked(Flag.lastRing),
@@ -122,7 +129,7 @@ export function readNotes(
     withoutNotes: marked(Flag.withoutNotes),
     relayed,
     ...(hasFeatures ? { features: buf[featuresAt]! } : {}),
-    ...(hasNotice ? { deathNotice: { hash, isNotified } } : {}),
+    ...(hasNotice ? { deathNotice: { hash, isNotified, ...run } } : {}),
   }
   return buf[off + HEARING] === 0 ? notes : { ...notes, unheard: marked(Flag.unheard) }
 }

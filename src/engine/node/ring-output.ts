@@ -57,6 +57,10 @@ export class RingOutput implements TotemLower {
     return this.#network.signs
   }
 
+  get runId(): number | undefined {
+    return this.#output.runId
+  }
+
   get deathNotice(): OwnDeathNotice | undefined {
     return this.#output.deathNotice
   }

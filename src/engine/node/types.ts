@@ -58,6 +58,11 @@ export interface NodeNetwork {
 
 export interface NodeOutput {
   readonly network: NodeNetwork
+  /**
+   * Identifies this run of the node: a number from RUN_ID_MIN to RUN_ID_MAX that differs at each start. If omitted, the
+   * other nodes tell its runs apart only by ring numbers.
+   */
+  readonly runId?: number | undefined
   /** This node's own death notice. If omitted, the node neither announces one nor accepts any. */
   readonly deathNotice?: OwnDeathNotice | undefined
   /** Writes the ring id file synchronously. Throws on failure, which is fatal. */

@@ -75,6 +75,7 @@ export class ControlMessages {
     join.procList = procList
     join.failedList = failedList
     join.notes = notes
+    if (leave) join.runId = this.#lower.runId
     join.answersQueries = this.#answersQueries && !leave
     const length = this.#wire.writeJoin(join, this.#bytes, 0)
     this.#lower.multicast(this.#bytes, 0, length, !leave)

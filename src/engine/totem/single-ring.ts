@@ -176,7 +176,6 @@ export class SingleRing {
         this.#fastPath.ringEnded()
         this.#detector.resume()
         this.#detector.gatherEntered()
-        this.#notices.gatherEntered()
         this.#rollCall.cancel()
       },
       ringInstalled: () => {

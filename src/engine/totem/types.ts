@@ -104,6 +104,8 @@ export interface TotemLower {
   droppedInput?(): number
   /** Liveness information about peers. If the transport omits it, failed nodes are detected only by timeouts. */
   readonly signs?: LifeSigns | undefined
+  /** See `NodeOutput.runId`. */
+  readonly runId?: number | undefined
   /** This node's own death notice, if it announces one. */
   readonly deathNotice?: OwnDeathNotice | undefined
   /** True if link failures are symmetric: a node stops sending to a peer that it cannot hear, as knet does. */

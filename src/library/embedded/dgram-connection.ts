@@ -3,7 +3,7 @@
 
 import { join } from 'node:path'
 import type { LogSink } from '../../base/log-types.js'
-import { createDeathNotice } from '../../runtime/executive/death-notice.js'
+import { createDeathNotice, createRunId } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
 import { NameLookups } from '../../runtime/executive/name-service.js'
 import { PauseRecord } from '../../runtime/executive/pause-record.js'
@@ -112,7 +112,7 @@ export function createDgramConnection(
     await end(undefined)
   }
   const { node, connection, driven, addressesOf, answered } = createInlineNode(setup, listener, {
-    output: { ...driver.output, deathNotice },
+    output: { ...driver.output, runId: createRunId(), deathNotice },
     observer,
     ...watch.hooks,
     monitor: watch.monitor,

@@ -1,7 +1,8 @@
-// Creates this node's death notice, and hashes the notices of other nodes (docs/reference/membership.md). In: the
-// routes to the members. Out: the hash for the ring, and the instructions for whatever sends the notice after the exit.
+// Creates this node's run id and death notice, and hashes the notices of other nodes (docs/reference/membership.md).
+// In: the routes to the members. Out: the id and the hash for the ring, and the instructions for whatever sends the
+// notice after the exit.
 
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash, randomBytes, randomInt } from 'node:crypto'
 import type { LogSink } from '../../base/log-types.js'
 import {
   DEATH_HASH_LENGTH,
@@ -10,6 +11,7 @@ import {
   nodeIdOfDeathNotice,
   writeDeathNotice,
 } from '../../base/wire/death-notice.js'
+import { RUN_ID_MAX, RUN_ID_MIN } from '../../base/wire/run-id.js'
 import type { DrivenNode } from '../../engine/node/types.js'
 import type { OwnDeathNotice } from '../../engine/totem/types.js'
 
@@ -35,6 +37,10 @@ export interface NoticeLinks {
   /** The UDP port of each link, by link number. */
   ports(): readonly number[]
   addressesOf(nodeId: number): readonly string[]
+}
+
+export function createRunId(): number {
+  return randomInt(RUN_ID_MIN, RUN_ID_MAX + 1)
 }
 
 /**

@@ -19,7 +19,7 @@ import { IntervalHistogram } from '../observe/interval-histogram.js'
 import { missedReloadWarning } from '../observe/sickness.js'
 import { EngineRecorder } from '../recorder/engine-recorder.js'
 import { Absences } from './absences.js'
-import { createDeathNotice } from './death-notice.js'
+import { createDeathNotice, createRunId } from './death-notice.js'
 import { ExpectedVotesFile } from './expected-votes-file.js'
 import { Explanations } from './explanations.js'
 import { HOST_READINGS } from './host-readings.js'
@@ -298,7 +298,7 @@ export class Executive {
     const netMtu = transport.fitFrames?.(config.totem.netMtu) ?? config.totem.netMtu
     return new ClusterNode({
       config: { ...config, totem: { ...config.totem, netMtu } },
-      output: { ...this.#loop.output, deathNotice },
+      output: { ...this.#loop.output, runId: createRunId(), deathNotice },
       random: Math.random,
       hostReport,
       reporter: this.#reporter,

@@ -122,6 +122,8 @@ export class InjectedFaults {
         return paths('delaying', [fault.from], [fault.to])
       case 'swizzle':
         return [...paths('delaying', fault.hosts, all), ...paths('delaying', all, fault.hosts)]
+      case 'stray':
+        return paths('delaying', [fault.host], all)
       case 'bandwidth':
         return paths('lossy', fault.hosts, all)
       case 'mtu':
@@ -170,6 +172,7 @@ function kindOfLoss(loss: number): TroubleKind {
 
 function durationOf(fault: Fault): number {
   if (fault.kind === 'swizzle') return fault.forMs + 2 * fault.hosts.length * fault.everyMs
+  if (fault.kind === 'stray') return fault.forMs + fault.lateMs
   if (fault.kind === 'rekey') return 3 * fault.everyMs
   return 'forMs' in fault ? fault.forMs : 0
 }

@@ -6,7 +6,7 @@ import { createGeneration3 } from '../../../src/base/wire/generation3.js'
 import type { TotemEvent } from '../../../src/engine/totem/events.js'
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../../../src/engine/totem/parameters.js'
 import { SingleRing } from '../../../src/engine/totem/single-ring.js'
-import type { ConfigurationChange, LifeSigns, TotemUpper } from '../../../src/engine/totem/types.js'
+import type { ConfigurationChange, LifeSigns, TotemLower, TotemUpper } from '../../../src/engine/totem/types.js'
 
 export const FAST: TotemParameters = {
   ...DEFAULT_TOTEM_PARAMETERS,
@@ -53,7 +53,7 @@ export class Member {
   readonly direct: string[] = []
 
   constructor(network: RingNetwork, nodeId: number, persisted: number, options: Required<RingNetworkOptions>) {
-    const { firstSeq, parameters, strict, wire, signs, answersQueries } = options
+    const { firstSeq, parameters, strict, wire, signs, answersQueries, run } = options
     this.nodeId = nodeId
     this.persisted = persisted
     const upper: TotemUpper = {
@@ -101,6 +101,7 @@ export class Member {
         : undefined,
       lower: {
         signs: signs(nodeId),
+        ...run(nodeId),
         get cutsAreMutual() {
           return network.cutsAreMutual
         },
@@ -146,6 +147,8 @@ export interface RingNetworkOptions {
   readonly signs?: (nodeId: number) => LifeSigns | undefined
   /** Defaults to none. */
   readonly answersQueries?: (nodeId: number) => boolean
+  /** Called at each start of a node. Defaults to neither an id nor a notice. */
+  readonly run?: (nodeId: number) => Pick<TotemLower, 'runId' | 'deathNotice'>
 }
 
 export class RingNetwork {
@@ -171,6 +174,7 @@ export class RingNetwork {
       wire: () => createGeneration3(),
       signs: () => undefined,
       answersQueries: () => false,
+      run: () => ({}),
       ...options,
     }
   }

@@ -25,8 +25,21 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'may have learned of the failure from': [['each waits for the other', set('own-report-is-no-witness', 'current')]],
   }),
   ...caughtIn('sim/death-notices', {
-    'does not prove that the new process': [['its locks are released at once', skip('delayed-leave-proves-no-exit')]],
+    'does not prove that the new process': [
+      ['its locks are released at once', set('delayed-leave-proves-no-exit', 'true')],
+    ],
     'does not prove that the next run': [['a delayed notice counts', skip('notice-of-earlier-run-is-ignored')]],
+    'proves no exit in random histories': [['any run proves an exit', set('exit-names-run-in-ring', 'true')]],
+    'if that run was rolled back': [
+      ['a message without an id counts', set('ring-numbers-need-no-ids', 'runId === undefined')],
+    ],
+    'if the next run is rolled back': [
+      ['any id counts for a member without one', set('ring-numbers-need-no-ids', 'inRing === undefined')],
+    ],
+  }),
+  ...caughtIn('unit/engine/totem/membership/runs', {
+    'look like a restart': [['a delayed join stands for the member', set('delayed-join-is-no-member', 'this.#latest')]],
+    'has filled in its entry': [['a token of an earlier run is accepted', set('own-entry-names-own-run', 'true')]],
   }),
   ...caughtIn('sim/sick-reports', {
     'no packet loss after a quick reboot': [['pings to the old daemon count as lost', skip('restart-is-not-loss')]],

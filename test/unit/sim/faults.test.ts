@@ -55,7 +55,7 @@ describe("the simulator's fault types", () => {
       'interface',
       'latency',
     ]
-    expected.push('leave', 'mtu', 'overflow', 'partition', 'pause', 'poweroff', 'reject', 'swizzle')
+    expected.push('leave', 'mtu', 'overflow', 'partition', 'pause', 'poweroff', 'reject', 'stray', 'swizzle')
     assert.deepEqual([...kinds].sort(), expected)
     assert.ok(damaged > 20 && drifting > 50, `${damaged} disks, ${drifting} runs with clocks of their own`)
     assert.ok(misconfigured > 5 && misconfigured < 40, `${misconfigured} runs without liveness are few`)

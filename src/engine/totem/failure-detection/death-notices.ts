@@ -14,15 +14,12 @@ import { RingTimer } from '../timers.js'
 const RING_SEQS_MAX = 32
 
 interface Announcement {
-  /** The announced hash. Undefined if it might belong to an earlier run of the daemon. */
-  hash: Uint8Array | undefined
-  /** The highest ring sequence number in the sender's joins. It increases with each restart. */
-  ringSeq: number
+  readonly hash: Uint8Array
+  readonly runId: number | undefined
   /** The ring sequence numbers in its joins with this hash, since the last ring was installed. */
   readonly ringSeqs: Set<number>
   /** True if the hash came with the number of the ring from which the sender entered the installed one. */
   hasEntered: boolean
-  at: number
   hasExited: boolean
 }
 
@@ -33,8 +30,6 @@ export class DeathNotices {
   readonly #announcements = new Map<Processor, Announcement>()
   /** The members that have sent a join since the last death notice. */
   readonly #survivors = new Set<Processor>()
-  /** The start time of the current membership change; undefined while the ring is operational. */
-  #changeBeganAt: number | undefined
   /** True if this node or another member has accepted a death notice since the last ring was installed. */
   #isNotified = false
 
@@ -43,21 +38,15 @@ export class DeathNotices {
     this.#membership = membership
   }
 
-  gatherEntered(): void {
-    this.#changeBeganAt ??= this.#environment.timers.now
-  }
-
   ringInstalled(): void {
+    const { members, runs } = this.#membership
     for (const [processor, announcement] of this.#announcements) {
-      if (!this.#membership.members.includes(processor)) this.#announcements.delete(processor)
-      // Discard the hash of a member that sent no join in this membership change: it may have restarted while all its
-      // joins were lost.
-      else if (announcement.at < (this.#changeBeganAt ?? 0)) forgetHash(announcement)
-      const entrySeq = this.#membership.entrySequenceOf(processor)
+      if (!members.includes(processor)) this.#announcements.delete(processor)
+      const entrySeq = runs.entrySequenceOf(processor)
       announcement.hasEntered = entrySeq !== undefined && announcement.ringSeqs.has(entrySeq)
       announcement.ringSeqs.clear()
+      announcement.hasExited &&= runs.isInRing(processor, announcement.runId, announcement.hasEntered)
     }
-    this.#changeBeganAt = undefined
     this.#isNotified = false
     this.#survivors.clear()
     this.updateRecipients()
@@ -75,8 +64,10 @@ export class DeathNotices {
   }
 
   completeNotes(notes: JoinNotes): JoinNotes {
-    const hash = this.#environment.lower.deathNotice?.hash
-    return hash === undefined ? notes : { ...notes, deathNotice: { hash, isNotified: this.#isNotified } }
+    const { deathNotice, runId } = this.#environment.lower
+    if (deathNotice === undefined) return notes
+    const run = runId === undefined ? {} : { runId }
+    return { ...notes, deathNotice: { hash: deathNotice.hash, isNotified: this.#isNotified, ...run } }
   }
 
   /** Records the death notice information in a join. Call this after the membership protocol has processed the join. */
@@ -86,7 +77,7 @@ export class DeathNotices {
     // A join that is ignored in COMMIT may be the only one of a node that the next attempt includes.
     const mayJoin = membership.state === 'commit' && sender !== this.#environment.self
     if (!membership.expects(sender) && !(mayJoin && this.#announcements.size < PROCESSOR_COUNT_MAX)) return
-    this.#noteHash(sender, notes?.deathNotice?.hash, ringSeq)
+    this.#noteHash(sender, notes?.deathNotice, ringSeq)
     if (membership.state !== 'gather') return
     // A restarted member would not accept this node's failed list, so its votes do not count.
     if (!membership.members.includes(sender) || !membership.isOwnRingSequence(ringSeq)) return
@@ -103,11 +94,12 @@ export class DeathNotices {
     const announcement = this.#announcements.get(processor)
     // Ignore a notice for a node without a known hash: notices are sent several times, and may arrive after the node
     // was removed.
-    if (announcement?.hash === undefined) return true
+    if (announcement === undefined) return true
     if (!sameHash(hash, announcement.hash)) return false
     if (announcement.hasExited || !timers.parameters.usesDeathNotices || !membership.expects(processor)) return true
+    const isInRing = membership.runs.isInRing(processor, announcement.runId, announcement.hasEntered)
     // rule: notice-of-earlier-run-is-ignored
-    if (this.#mayPredateRing(processor, announcement)) return true
+    if (membership.members.includes(processor) && !isInRing) return true
     announcement.hasExited = true
     this.#isNotified = true
     this.#survivors.clear()
@@ -129,37 +121,20 @@ export class DeathNotices {
     return true
   }
 
-  /**
-   * Whether a member's hash may come from a delayed join of an earlier run. A later run than the one in the ring
-   * starts above the ring's number.
-   */
-  #mayPredateRing(processor: Processor, { ringSeq, hasEntered }: Announcement): boolean {
-    const { members, installedSequence } = this.#membership
-    return members.includes(processor) && !hasEntered && ringSeq <= installedSequence
-  }
-
-  #noteHash(sender: Processor, hash: Uint8Array | undefined, ringSeq: number): void {
-    const at = this.#environment.timers.now
+  #noteHash(sender: Processor, notice: JoinNotes['deathNotice'], ringSeq: number): void {
     const known = this.#announcements.get(sender)
-    if (hash === undefined) {
+    if (notice === undefined) {
       this.#announcements.delete(sender)
-    } else if (known !== undefined && sameHash(hash, known.hash)) {
-      known.at = at
-      known.ringSeq = Math.max(known.ringSeq, ringSeq)
-      if (known.ringSeqs.size < RING_SEQS_MAX) known.ringSeqs.add(ringSeq)
-    } else if (known === undefined || ringSeq >= known.ringSeq) {
+    } else if (known === undefined || !sameHash(notice.hash, known.hash)) {
+      const { hash, runId } = notice
       this.#announcements.set(sender, {
         hash,
-        ringSeq,
+        runId,
         ringSeqs: new Set([ringSeq]),
         hasEntered: false,
-        at,
         hasExited: false,
       })
-    } else {
-      // This is a delayed join from an earlier run, or a restart without the ring id file, so either hash may be stale.
-      forgetHash(known)
-    }
+    } else if (known.ringSeqs.size < RING_SEQS_MAX) known.ringSeqs.add(ringSeq)
   }
 
   /** Declares the exited nodes failed. Returns false if it is too early, or if that would lose quorum. */
@@ -194,11 +169,6 @@ export class DeathNotices {
   }
 }
 
-function forgetHash(announcement: Announcement): void {
-  announcement.hash = undefined
-  announcement.hasExited = false
-}
-
-function sameHash(hash: Uint8Array, other: Uint8Array | undefined): boolean {
-  return other !== undefined && hash.every((byte, i) => byte === other[i])
+function sameHash(hash: Uint8Array, other: Uint8Array): boolean {
+  return hash.every((byte, i) => byte === other[i])
 }

@@ -9,6 +9,7 @@ import {
   sameRingId,
   type WireGeneration,
 } from '../../../base/wire/generation.js'
+import { runIdOfEntry, setRunIdOfEntry } from '../../../base/wire/run-id.js'
 import { seqLess } from '../sequence.js'
 
 /** Initialises `token` to propose a ring of `members` (in ring order) with the sequence number `ringSeq`. */
@@ -39,20 +40,23 @@ export function isAgreedProposal(
 }
 
 /**
- * Whether all members have filled in the token, and the entry of `self` names its current old ring. The entry could be
- * from before a restart: a node with a damaged disk forgets its ring sequence number, and may receive its own old
- * token.
+ * Whether all members have filled in the token, and the entry of `self` names its run and its current old ring. The
+ * entry could be from before a restart: a node with a damaged disk forgets its ring sequence number, and may receive
+ * its own old token.
  */
 export function isComplete(
   token: CommitToken,
   members: readonly Processor[],
   self: Processor,
   oldRing: RingId,
+  runId: number | undefined,
 ): boolean {
   if (token.memberIndex !== token.members.length || token.members.length !== members.length) return false
   for (let i = 0; i < token.members.length; i++) if (token.members[i] !== members[i]) return false
   const own = token.entries[token.members.indexOf(self)]
-  return own !== undefined && sameRingId(own.ring, oldRing)
+  if (own === undefined || !sameRingId(own.ring, oldRing)) return false
+  // rule: own-entry-names-own-run
+  return runIdOfEntry(own) === runId
 }
 
 /**
@@ -65,6 +69,7 @@ export function fillCommitEntry(
   oldAru: number,
   oldHigh: number,
   highDelivered: number,
+  runId: number | undefined,
 ): boolean {
   const { memberIndex } = token
   const own = token.entries[memberIndex] ?? createCommitEntry()
@@ -72,7 +77,8 @@ export function fillCommitEntry(
   own.ring.rep = oldRing.rep
   own.ring.seq = oldRing.seq
   own.aru = oldAru
-  own.highDelivered = highDelivered
+  if (runId === undefined) own.highDelivered = highDelivered
+  else setRunIdOfEntry(own, runId)
   own.receivedFlag = oldAru === oldHigh ? 1 : 0
   let highest = oldAru
   for (let i = 0; i <= memberIndex; i++) {

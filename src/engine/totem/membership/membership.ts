@@ -48,6 +48,7 @@ import { PeerFeatures } from './peer-features.js'
 import { Readmission } from './readmission.js'
 import { Restarts } from './restarts.js'
 import { RingSequence } from './ring-sequence.js'
+import { Runs } from './runs.js'
 import { StaleCounters } from './stale-counters.js'
 import { Verdicts } from './verdicts.js'
 import {
@@ -87,6 +88,9 @@ export class Membership {
   readonly duplicates: DuplicateIds
   readonly readmission: Readmission
   readonly keptOut: KeptOut
+  readonly runs = new Runs()
+  /** Undefined on the wires of 1.4 and 2.4, whose leave messages have no run id. */
+  readonly #runId: number | undefined
   readonly #restarts: Restarts
   readonly #environment: RingEnvironment
   readonly #ordering: Ordering
@@ -110,9 +114,6 @@ export class Membership {
    */
   #memberIds: readonly number[] = []
   #newMemberIds: readonly number[] = []
-  /** The sequence numbers of the rings from which the old and new members came. */
-  #entrySequences: readonly number[] = []
-  #newEntrySequences: readonly number[] = []
   /** Members that have sent a leave message. */
   readonly #announcedLeave = new Set<Processor>()
 
@@ -154,7 +155,8 @@ export class Membership {
     this.#environment = environment
     this.#ordering = ordering
     this.#self = environment.self
-    const { wire } = environment
+    const { wire, lower } = environment
+    this.#runId = wire.behaviour.hasNotes ? lower.runId : undefined
     this.#sets = new GatherSets(environment.self, (a, b) => wire.compare(a, b))
     this.#outsiders = new Outsiders(environment.self)
     this.#pace = new JoinPace(environment)
@@ -219,11 +221,6 @@ export class Membership {
 
   get installedSequence(): number {
     return this.#oldRing.seq
-  }
-
-  /** The sequence number of the ring from which a member entered the installed ring. Undefined for a non-member. */
-  entrySequenceOf(processor: Processor): number | undefined {
-    return this.#entrySequences[this.#members.indexOf(processor)]
   }
 
   /** Whether to ignore a non-member, because it is on probation or keeps this node out. */
@@ -461,12 +458,12 @@ export class Membership {
   }
 
   /** The leaver is the sender. A C daemon that has failed to receive is not the last entry of its own failed list. */
-  #noteLeave({ leave, systemFrom, ringSeq, procList }: Join): void {
-    // Each member has committed to the installed ring, so any other leave comes from an earlier run of its daemon. That
-    // run can have a higher number if the ring id file was lost.
+  #noteLeave({ leave, systemFrom, runId, ringSeq, procList }: Join): void {
+    if (!leave || !this.#members.includes(systemFrom)) return
+    // Each member has committed to the installed ring, so its own leave message has that number and lists this node.
     // rule: delayed-leave-proves-no-exit
-    if (ringSeq < this.#oldRing.seq || !procList.includes(this.#self)) return
-    if (leave && this.#members.includes(systemFrom)) this.#announcedLeave.add(systemFrom)
+    const fitsRingNumbers = ringSeq >= this.#oldRing.seq && procList.includes(this.#self)
+    if (this.runs.isInRing(systemFrom, runId, fitsRingNumbers)) this.#announcedLeave.add(systemFrom)
   }
 
   #isLowestCandidate(): boolean {
@@ -635,9 +632,8 @@ export class Membership {
         }
         return
       case 'commit':
-        if (sameRingId(token.ring, this.ring) && isComplete(token, this.#newMembers, this.#self, this.#oldRing)) {
-          this.#enterRecovery(token)
-        }
+        if (!sameRingId(token.ring, this.ring)) return
+        if (isComplete(token, this.#newMembers, this.#self, this.#oldRing, this.#runId)) this.#enterRecovery(token)
         return
       case 'recovery':
         // A duplicate from the first rotation does not show that the second one is complete. The ring's first token
@@ -680,6 +676,7 @@ export class Membership {
       log.snapshotAru,
       log.snapshotHigh,
       log.highDelivered,
+      this.#runId,
     )
     offerWindow(token, ownOffer(timers.parameters, lower))
     if (this.#ordering.forwarding.isOffered) offerForwarding(token)
@@ -727,7 +724,7 @@ export class Membership {
     const { timers, stats, event, observer, wire, pool } = this.#environment
     const { log, outbox } = this.#ordering
     this.#completeTokenSeq = token.tokenSeq
-    this.#newEntrySequences = token.entries.map(({ ring }) => ring.seq)
+    this.runs.ringAgreed(token, this.#members)
     this.#forwardCommitToken(token)
     this.#ordering.repeats.commitTokenSent()
     this.#recovery.begin(this.#staleCounters.recoveryBegins(token) && wire.behaviour.hasNotes)
@@ -820,7 +817,6 @@ export class Membership {
     // rule: install-all-members
     this.#members = [...this.#newMembers]
     this.#memberIds = this.#newMemberIds
-    this.#entrySequences = this.#newEntrySequences
     this.duplicates.ringInstalled()
     // rule: transitional-configuration
     this.#configured({

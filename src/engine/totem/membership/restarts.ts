@@ -13,6 +13,7 @@ const RECENT_JOINS = 3
 interface Run {
   /** The hash of the death notice, which identifies one run of a daemon. */
   readonly id: string | undefined
+  readonly runId: number | undefined
   readonly at: number
   readonly ringSeq: number
   readonly failed: readonly Processor[]
@@ -53,7 +54,10 @@ export class Restarts {
 
   ringInstalled(): void {
     this.#installedAt = this.#environment.timers.now
-    this.#installed = this.#latest
+    const { runs } = this.#membership
+    // If the last join was a delayed one of an earlier run, the member's next join would look like a restart.
+    // rule: delayed-join-is-no-member
+    this.#installed = new Map([...this.#latest].filter(([sender, { runId }]) => runs.isInRing(sender, runId, true)))
     this.#latest = new Map()
     this.#noticedAt.clear()
     this.#gatheringSince = Number.POSITIVE_INFINITY
@@ -68,7 +72,7 @@ export class Restarts {
     const id = notes?.deathNotice?.hash.join()
     const before = this.#installed.get(sender)?.id
     if (this.#latest.size < SENDERS_MAX || this.#latest.has(sender))
-      this.#latest.set(sender, { id, at: now, ringSeq, failed: [...failedList] })
+      this.#latest.set(sender, { id, runId: notes?.deathNotice?.runId, at: now, ringSeq, failed: [...failedList] })
     // An operational ring is interrupted by the join itself, unless that is a delayed one of an earlier run.
     if (state !== 'gather' || !members.includes(sender)) return false
     this.#gatheringSince = Math.min(this.#gatheringSince, now)

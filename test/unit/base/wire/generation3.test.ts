@@ -118,6 +118,7 @@ describe('the corosync 3.x codec decodes and re-encodes a sample of', () => {
       failedList: [],
       ringSeq: 9,
       notes: undefined,
+      runId: undefined,
     })
     assert.deepEqual(
       written(samples.JOIN.length, (buf, off) => little.writeJoin(join, buf, off)),
@@ -156,6 +157,7 @@ describe('the corosync 3.x codec decodes and re-encodes a sample of', () => {
       failedList: [3],
       ringSeq: 13,
       notes: undefined,
+      runId: undefined,
     })
     assert.deepEqual(
       written(samples.LEAVE.length, (buf, off) => little.writeJoin({ ...join, nodeId: 3 }, buf, off)),
@@ -483,6 +485,7 @@ describe('the corosync 3.x codec', () => {
       failedList: list,
       ringSeq: seq64,
       notes: fc.constant(undefined),
+      runId: fc.constant(undefined),
     }).map(j => (j.leave ? { ...j, nodeId: 0 } : j))
     fc.assert(
       fc.property(join, off, wire, (j, at, w) => {

@@ -22,7 +22,14 @@ const NOTES: JoinNotes = {
   withoutNotes: [3],
   relayed: [{ from: 3, to: 70_000 }],
 }
-const JOIN = { ...createJoin(), nodeId: 1, systemFrom: 1, procList: [1, 2, 3, 4, 5], failedList: [4, 5] }
+const JOIN = {
+  ...createJoin(),
+  nodeId: 1,
+  systemFrom: 1,
+  procList: [1, 2, 3, 4, 5],
+  failedList: [4, 5],
+  runId: undefined,
+}
 
 function written(notes: JoinNotes | undefined, littleEndian = true): Uint8Array {
   const bytes = new Uint8Array(200)
