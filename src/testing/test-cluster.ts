@@ -6,6 +6,7 @@ import { LEASE_MARGIN_MS, LeaseLength } from '../library/coordination/common/lea
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
 import {
   checkAmount,
+  checkBoolean,
   checkFunction,
   checkWhole,
   isPromise,
@@ -35,6 +36,8 @@ export interface TestClusterOptions {
   readonly nodes?: number
   /** Receives the log lines of all nodes. */
   readonly log?: (record: LogRecord, nodeId: number) => void
+  /** With false, unknown options and values that JSON would change cause a process warning, instead of a TypeError. */
+  readonly strict?: boolean
 }
 
 /** The options of `advanceUntil` of a `TestCluster`. */
@@ -65,7 +68,9 @@ export interface AdvanceOptions {
  */
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const checkCount = (name: string, value: unknown): void => checkWhole(name, value, 1, NODES_MAX)
-  checkOptions(options, { nodes: checkCount, log: checkFunction }, 'createTestCluster', { isStrict: true })
+  checkOptions(options, { nodes: checkCount, log: checkFunction, strict: checkBoolean }, 'createTestCluster', {
+    isStrict: true,
+  })
   checkRealImmediates()
   return TestCluster.start(options)
 }
@@ -107,7 +112,7 @@ export class TestCluster {
     return cluster
   }
 
-  private constructor({ nodes, log }: TestClusterOptions) {
+  private constructor({ nodes, log, strict }: TestClusterOptions) {
     const network = new MemoryNetwork()
     this.#site = {
       nodeIds: Array.from({ length: nodes ?? DEFAULT_NODES }, (_, i) => i + 1),
@@ -116,6 +121,7 @@ export class TestCluster {
       services: new Set(FIRST_SERVICES),
       addServices: names => this.#addServices(names),
       log: log ?? undefined,
+      isStrict: strict !== false,
       left: () => this.#formRings(),
     }
   }

@@ -37,6 +37,7 @@ export interface TestSite {
   /** Called when a node starts using these services, because their first start needs all nodes. */
   addServices(names: readonly string[]): void
   readonly log: ((record: LogRecord, nodeId: number) => void) | undefined
+  readonly isStrict: boolean
   /** Called when a node has left the ring gracefully. Resolves when the other nodes have noticed. */
   left(): Promise<void>
 }
@@ -57,7 +58,7 @@ export class TestNode {
     const { context } = cluster
     const { log } = site
     context.timers = site.scheduler
-    context.isStrict = true
+    context.isStrict = site.isStrict
     context.logger = log && (record => levelRank(record.level) <= LOG_RANK && log(applicationRecord(record), nodeId))
     context.unlistedGroups = () => unusedGroups(cluster)
     context.departure.handOverMs = HAND_OVER_MS

@@ -21,7 +21,8 @@ export class ClusterContext {
   /** Set while the coordination server logs the SA Forum calls of its clients. A call starts without `rc`. */
   logSaCall: ((name: string, pid: number, rc?: number) => void) | undefined
   /** The `strict` option of `startNode` or `connect`. */
-  isStrict = false
+  isStrict = true
+  readonly hasStrictOption = true
   /** True if the user has asked for memory, so that writes need no disk. Set it before any service starts. */
   isMemoryOnly = false
   /** False for a client of a daemon without a nodelist, which knows only its own node. */

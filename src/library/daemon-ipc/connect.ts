@@ -10,6 +10,7 @@ import type { AttachEngine, ClusterHandle } from '../core/handle.js'
 import { Reconnector } from '../core/reconnect/reconnector.js'
 import type { ServiceAccess } from '../core/service-client.js'
 import { checkAmount, checkBoolean, checkFunction, checkText } from '../core/validation/arguments.js'
+import { strictnessOf } from '../core/validation/ignored-input.js'
 import { checkOptions } from '../core/validation/options.js'
 import { type DaemonAddress, daemonAccess, daemonOptions } from './daemon-access.js'
 import { DaemonConnection } from './daemon-connection.js'
@@ -26,7 +27,7 @@ export interface ConnectOptions extends DaemonAddress {
   readonly handOverMs?: number
   /** Receives the library's log messages. The daemon has a log of its own. */
   readonly log?: (record: LogRecord) => void
-  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  /** With false, unknown options and values that JSON would change cause a process warning, instead of a TypeError. */
   readonly strict?: boolean
   /**
    * The handle survives a restart of the daemon or the coordination server: it rejoins groups, and resumes trackings,
@@ -65,7 +66,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
       memoryOnly: checkBoolean,
     },
     'connect',
-    { isStrict: options?.strict === true },
+    strictnessOf(options),
   )
   const daemon = daemonOptions(options)
   const access = daemonAccess(daemon)
@@ -92,7 +93,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
     return connection
   })
   const { context } = cluster
-  context.isStrict = options.strict === true
+  context.isStrict = options.strict !== false
   context.isMemoryOnly = options.memoryOnly === true
   context.logger = options.log ?? undefined
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS

@@ -94,7 +94,7 @@ export class ClientConnection {
     Object.assign(this.context, {
       timers: environment.timers,
       logger: settings.log,
-      isStrict: settings.strict === true,
+      isStrict: settings.strict !== false,
     })
     this.#connector = new Connector(settings, environment, {
       connected: (client, hello, server) => this.#connected(client, hello, server),

@@ -71,7 +71,7 @@ export interface ClientOptions {
   readonly label?: string | undefined
   /** Receives log lines, such as the reason for each change of server. */
   readonly log?: ClusterContext['logger']
-  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  /** With false, unknown options and values that JSON would change cause a process warning, instead of a TypeError. */
   readonly strict?: boolean | undefined
 }
 

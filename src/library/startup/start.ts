@@ -53,6 +53,7 @@ import {
   checkWord,
   wrongArgument,
 } from '../core/validation/arguments.js'
+import { strictnessOf } from '../core/validation/ignored-input.js'
 import { checkKnownOptions, type OptionChecks, unchecked } from '../core/validation/options.js'
 import { applicationRecord } from '../embedded/application-log.js'
 import { ConfigurationError } from '../embedded/configuration-error.js'
@@ -132,7 +133,7 @@ export interface StartOptions {
   // Figures: DEFAULT_MAX_QUEUED_BYTES
   /** Maximum size of a group's unread events (default: 64 MiB). Beyond it, the process is removed from the group. */
   readonly maxQueuedBytes?: number
-  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  /** With false, unknown options and values that JSON would change cause a process warning, instead of a TypeError. */
   readonly strict?: boolean
   /** @internal Sets `totem.fast_path: no` on this node only, even if it gets its configuration from the cluster. */
   readonly withoutFastPath?: boolean
@@ -154,7 +155,8 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   checkStart(options)
   const listen = await prepareListener(options)
   const log = logOf(options)
-  const configuration = await startConfiguration(options, log)
+  // The caller of joinCluster cannot correct an unknown key in the settings that the cluster passes on.
+  const configuration = await startConfiguration(joined === undefined ? options : { ...options, strict: false }, log)
   configuredLevel(configuration)
   warnOfClearText(configuration, options, log)
   const folder = servicesFolder(configuration, options)
@@ -175,7 +177,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   })
   const { context } = cluster
   if (typeof options.log !== 'function') context.logger = undefined
-  context.isStrict = options.strict === true
+  context.isStrict = options.strict !== false
   context.isMemoryOnly = options.memoryOnly === true || stateDirOf(configuration, options) === ''
   context.unlistedGroups = () => unusedGroups(cluster)
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
@@ -470,7 +472,7 @@ export async function startConfiguration(
   options: StartOptions,
   log: (record: LogRecord) => void,
 ): Promise<Configuration> {
-  const strictness = { isStrict: options.strict === true }
+  const strictness = strictnessOf(options)
   const encryption = checkEncryption(options.encryption, strictness, typeof options.config === 'string')
   const config = encryption === undefined ? options.config : encryptedDescription(options.config, encryption)
   const described = typeof config !== 'string'

@@ -20,7 +20,7 @@ const RESUME_RETRY_MS = 100
 /** The new value of an entry, or undefined to leave it unchanged. */
 type Decide = (entry: VersionedValue | undefined) => { readonly value: Uint8Array | undefined } | undefined
 
-/** The interval between warnings about values that watches skip grows to this. */
+/** The interval between warnings about values that watches cannot read grows to this. */
 const WARNING_INTERVAL_MS = 60_000
 
 export class MapService {
@@ -45,7 +45,7 @@ export class MapService {
     )
     this.warnOfUnreadable = ({ message }) => {
       const now = cluster.context.timers.now()
-      if (warnings.ready(now)) warnings.write(now, `A watch skipped a value: ${message}.`)
+      if (warnings.ready(now)) warnings.write(now, `A watch reports a key as absent: ${message}.`)
     }
     this.#lease = access.createLease({
       heartbeat: () => this.access.sync(),

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
+import { joinCluster } from '../../../../src/library/startup/join.js'
 import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { unless } from '../../../support/requirements.js'
@@ -126,16 +127,29 @@ describe('unknown options of startNode', () => {
     assert.match(warnings().at(-1)!, /^config\.tls is not a setting.*encryption: \{ key \}/)
   })
 
-  it('are a TypeError in strict mode', async () => {
+  it('are a TypeError by default', async () => {
     for (const fields of [{ prot: 1 }, { tls: true }, { totem: { tokn: 1 } }]) {
-      await assert.rejects(load({ strict: true }, fields), { name: 'TypeError', message: /^Unknown option/ })
+      await assert.rejects(load({}, fields), { name: 'TypeError', message: /^Unknown option.* add strict: false/ })
     }
+  })
+
+  it('do not stop a node that gets them from the cluster that it joins', {
+    skip: unless('loopback network'),
+  }, async t => {
+    const warnings = warningsOf(t)
+    const port = await freePort()
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port, totem: { site_label: 'west' } }
+    const options = () => ({ encryption: { key }, stateDir: mkdtempSync(join(folder, 'state')), handOverMs: 0 })
+    await using first = await startNode({ config, strict: false, ...options() })
+    await first.ready()
+    await using second = await joinCluster({ member: '127.0.0.1', address: '127.0.0.2', port, ...options() })
+    assert.equal((await second.cmap.get('totem.site_label'))?.value, 'west')
+    assert.match(warnings().join(), /'site_label'/)
   })
 
   it("cause only a warning in a node's entry, unless they resemble an option or concern encryption", async t => {
     const warnings = warningsOf(t)
-    const loadWith = (fields: object) =>
-      load({ strict: true }, { nodes: [{ nodeId: 1, address: '127.0.0.1', ...fields }] })
+    const loadWith = (fields: object) => load({}, { nodes: [{ nodeId: 1, address: '127.0.0.1', ...fields }] })
     const own = { zone: 'a', region: 'eu', rack: 4, role: 'web', httpPort: 80, url: 'http://a', weight: 1, tags: [] }
     await loadWith(own)
     assert.deepEqual(
@@ -165,7 +179,7 @@ describe('a correct startNode configuration', { skip }, () => {
     const log = ({ message }: { message: string }) => logged.push(message)
     const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     const port = await freePort()
-    const options = { encryption: { key }, memoryOnly: true, strict: true, log, logLevel: 'warning' } as const
+    const options = { encryption: { key }, memoryOnly: true, log, logLevel: 'warning' } as const
     const start = ({ nodeId }: { nodeId: number }) =>
       startNode({ config: { nodeId, nodes, port, token: 10_000 }, ...options })
     const clusters = await Promise.all(nodes.map(start))

@@ -267,7 +267,7 @@ describe('an embedded node', () => {
     const warnings = async (logLevel: 'warning' | 'error'): Promise<string[]> => {
       const lines: string[] = []
       const log = ({ level, message }: LogRecord) => level === 'warning' && lines.push(message)
-      await (await start({ config, log, logLevel })).close()
+      await (await start({ config, log, logLevel, strict: false })).close()
       return lines.filter(line => line.includes('totem.tokn'))
     }
     assert.match((await warnings('warning')).join(), /^totem\.tokn is not a known key and is ignored/)

@@ -68,7 +68,7 @@ describe('an unknown option to a library call', () => {
     }
   })
 
-  it('is a TypeError in every call in strict mode', async t => {
+  it('is a TypeError in every call by default', async t => {
     const test = await createTestCluster({ nodes: 1 })
     t.after(() => test.close())
     const cluster = test.node(1)
@@ -102,7 +102,7 @@ describe('an unknown option to a library call', () => {
       () => channel.subscribe(typo),
       () => replicate(cluster, 'r', machine, typo),
       () => witness(cluster, 'w', typo),
-      () => connect({ strict: true, bogus: 1 } as never),
+      () => connect({ bogus: 1 } as never),
     ]
     for (const call of calls) {
       await assert.rejects(async () => call(), { name: 'TypeError', message: /^Unknown option 'bogus' of / }, `${call}`)
@@ -115,6 +115,19 @@ describe('an unknown option to a library call', () => {
       await assert.rejects(call, { name: 'TypeError', message: /^In \w+ '\w', value/ })
     }
     assert.equal(await map.has('k'), false)
+  })
+
+  it('causes only a warning in a test cluster with strict: false', async t => {
+    const warnings = warningsOf(t)
+    await using test = await createTestCluster({ nodes: 1, strict: false })
+    const map = test.node(1).map('m')
+    await map.set('k', 1, { ttl: 100 } as never)
+    assert.deepEqual(warnings(), ["Unknown option 'ttl' of map.set is ignored. Did you mean 'ttlMs'?"])
+    await assert.rejects(
+      map.update('k', () => {}),
+      /returned nothing/,
+    )
+    assert.equal(await map.get('k'), 1)
   })
 
   it('causes a warning in the nested options of supervise()', async t => {
