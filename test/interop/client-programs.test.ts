@@ -7,6 +7,7 @@ import { createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { after, before, describe, it, type TestContext } from 'node:test'
+import tls from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { type ClusterClient, connect } from '../../src/client.js'
@@ -189,6 +190,14 @@ describe('the corosync-ts/client package', { skip: interopSkip(), timeout: 3 * W
         assert.equal(await outputOf(start(t, `import './${outfile}'`, args, runtime)), 'true\n', format)
       }
     })
+
+  it('keeps a lock while the event loop is blocked if only the main thread trusts the CA by default', {
+    skip: !('setDefaultCACertificates' in tls) && 'needs Node.js 22.19',
+  }, async t => {
+    const trust = `import tls from 'node:tls'; tls.setDefaultCACertificates([${JSON.stringify(secrets.ca)}])`
+    const args = [JSON.stringify({ servers: options.servers, token: secrets.app.token })]
+    assert.equal(await outputOf(start(t, trust + BLOCKING, args)), 'true\n')
+  })
 
   it('works as a small bundle that contains no engine, state machines or native code', async t => {
     const outfile = join(site.home, 'bundle.mjs')

@@ -18,7 +18,7 @@ export class Claim<Request extends ClaimRequest, Held> {
   readonly mayWait: boolean
   /** `asking`: the request is not in the replicated state yet. `confirming`: granted, but the lease needs renewal. */
   state: 'asking' | 'waiting' | 'confirming' | 'held' | 'over' = 'asking'
-  /** Set while the grant waits for `prepareToHold`. Resolves when that wait has ended. */
+  /** Set while the grant waits for `prepareToHold`. Resolves after that wait. */
   preparing: Promise<void> | undefined
   /** Why the claim's last request was refused, if it will be retried. */
   refusal: string | undefined
