@@ -14,7 +14,7 @@ import { startNode } from 'corosync-ts'
 async function countStart() {
   const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
   const config = { nodeId: 1, nodes, port: Number(process.env.RING_PORT) }
-  const cluster = await startNode({ config, stateDir: process.env.STATE_DIR, strict: true })
+  const cluster = await startNode({ config, stateDir: process.env.STATE_DIR })
   await cluster.ready()
   console.log('start ' + (await cluster.map('counters').increment('starts')) + ' on ' + cluster.engine)
 }

@@ -180,7 +180,13 @@ describe('a watch of a large map', () => {
     maps.set('new', 2)
     await loaded
     assert.deepEqual([watch.entries.size, watch.entries.get(last), [...watch.unreadable.keys()]], [MANY, 1, [last]])
-    assert.equal((await changesOf(watch))[0]?.key, 'new')
+    assert.deepEqual(
+      (await changesOf(watch)).map(({ key, value }) => [key, value]),
+      [
+        [last, undefined],
+        ['new', 2],
+      ],
+    )
   })
 })
 
