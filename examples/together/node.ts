@@ -14,8 +14,9 @@ export const cluster = await startNode({
   config: {
     nodeId: Number(number),
     port: Number(port),
-    totem: { transport: 'udpu' },
     nodes: addresses.map((address, i) => ({ nodeId: i + 1, address })),
   },
   stateDir,
+  // Nodes on different hosts need a key, such as the output of `openssl rand -hex 32`.
+  ...(process.env.CLUSTER_KEY ? { encryption: { key: process.env.CLUSTER_KEY } } : {}),
 })

@@ -1,17 +1,18 @@
 // The `encryption` option of `startNode`. In: a key, or the path of one. Out: the settings of corosync.conf that
-// encrypt the ring, and the warning for an unencrypted node. No message shows a key.
+// encrypt the ring, and the refusal of an unencrypted node. No message shows a key.
 
 import { hkdfSync } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
 import { asksForEncryption } from '../../engine/config/clear-text.js'
 import { KEY_BYTES_MAX, KEY_BYTES_MIN } from '../../engine/config/crypto.js'
-import { isLoopback, parseIp } from '../../engine/config/ip.js'
+import { isLoopback, isLoopbackAddress, parseIp } from '../../engine/config/ip.js'
 import { weaknessOfKey } from '../../engine/config/key-strength.js'
 import type { Configuration } from '../../engine/config/types.js'
 import { ClusterError } from '../core/errors.js'
 import { ArgumentError, argumentBytes, type Bytes, checkText, isPromise } from '../core/validation/arguments.js'
 import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions } from '../core/validation/options.js'
+import { ConfigurationError } from './configuration-error.js'
 import type { NodeDescription } from './node-description.js'
 
 // Figures: GIVEN_BYTES_MIN, KEY_BYTES_MAX
@@ -137,22 +138,31 @@ export function weakKeyWarning(key: Bytes, field: 'key' | 'nextKey' = 'key'): st
   return weakness && `${name} is weak: ${weakness}. Create a new one with: openssl rand -hex 32`
 }
 
-/**
- * The warning for an unencrypted node, unless it uses only loopback addresses. `file`: its corosync.conf, if it has
- * one.
- */
-export function clearTextWarning(configuration: Configuration, file: string | undefined): string | undefined {
-  const { crypto, legacyWire, members, nodeId, bindAddress } = configuration
-  if (((crypto ?? legacyWire?.security)?.cipher ?? 'none') !== 'none') return undefined
+/** True if nothing encrypts the ring, and the program has not accepted that. Such a node must stay on loopback. */
+export function lacksEncryption({ crypto, legacyWire }: Configuration, encryption: unknown): boolean {
+  return encryption !== false && ((crypto ?? legacyWire?.security)?.cipher ?? 'none') === 'none'
+}
+
+/** Throws unless `address`, which may be a host name, stands for loopback addresses only. `hosts` are numeric. */
+export function checkLoopback(address: string, hosts: readonly string[]): void {
+  if (hosts.length > 0 && hosts.every(isLoopbackAddress)) return
+  const fault = hosts.length > 0 ? 'is not a loopback address' : 'does not resolve to a loopback address'
+  const message = `${address} ${fault}, and without encryption, other hosts can read and forge the cluster's messages`
+  const help =
+    'add encryption: { key: process.env.CLUSTER_KEY } to the options of every node, with a key from ' +
+    "'openssl rand -hex 32'. On a trusted network, or to restart an unencrypted cluster node by node, add encryption: false"
+  throw new ConfigurationError([
+    { stage: 'validation', file: '', line: 0, column: 0, key: 'encryption', message, help },
+  ])
+}
+
+/** The warning for an unencrypted node from a corosync.conf, unless it uses only loopback addresses. */
+export function clearTextWarning({ members, nodeId, bindAddress }: Configuration, file: string): string | undefined {
   const own = members.find(member => member.nodeId === nodeId)?.addresses ?? [bindAddress]
   const exposed = own.map(parseIp).find(address => address !== undefined && !isLoopback(address))
   if (exposed === undefined) return undefined
-  const remedy =
-    file === undefined
-      ? 'Pass encryption: { key } to startNode on every node'
-      : `Set transport: knet and secauth: on in ${file} on every node`
   return (
     `Node ${nodeId} runs on ${exposed.text} without encryption: other hosts on that network can read and forge its ` +
-    `messages. ${remedy}, or pass encryption: false if the network is trusted.`
+    `messages. Set transport: knet and secauth: on in ${file} on every node, or pass encryption: false if the network is trusted.`
   )
 }

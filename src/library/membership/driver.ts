@@ -19,7 +19,7 @@ import { NotAMemberError, retiredError, supersededError } from './errors.js'
 import { REPLIES_MS } from './first-contact.js'
 import { describeList, type GossipOutput, type JoinedPlace, type KnownList, ListGossip } from './gossip.js'
 import { Inquiries } from './inquiries.js'
-import { ListEditor } from './list-editor.js'
+import { type EditorParts, ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
 import { ListWriter } from './list-writer.js'
 import { membershipSlotOf } from './lookup.js'
@@ -57,6 +57,7 @@ export interface MembershipSetup {
   readonly nodeIdMax: number
   readonly ringKey: Uint8Array | undefined
   readonly nextKey: Uint8Array | undefined
+  readonly checkHosts: EditorParts['checkHosts']
   /** The node's folder; undefined if it keeps its state in memory only. */
   readonly folder: string | undefined
   /** Closes the cluster, with this error as the argument of `end`. */
@@ -80,7 +81,7 @@ export class MembershipDriver {
   #hasWarnedOfLoopback = false
 
   constructor(cluster: ClusterHandle, setup: MembershipSetup) {
-    const { peers, given, joined, stored, clusterName, ringKey, settings, nodeIdMax } = setup
+    const { peers, given, joined, stored, clusterName, ringKey, settings, nodeIdMax, checkHosts } = setup
     const { nodeId } = cluster
     const isAuthenticated = ringKey !== undefined
     this.#cluster = cluster
@@ -102,7 +103,7 @@ export class MembershipDriver {
       this.#schedule()
       return this.#applied
     }
-    this.editor = new ListEditor(editorHostOf(cluster), { gossip: this.gossip, peers, limits, changed })
+    this.editor = new ListEditor(editorHostOf(cluster), { gossip: this.gossip, peers, limits, changed, checkHosts })
     this.#admission = new Admission(cluster, {
       gossip: this.gossip,
       editor: this.editor,

@@ -34,6 +34,8 @@ export interface JoinAttempt
   readonly address: string | undefined
   readonly ringKey: Uint8Array | undefined
   readonly nextKey: Uint8Array | undefined
+  /** Throws if this node must not send to a member at these numeric addresses. */
+  readonly checkHosts?: ((address: string, hosts: readonly string[]) => void) | undefined
   /** The time limit, which may grow after `mustWait`. */
   readonly waitMs: () => number
   /** A member has yet to add this node, or has another node with its id in the ring. */
@@ -97,6 +99,7 @@ export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
       }
       for (const host of hosts()) {
         signal?.throwIfAborted()
+        attempt.checkHosts?.(host, [host])
         hasAsked = true
         const result = await request.ask(host)
         if (typeof result === 'object') return result

@@ -58,6 +58,8 @@ export interface EditorParts {
   readonly gossip: ListGossip
   readonly peers: Pick<PeerControl, 'addressOf'>
   readonly limits: MemberLimits
+  /** Throws if no node may be listed under this address or name. `hosts` are its numeric addresses. */
+  readonly checkHosts?: ((address: string, hosts: readonly string[]) => void) | undefined
   /** Call this after each call of the gossip. Resolves when the engine has its nodes. */
   readonly changed: () => Promise<void>
 }
@@ -143,6 +145,7 @@ export class ListEditor {
   /** Throws if a running node is at that address. Resolves with the numeric addresses of a name. */
   async checkHostIsFree(nodeId: number, address: string): Promise<readonly string[]> {
     const hosts = parseIp(address) === undefined ? await this.#lookUp(address) : [address]
+    this.#parts.checkHosts?.(address, hosts)
     const isThere = (id: number): boolean => id !== nodeId && hosts.includes(this.#parts.peers.addressOf(id) ?? '')
     const other = this.#host.members.find(isThere)
     if (other === undefined) return hosts

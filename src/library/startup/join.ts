@@ -12,7 +12,7 @@ import { ArgumentError, checkBoolean, checkWhole } from '../core/validation/argu
 import { STRICT } from '../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../core/validation/options.js'
 import { WAIT_CHECKS } from '../core/validation/wait-options.js'
-import { checkEncryption } from '../embedded/encryption.js'
+import { checkEncryption, checkLoopback } from '../embedded/encryption.js'
 import { readRingKey } from '../embedded/ring-keys.js'
 import { NotAMemberError } from '../membership/errors.js'
 import { localAddressTowards, requestJoin, type Welcome } from '../membership/join-request.js'
@@ -134,6 +134,7 @@ async function admission(
       rejoin,
       ringKey: readRingKey(encryption, 'key'),
       nextKey: readRingKey(encryption, 'nextKey'),
+      checkHosts: encryption === undefined && options.encryption !== false ? checkLoopback : undefined,
       waitMs: () => (mayStartAlone && !mustWait ? Math.min(waitMs, RESTART_WAIT_MS) : waitMs),
       mustWait: () => {
         mustWait = true

@@ -6,6 +6,7 @@ import { haltListenerOf } from '../coordination/lifecycle/service-replica.js'
 import { awaitFolderAtStart } from '../coordination/replica/disk/storage-wait.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { U32_MAX } from '../core/validation/arguments.js'
+import { checkLoopback } from '../embedded/encryption.js'
 import type { NodeDescription } from '../embedded/node-description.js'
 import { MembershipDriver } from '../membership/driver.js'
 import type { JoinedPlace, KnownList } from '../membership/gossip.js'
@@ -29,6 +30,8 @@ export interface MembershipStart {
   readonly joined: JoinedList | undefined
   /** False if the node is known to have no state on disk. */
   readonly hasStoredState: boolean
+  /** True if the node has neither encryption nor `encryption: false`. */
+  readonly isLoopbackOnly: boolean
 }
 
 /** True if `withMembership` manages the list of a node from a description. Its engine must then start isolated. */
@@ -51,7 +54,7 @@ export function describedNodes({ nodes }: NodeDescription): readonly ClusterMemb
  */
 export async function withMembership(
   cluster: ClusterHandle,
-  { description, configuration, folder, joined, hasStoredState }: MembershipStart,
+  { description, configuration, folder, joined, hasStoredState, isLoopbackOnly }: MembershipStart,
   startServices: () => Promise<void>,
 ): Promise<void> {
   const control = engineControlOf(cluster)
@@ -94,6 +97,7 @@ export async function withMembership(
     nodeIdMax: transport === 'knet' ? KNET_NODE_ID_MAX : U32_MAX,
     ringKey: crypto?.key,
     nextKey: crypto?.nextKey,
+    checkHosts: isLoopbackOnly ? checkLoopback : undefined,
     folder,
     stop,
   })

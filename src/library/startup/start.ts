@@ -59,10 +59,12 @@ import { applicationRecord } from '../embedded/application-log.js'
 import { ConfigurationError } from '../embedded/configuration-error.js'
 import {
   checkEncryption,
+  checkLoopback,
   clearTextWarning,
   type EncryptionOptions,
   encryptedDescription,
   GIVEN_KEY_PATH,
+  lacksEncryption,
   ringKeyOf,
   weakKeyWarning,
 } from '../embedded/encryption.js'
@@ -85,8 +87,8 @@ export interface StartOptions {
   readonly config: string | NodeDescription
   /**
    * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires a description
-   * as `config`, except for `nextKeyFile`. Without encryption, a node on a non-loopback address warns;
-   * `false` suppresses the warning.
+   * as `config`, except for `nextKeyFile`. A description with an address beyond loopback needs this option;
+   * `false` sends everything in clear text.
    */
   readonly encryption?: EncryptionOptions | false
   /**
@@ -158,7 +160,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   // The caller of joinCluster cannot correct an unknown key in the settings that the cluster passes on.
   const configuration = await startConfiguration(joined === undefined ? options : { ...options, strict: false }, log)
   configuredLevel(configuration)
-  warnOfClearText(configuration, options, log)
+  checkClearText(configuration, options, log)
   const folder = servicesFolder(configuration, options)
   const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const marker = folder === undefined ? undefined : await awaitFolderAtStart(folder, readMarker(folder), warn)
@@ -203,7 +205,9 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     if (typeof config === 'string') await startServices()
     else {
       const stored = { folder: storage.path, hasStoredState: storage.path !== undefined && marker !== undefined }
-      await withMembership(cluster, { description: config, configuration, joined, ...stored }, startServices)
+      const isLoopbackOnly = lacksEncryption(configuration, encryption)
+      const membership = { description: config, configuration, joined, isLoopbackOnly, ...stored }
+      await withMembership(cluster, membership, startServices)
     }
   } catch (error) {
     context.departure.handOverMs = 0
@@ -412,15 +416,21 @@ export function checkStart(options: StartOptions): void {
   checkDescription(config)
 }
 
-function warnOfClearText(configuration: Configuration, options: StartOptions, log: (record: LogRecord) => void): void {
-  const file = typeof options.config === 'string' ? options.config : undefined
-  // Loading the configuration has already reported this warning, unless `config` is a file and there is no log.
-  const mistake = whyClearText(name => configuration.map.getString(`totem.${name}`))
-  if (mistake !== undefined) {
-    if (file !== undefined && typeof options.log !== 'function') process.emitWarning(mistake)
+/** Throws for an unencrypted description beyond loopback. A file only gets a warning, because a daemon accepts it. */
+function checkClearText(configuration: Configuration, options: StartOptions, log: (record: LogRecord) => void): void {
+  const { config, encryption } = options
+  const isClear = lacksEncryption(configuration, encryption)
+  if (typeof config !== 'string') {
+    for (const { nodeId, address } of isClear ? config.nodes : []) {
+      const member = configuration.members.find(each => each.nodeId === nodeId)
+      checkLoopback(address, member?.addresses.filter(host => host !== '') ?? [])
+    }
     return
   }
-  const message = options.encryption === false ? undefined : clearTextWarning(configuration, file)
+  // Loading the file has already logged this warning.
+  const mistake = whyClearText(name => configuration.map.getString(`totem.${name}`))
+  if (mistake !== undefined && typeof options.log !== 'function') process.emitWarning(mistake)
+  const message = isClear && mistake === undefined ? clearTextWarning(configuration, config) : undefined
   if (message !== undefined) alert(options, log, message)
 }
 

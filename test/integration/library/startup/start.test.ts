@@ -404,7 +404,7 @@ describe('the resources of an embedded node', () => {
     const port = await freePort()
     const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
     const failing = (['native', 'dgram'] as const).flatMap((engine): StartOptions[] => [
-      { config: { nodeId: 1, nodes: [{ nodeId: 1, address: '192.0.2.1' }] }, engine },
+      { config: { nodeId: 1, nodes: [{ nodeId: 1, address: '192.0.2.1' }] }, engine, encryption: false },
       {
         config: { nodeId: 1, nodes, port },
         engine,
