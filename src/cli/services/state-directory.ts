@@ -2,10 +2,12 @@
 // configuration map, the environment, the command line. Out: the folder of this node, and the host's marker.
 
 import { dirname } from 'node:path'
+import { VSFTYPE_KEY } from '../../engine/config/shared-state.js'
 import { folderProblem } from '../../library/coordination/replica/disk/folder-check.js'
 import { mayHoldState } from '../../library/coordination/replica/disk/host-marker.js'
 import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
 import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/disk/host-storage.js'
+import { formerFolderProblem } from '../../library/coordination/replica/disk/other-folders.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
 import { storageOf } from '../../library/coordination/replica/disk/service-storage.js'
 import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
@@ -66,7 +68,12 @@ async function checkAndUse(
   // A server exits in this case, and must not leave a state of release 0.1.0 unmarked.
   if (problem !== undefined && mayHaveState && !isMarked) await storage.host?.mark(folder)
   await storage.useFolder(folder, { except, isOptional })
-  return isOptional ? undefined : problem
+  // With a primary component, the server keeps running to tell the other nodes that a state exists.
+  const hasPrimary = (await cluster.cmap.get(VSFTYPE_KEY))?.value === 'ykd'
+  const former = hasPrimary ? undefined : await formerFolderProblem(folder, cluster.nodeId)
+  // The daemon then reports a stored state, so that its clients do not start an empty one in memory.
+  if (former !== undefined) await storage.host?.mark(folder)
+  return former ?? (isOptional ? undefined : problem)
 }
 
 /** A user who may not look into the state directory relies on the daemon's report. */

@@ -99,6 +99,22 @@ describe('a host with coordination state on disk', { skip: unless('binding') }, 
     assert.equal(existsSync(marker), false)
   })
 
+  it('refuses a server beside the folder of another cluster name, until that is renamed', async t => {
+    const { daemon, data, marker, run } = await startHost(t)
+    await run(['--state-dir', data], store)
+    // As if the cluster had had no name so far.
+    const [former, folder] = [join(data, 'services-port-5405-7'), join(data, 'services-shop-7')]
+    renameSync(folder, former)
+    rmSync(marker)
+    const { code, stderr } = await daemon.run(SERVICES, 'serve', '--state-dir', data)
+    assert.equal(code, 1)
+    assert.ok(stderr.includes(`mv '${former}' '${folder}'`), stderr)
+    assert.equal(existsSync(folder), false)
+    await run(undefined, expectBlocked)
+    renameSync(former, folder)
+    await run(['--state-dir', data], client => expectValue(client, 'paid'))
+  })
+
   it('detects that state after a restore, and even if the file that records its location is damaged', async t => {
     const { daemon, data, marker, run } = await startHost(t)
     const backup = join(daemon.folder, 'backup')

@@ -1,13 +1,42 @@
-// With a primary component, a node uses its folder only if no other folder of its state directory has a decision. A
-// second one, as after a change of the port or the node id, would be a second vote. In: the node's folder. Out: the
-// other folders, and the remedy. It does not read them: only an operator can say which one is right.
+// Finds the folders in which a node may have its state, other than the one that its settings select. In: the node's
+// folder. Out: the other folders, and the remedy. It does not read them: only an operator can say which one is right.
+// No node creates its folder beside one with its state. A primary component is stricter: any other folder with a
+// decision, as after a change of the node id, would be a second vote.
 
 import { basename, dirname, join } from 'node:path'
+import { CsError } from '../../../../base/cs-errors.js'
 import { hostDisk } from '../../../../base/sys/disk.js'
-import { isAbsence, mayHide } from './host-marker.js'
+import { ReplicaFilesError } from '../../../core/errors.js'
+import { isAbsence, mayHide, mayHoldState } from './host-marker.js'
 import { DECISION_FILE, PRIMARY_DIRECTORY } from './primary-file.js'
 
 type ListNames = (path: string) => Promise<readonly string[]>
+
+/**
+ * Returns an error if the folder does not exist, but the node id has a state under another cluster name or port. It
+ * leaves a state directory that cannot be listed to the caller's other checks.
+ */
+export async function formerFolderProblem(folder: string, nodeId: number): Promise<ReplicaFilesError | undefined> {
+  const names = await hostDisk.readdir(dirname(folder)).catch((): string[] => [])
+  if (names.includes(basename(folder))) return undefined
+  const former: string[] = []
+  for (const name of names.filter(each => each.startsWith('services-') && each.endsWith(`-${nodeId}`)).sort()) {
+    const path = join(dirname(folder), name)
+    if (await mayHoldState(path)) former.push(path)
+  }
+  if (former.length === 0) return undefined
+  return new ReplicaFilesError(
+    CsError.EXIST,
+    `node ${nodeId} has its state in ${former.join(' or ')}, but its cluster name or port now selects ${folder}, ` +
+      'which would start empty. Restore the previous setting. To keep the new one and the data, stop all nodes, and ' +
+      `rename the folder of each, here with: mv ${former.length === 1 ? quoted(former[0]!) : 'FOLDER'} ${quoted(folder)}. ` +
+      `To start another cluster with an empty state, use another state directory, or run: mkdir -m 700 ${quoted(folder)}`,
+  )
+}
+
+function quoted(path: string): string {
+  return `'${path.replaceAll("'", "'\\''")}'`
+}
 
 /** Finds a folder under any name. Rejects if it cannot list the state directory. */
 export async function findOtherFolders(
