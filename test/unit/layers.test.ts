@@ -115,7 +115,7 @@ const PURE = [
   /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
   /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
-  /^library\/membership\/(changes|disks|first-contact|given-addresses|gossip|list-editor|member-checks|messages|node-list|places|retired|retired-hosts|unedited)$/,
+  /^library\/membership\/(changes|cluster-names|disks|first-contact|given-addresses|gossip|list-editor|member-checks|messages|node-list|places|retired|retired-hosts|unedited)$/,
   /^library\/availability\/(manager|agent\/state)\//,
   /^library\/replication\/handover$/,
   /^testing\/virtual-clock$/,

@@ -35,6 +35,10 @@ export interface PeerControl {
   hint(nodeId: number, address: string): void
   /** Exchanges no ring traffic with these nodes. They stay listed, keep their addresses, and get side datagrams. */
   block(nodeIds: readonly number[]): void
+  /** A node from a description runs at this numeric address. A named node takes its ring traffic only if admitted. */
+  answered(address: string, isAdmitted: boolean): void
+  /** Sets the listener for ring traffic of a peer whose cluster is unknown. */
+  onUnanswered(listener: () => void): void
   /** Lets a node that has started isolated exchange ring traffic. */
   connect(): void
   /** Lets the node connect by itself, `ms` after this call or after the first datagram of any node. */

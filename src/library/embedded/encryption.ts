@@ -143,11 +143,15 @@ export function lacksEncryption({ crypto, legacyWire }: Configuration, encryptio
   return encryption !== false && ((crypto ?? legacyWire?.security)?.cipher ?? 'none') === 'none'
 }
 
-/** Throws unless `address`, which may be a host name, stands for loopback addresses only. `hosts` are numeric. */
+/**
+ * Throws if `address` stands for an address beyond loopback. `hosts` are numeric. A name without any is harmless for
+ * now, because a node on loopback reaches no other host.
+ */
 export function checkLoopback(address: string, hosts: readonly string[]): void {
-  if (hosts.length > 0 && hosts.every(isLoopbackAddress)) return
-  const fault = hosts.length > 0 ? 'is not a loopback address' : 'does not resolve to a loopback address'
-  const message = `${address} ${fault}, and without encryption, other hosts can read and forge the cluster's messages`
+  const exposed = hosts.find(host => !isLoopbackAddress(host))
+  if (exposed === undefined) return
+  const what = exposed === address ? address : `${address} (${exposed})`
+  const message = `${what} is not a loopback address, and without encryption, other hosts can read and forge the cluster's messages`
   const help =
     'add encryption: { key: process.env.CLUSTER_KEY } to the options of every node, with a key from ' +
     "'openssl rand -hex 32'. On a trusted network, or to restart an unencrypted cluster node by node, add encryption: false"

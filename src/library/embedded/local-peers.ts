@@ -21,6 +21,7 @@ export class LocalPeers implements PeerControl {
   readonly #pending: { resolve(): void; reject(error: Error): void }[] = []
   #members: readonly TransportMember[]
   #hasEnded = false
+  #reportUnanswered = (): void => {}
   #reportTraffic = (): void => {}
   readonly ringTraffic = new Promise<void>(resolve => {
     this.#reportTraffic = resolve
@@ -75,6 +76,14 @@ export class LocalPeers implements PeerControl {
     this.#post({ kind: 'block', nodeIds })
   }
 
+  answered(address: string, isAdmitted: boolean): void {
+    this.#post({ kind: 'answered', address, isAdmitted })
+  }
+
+  onUnanswered(listener: () => void): void {
+    this.#reportUnanswered = listener
+  }
+
   connect(): void {
     this.#post({ kind: 'connect' })
   }
@@ -94,6 +103,9 @@ export class LocalPeers implements PeerControl {
         break
       case 'ringTraffic':
         this.#reportTraffic()
+        break
+      case 'unanswered':
+        this.#reportUnanswered()
         break
       case 'datagram':
         for (const listener of this.#listeners) listener(message.bytes, message.address, message.port)

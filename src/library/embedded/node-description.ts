@@ -45,7 +45,10 @@ export interface NodeDescription {
    * false.
    */
   readonly removeSlowNodes?: boolean
-  /** The name of the cluster: `totem.cluster_name`. */
+  /**
+   * The name of the cluster: `totem.cluster_name`. Nodes with different names share nothing. It is part of the name of
+   * the node's folder, so changing it needs a stop of all nodes.
+   */
   readonly clusterName?: string
   /** More keys of the totem section, with their names in corosync.conf. */
   readonly totem?: Readonly<Record<string, string | number>>

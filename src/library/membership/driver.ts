@@ -15,18 +15,17 @@ import { settledWithin } from '../core/validation/wait-options.js'
 import { Admission } from './admission.js'
 import { MembershipDatagrams } from './datagrams.js'
 import { editorHostOf } from './editor-host.js'
-import { NotAMemberError, retiredError, supersededError } from './errors.js'
+import { NotAMemberError, otherNameError, retiredError, supersededError } from './errors.js'
 import { REPLIES_MS } from './first-contact.js'
 import { describeList, type GossipOutput, type JoinedPlace, type KnownList, ListGossip } from './gossip.js'
+import { RecentNames, Seeds } from './host-names.js'
 import { Inquiries } from './inquiries.js'
 import { type EditorParts, ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
 import { ListWriter } from './list-writer.js'
 import { membershipSlotOf } from './lookup.js'
-import type { MembershipMessage } from './messages.js'
+import { type MembershipMessage, WITH_STATE } from './messages.js'
 import { findNode, leavingVoters, type NodeList } from './node-list.js'
-import { RecentNames } from './recent-names.js'
-import { Seeds } from './seeds.js'
 import type { ClusterSettings } from './settings.js'
 
 /**
@@ -41,6 +40,8 @@ const OPEN_MS = 10_000
 const BUSY_LOOP_MS = 2000
 /** The interval of `ListEditor.review` while it has work. */
 const REVIEW_MS = 50
+/** The id of the join request that only asks for a reply. */
+const PROBE = `probe${WITH_STATE}`
 
 export interface MembershipSetup {
   readonly peers: PeerControl
@@ -52,6 +53,8 @@ export interface MembershipSetup {
   /** The addresses and host names of peers in the application's options. */
   readonly seeds: readonly string[]
   readonly settings: ClusterSettings
+  /** True if the stored name or port is outdated. A later `joinCluster` would start with it. */
+  readonly hasNewSettings: boolean
   readonly clusterName: string
   readonly port: number
   readonly nodeIdMax: number
@@ -60,6 +63,8 @@ export interface MembershipSetup {
   readonly checkHosts: EditorParts['checkHosts']
   /** The node's folder; undefined if it keeps its state in memory only. */
   readonly folder: string | undefined
+  /** False for a node without a quorum provider. */
+  readonly isQuorate: () => Promise<boolean>
   /** Closes the cluster, with this error as the argument of `end`. */
   readonly stop: (error: NotAMemberError) => void
 }
@@ -129,6 +134,7 @@ export class MembershipDriver {
     const { peers, given, stored, joined } = this.#setup
     const cluster = this.#cluster
     peers.onDatagram((bytes, address, port) => this.#receive(bytes, address, port))
+    peers.onUnanswered(() => this.#probe())
     cluster.on('ring', ({ members }) => {
       this.gossip.ringChanged(this.#now, members)
       this.#schedule()
@@ -138,7 +144,7 @@ export class MembershipDriver {
       this.gossip.ringTrafficSeen(this.#now)
       this.#schedule()
     })
-    if (joined && stored !== undefined) this.#writer?.store(stored)
+    if ((joined || this.#setup.hasNewSettings) && stored !== undefined) this.#writer?.store(stored)
     if (joined || this.gossip.list.id.version > 0) this.#apply()
     await this.#applied
     if (stored !== undefined && stored.list.id.version > 0 && stored.list.id.configVersion < given.id.configVersion) {
@@ -287,6 +293,15 @@ export class MembershipDriver {
       },
       superseded: by => stopAtOnce(supersededError(this.#cluster.nodeId, by, this.#setup.folder)),
       retired: address => stopAtOnce(retiredError(this.#cluster.nodeId, escapeControls(address))),
+      admit: address => peers.answered(address, true),
+      outnumbered: fault => stopAtOnce(otherNameError(this.#cluster.nodeId, fault)),
+      inMinority: fault => {
+        const decide = (isQuorate: boolean): void => {
+          if (isQuorate && !this.editor.hasMajority) stopAtOnce(otherNameError(this.#cluster.nodeId, fault))
+        }
+        // It rejects only if the node is closed.
+        this.#setup.isQuorate().then(decide, () => {})
+      },
       log: (level, message) => this.#cluster.context[level === 'error' ? 'alert' : 'log'](level, message),
     }
   }
@@ -303,8 +318,27 @@ export class MembershipDriver {
     })
   }
 
+  /**
+   * Tells a node of 0.5.0 from a daemon. It ignores the greeting of another cluster, but replies to any join request.
+   * A request for the receiver's own id changes nothing.
+   */
+  #probe(): void {
+    const { peers, port } = this.#setup
+    if (this.#isClosed) return
+    this.gossip.greetAll(this.#now)
+    for (const { nodeId } of this.gossip.list.nodes) {
+      const address = peers.addressOf(nodeId)
+      if (address === undefined || this.#cluster.members.includes(nodeId)) continue
+      const join = { request: PROBE, clusterId: '', nodeId, address, sharedState: false, rejoin: false }
+      this.#send(address, port, { kind: 'join', ...join, name: undefined, version: undefined })
+    }
+  }
+
   #receive(bytes: Uint8Array, address: string, port: number): void {
     const message = this.#isClosed ? undefined : this.#datagrams.decode(bytes, address)
+    const isProbed =
+      message !== undefined && message.kind !== 'join' && 'request' in message && message.request === PROBE
+    if (isProbed || message?.kind === 'hello') this.#setup.peers.answered(address, false)
     if (message?.kind === 'join') this.#admission.receive(address, message, reply => this.#send(address, port, reply))
     if (message?.kind === 'inquiry' || message?.kind === 'standing')
       this.inquiries.receive(message, reply => this.#send(address, port, reply))
@@ -368,7 +402,7 @@ export class MembershipDriver {
     const effect = 'After a restart, it needs a running peer to get the list'
     const { volume } = spaceOf(this.#cluster)
     const writer = new ListWriter(
-      known => volume.writeBeside(() => writeListFile(folder, { nodeId, settings: this.#setup.settings, ...known })),
+      known => volume.writeBeside(() => writeListFile(folder, { ...known, nodeId, settings: this.#setup.settings })),
       reason => context.alert('error', `This node cannot store the node list: ${reason}. ${effect}.`),
     )
     const release = async (): Promise<void> => {

@@ -3,7 +3,10 @@
 import { CsError } from '../../base/cs-errors.js'
 import { ClusterError, keepErrorNames } from '../core/errors.js'
 
-/** This node was removed from its cluster, was never added to it, or has a disk that another one has replaced. */
+/**
+ * This node was removed from its cluster, was never added to it, has another `clusterName` than its peers, or has a
+ * disk that another one has replaced.
+ */
 export class NotAMemberError extends ClusterError {
   /** The id of this node. */
   readonly nodeId: number
@@ -45,11 +48,19 @@ export function retiredReason(nodeId: number, address: string): string {
   )
 }
 
-function replacedError(nodeId: number, message: string): NotAMemberError {
+/** `fault` says which peer has another name. */
+export function otherNameError(nodeId: number, fault: string): NotAMemberError {
+  const message =
+    `${fault}, and must not continue without a majority of its own cluster. Give all nodes the same clusterName, or ` +
+    'give this cluster other addresses or another port. To rename a cluster, stop all its nodes first'
+  return replacedError(nodeId, message, false)
+}
+
+function replacedError(nodeId: number, message: string, isSuperseded = true): NotAMemberError {
   const error = new NotAMemberError(nodeId, false)
   return Object.assign(error, {
     message,
-    isSuperseded: true,
+    isSuperseded,
     stack: error.stack?.replace(error.message, () => message),
   })
 }

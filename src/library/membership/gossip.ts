@@ -5,6 +5,7 @@
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { RecordedDirectories } from '../replication/machine/types.js'
+import { ClusterNames } from './cluster-names.js'
 import {
   type DiskReport,
   diskReportOf,
@@ -49,6 +50,8 @@ export const PARTING_MS = 3000
 const SILENT_MS = 5000
 /** For this long after a ring has formed, members whose disks have not been compared with this one are greeted. */
 const COMPARE_MS = 1000
+/** A node of another cluster that meets this one at its start has stopped within this time. */
+const STRAY_MS = 1000
 
 export type GossipMessage = MessageOfKind<'hello' | 'excluded' | 'retired'>
 
@@ -75,6 +78,12 @@ export interface GossipOutput {
   readonly resolve: Resolve
   /** The addresses of these nodes belong to another cluster now, so the engine must not form a ring with them. */
   block(nodeIds: readonly number[]): void
+  /** The engine may take ring traffic from this numeric address. */
+  admit?(address: string): void
+  /** Nodes with another name leave no room for a majority, and this node has never had one. It must stop. */
+  outnumbered?(fault: string): void
+  /** A listed peer has another name, and this node has no majority. It must stop if it is quorate nevertheless. */
+  inMinority?(fault: string): void
   /** Ends the isolation of the engine, once it has the `nodes` of all earlier calls of `nodesChanged`. */
   connect(): void
   /** The directories that the local replica of the maps has recorded, if it has any. */
@@ -136,6 +145,10 @@ export class ListGossip {
   readonly #foreign = new Set<number>()
   /** When each blocked node last showed the id of another cluster. */
   readonly #blocked = new Map<number, number>()
+  readonly #names: ClusterNames
+  /** Since when each blocked node has shown another name. */
+  readonly #otherNames = new Map<number, number>()
+  #hasHadMajority = false
   /** The last superseded disk of each node that has been logged. */
   readonly #refused = new Map<number, number>()
   readonly #contact = new FirstContact()
@@ -152,6 +165,7 @@ export class ListGossip {
   constructor(options: GossipOptions) {
     const { nodeId, given, stored, joined, hasFolder, output } = options
     this.#options = options
+    this.#names = new ClusterNames(nodeId, options.clusterName)
     // rule: stored-list-wins
     const isStoredNewer = stored !== undefined && compareLists(stored.list.id, given.id) >= 0
     const clusterId = stored?.list.id.clusterId ?? ''
@@ -319,6 +333,7 @@ export class ListGossip {
     for (const nodeId of this.#present) if (!members.includes(nodeId)) this.#peers.delete(nodeId)
     this.#present = members
     this.#ringChangedAt = now
+    this.#hasHadMajority ||= this.#hasMajority
     // A node that has restarted elsewhere may have announced that before the ring lost it.
     for (const [nodeId, { source, at }] of this.#heard) if (now - at < HEARD_MS) this.#follow(nodeId, source)
     const hasNewRecord = this.#hasMajority && this.#addresses.reachedMajority()
@@ -364,17 +379,18 @@ export class ListGossip {
   receive(now: number, source: string, message: GossipMessage): void {
     const { nodeId: self, clusterName, isAuthenticated, output } = this.#options
     const { nodeId, id } = message
-    if (nodeId === self || this.#hasStopped) return
+    if (this.#hasStopped || (message.kind === 'hello' && !this.#hasSameName(now, source, message))) return
+    if (nodeId === self || message.clusterName !== clusterName) return
     const isListed = findNode(this.#list, nodeId) !== undefined
     const isAtAddress = isListed && output.addressOf(nodeId) === source
     if (isListed && !isAtAddress) output.lookUp(nodeId)
-    if (isAtAddress && message.clusterName === clusterName) this.#followRestore(id)
+    if (isAtAddress) this.#followRestore(id)
     // rule: ignore-other-cluster
-    if (areForeign(id, this.#list.id) || message.clusterName !== clusterName) {
+    if (areForeign(id, this.#list.id)) {
       // Two isolated nodes that ignore each other's greetings would otherwise wait for ever.
       if (isListed) this.#contact.peerSeen(now)
       if (isAtAddress) this.#reportForeign(nodeId, source)
-      if (isAtAddress && areForeign(id, this.#list.id)) this.#block(now, nodeId)
+      if (isAtAddress) this.#block(now, nodeId)
       return
     }
     this.#hasHeardOfChange ||= id.version > 0
@@ -382,6 +398,7 @@ export class ListGossip {
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster
     if (isTrusted) this.#unblock(nodeId)
+    if (isAtAddress) output.admit?.(source)
     if (message.kind === 'retired') {
       if (message.target === self && isTrusted) this.#hearRetirement(message)
       return
@@ -403,6 +420,53 @@ export class ListGossip {
     if (findNode(this.#list, nodeId) === undefined) this.#answerUnlisted(now, source, message, isTrusted)
     else if (isTrusted) this.#answerPeer(now, source, message, isAtAddress || isAuthenticated)
     else this.#contact.peerSeen(now)
+  }
+
+  /** Handles the greeting of a node with another name or none. Neither takes a list or an address from the other. */
+  #hasSameName(now: number, source: string, hello: MessageOfKind<'hello'>): boolean {
+    const { nodeId: self, output } = this.#options
+    const verdict = this.#names.verdictOn(hello, this.#contact.state === 'opening' ? 'opening' : this.#report)
+    if (verdict === 'same') return true
+    // A node of another cluster may have any id.
+    const nodeId = this.#list.nodes.find(
+      each => each.nodeId !== self && output.addressOf(each.nodeId) === source,
+    )?.nodeId
+    if (nodeId === undefined) output.lookUp(hello.nodeId)
+    else if (verdict === 'guest' && nodeId === hello.nodeId && !areForeign(hello.id, this.#list.id)) {
+      this.#names.shareRingWith(hello)
+      this.#unblock(nodeId)
+      output.admit?.(source)
+      this.#contact.peerReplied(now, nodeId)
+    } else if (verdict === 'unknown') this.#contact.peerSeen(now)
+    else this.#block(now, nodeId)
+    if (!hello.isReply) {
+      const reply = this.#hello(now, true)
+      // The report lets a node without a name see that it is not the recorded one.
+      const isTold = nodeId !== undefined && (reply.clusterName === '' || hello.clusterName === '')
+      output.send(source, isTold ? reply : { ...reply, addresses: this.#names.entries })
+    }
+    if (nodeId !== undefined && verdict === 'other') {
+      this.#contact.peerSeen(now)
+      this.#hearOtherName(now, nodeId, `${source} ${this.#names.difference(hello)}`)
+    }
+    this.#connect(now)
+    return false
+  }
+
+  /** A majority continues, so a stray node cannot stop it. A minority must not become a second cluster. */
+  #hearOtherName(now: number, nodeId: number, difference: string): void {
+    const { output } = this.#options
+    const since = this.#otherNames.get(nodeId) ?? now
+    const fault = `node ${nodeId} at ${difference}`
+    if (!this.#otherNames.has(nodeId)) output.log('error', `Node ${nodeId} belongs to another cluster: ${difference}.`)
+    this.#otherNames.set(nodeId, since)
+    if (this.#hasMajority) return
+    const voters = listedVoters(this.#list)
+    const mayGetMajority = voters.filter(voter => !this.#otherNames.has(voter)).length >= majorityOf(voters)
+    if (!this.#hasHadMajority && !mayGetMajority) {
+      this.#hasStopped = true
+      output.outnumbered?.(fault)
+    } else if (!this.#hasHadMajority || now - since >= STRAY_MS) output.inMinority?.(fault)
   }
 
   /**
@@ -626,18 +690,20 @@ export class ListGossip {
   /** Totem cannot agree on a ring while only some nodes of two clusters list each other. */
   #block(now: number, nodeId: number): void {
     const wasBlocked = this.#blocked.has(nodeId)
+    this.#peers.delete(nodeId)
     this.#blocked.set(nodeId, now)
     if (!wasBlocked) this.#options.output.block([...this.#blocked.keys()])
   }
 
   #unblock(nodeId: number): void {
+    this.#otherNames.delete(nodeId)
     if (this.#blocked.delete(nodeId)) this.#options.output.block([...this.#blocked.keys()])
   }
 
   #reportForeign(nodeId: number, source: string): void {
     if (this.#foreign.has(nodeId)) return
     this.#foreign.add(nodeId)
-    const advice = 'Check its address, its clusterName and its state directory.'
+    const advice = 'Check its address and its state directory.'
     this.#options.output.log('error', `Node ${nodeId} at ${source} belongs to another cluster. ${advice}`)
   }
 
@@ -702,6 +768,7 @@ export class ListGossip {
     // The peers commit no move of a node that is listed by name and states no address.
     if (own !== undefined && !this.standsInForName) addresses.push(statedEntry(this.addressFor(own)))
     if (!this.#options.hasFolder) addresses.push(MEMORY_ONLY_ENTRY)
+    addresses.push(...this.#names.entries)
     return { kind: 'hello', clusterName, nodeId: self, id: this.#list.id, isReply, addresses, list: undefined }
   }
 }

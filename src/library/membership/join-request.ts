@@ -28,6 +28,8 @@ const QUIET_WAIT_MS = 2000
 export interface JoinAttempt
   extends Pick<MessageOfKind<'join'>, 'clusterId' | 'nodeId' | 'name' | 'sharedState' | 'rejoin'> {
   readonly hasState: boolean
+  /** The name under which this node has its state, if any. A member with another one is ignored. */
+  readonly clusterName?: string | undefined
   readonly members: readonly string[]
   readonly port: number
   /** Undefined for the local address that reaches the member. */
@@ -157,8 +159,9 @@ class JoinRequest {
         this.#attempt.mustWait()
         reply = await this.#exchange(socket, host, address, reply.version)
       }
-      if (reply?.kind === 'wait') await new Promise(resolve => setTimeout(resolve, REPLY_MS))
-      return reply && this.#outcome(reply, address!)
+      const outcome = reply && this.#outcome(reply, address!)
+      if (typeof outcome === 'string') await new Promise(resolve => setTimeout(resolve, REPLY_MS))
+      return outcome
     } finally {
       socket.close()
     }
@@ -195,6 +198,10 @@ class JoinRequest {
     }
     const { nodeId, list } = reply
     if (findNode(list, nodeId) === undefined) return 'the reply is invalid'
-    return { nodeId, address, settings: parseSettings(reply.settings), list }
+    const settings = parseSettings(reply.settings)
+    const [own, other] = [this.#attempt.clusterName, settings.clusterName]
+    if (own && other && own !== other)
+      return escapeControls(`the member has the clusterName '${other}', but this node has the state of '${own}'`)
+    return { nodeId, address, settings, list }
   }
 }

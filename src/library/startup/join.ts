@@ -6,6 +6,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { isLoopbackAddress, parseIp } from '../../engine/config/ip.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
 import type { Cluster } from '../cluster/cluster.js'
+import { nodeDirectoryPath } from '../coordination/replica/disk/service-directories.js'
 import { awaitFolderAtStart } from '../coordination/replica/disk/storage-wait.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
 import { ArgumentError, checkBoolean, checkWhole } from '../core/validation/arguments.js'
@@ -16,7 +17,7 @@ import { checkEncryption, checkLoopback } from '../embedded/encryption.js'
 import { readRingKey } from '../embedded/ring-keys.js'
 import { NotAMemberError } from '../membership/errors.js'
 import { localAddressTowards, requestJoin, type Welcome } from '../membership/join-request.js'
-import { hasStoredState, type StoredNode, storedNodes } from '../membership/list-file.js'
+import { hasStoredState, readListFile, type StoredNode, storedNodes } from '../membership/list-file.js'
 import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
 import { compareLists, findNode, memberOf } from '../membership/node-list.js'
 import { joinAddress } from './join-address.js'
@@ -124,6 +125,7 @@ async function admission(
   try {
     return await requestJoin({
       hasState,
+      clusterName: stored && (await storedName(options.stateDir ?? '', stored)),
       members: [options.member].flat(),
       port,
       address,
@@ -147,6 +149,16 @@ async function admission(
     if (!mayStartAlone) throw rejoin ? error : new NotAMemberError(stored.nodeId, true)
     return { ...stored, address: address ?? (await storedAddress(stored, [options.member].flat(), port)) }
   }
+}
+
+/** Undefined once the operator has renamed the node's folder, so that it takes the new name from a member. */
+async function storedName(
+  stateDir: string,
+  { nodeId, settings: { clusterName } }: StoredNode,
+): Promise<string | undefined> {
+  if (clusterName === undefined) return undefined
+  const list = await awaitFolderAtStart(stateDir, readListFile(nodeDirectoryPath(stateDir, clusterName, nodeId)))
+  return list && clusterName
 }
 
 /** The stored address of this node, unless the host reaches its peers from another one now. */

@@ -1,6 +1,7 @@
 // Starts the node list (membership/) of an embedded node. In: its configuration. Out: a running `MembershipDriver`.
 
 import type { Configuration } from '../../engine/config/index.js'
+import type { NameSetup } from '../../runtime/executive/name-check.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
 import { haltListenerOf } from '../coordination/lifecycle/service-replica.js'
 import { awaitFolderAtStart } from '../coordination/replica/disk/storage-wait.js'
@@ -37,6 +38,11 @@ export interface MembershipStart {
 /** True if `withMembership` manages the list of a node from a description. Its engine must then start isolated. */
 export function hasChangingList({ transport, legacyWire }: Configuration): boolean {
   return legacyWire === undefined && (transport === 'udpu' || transport === 'knet')
+}
+
+export function nameSetupOf({ clusterName = '', crypto, map, mcastPort }: Configuration): NameSetup {
+  const port = map.getNumber('totem.interface.0.mcastport', 'u16') ?? mcastPort
+  return { clusterName, port, keys: [crypto?.key, crypto?.nextKey].filter(key => key !== undefined) }
 }
 
 export function describedNodes({ nodes }: NodeDescription): readonly ClusterMember[] {
@@ -92,6 +98,7 @@ export async function withMembership(
         : file,
     seeds: (joined?.members ?? nodes.map(({ address }) => address)).map(normalAddress),
     settings: settingsOf(description),
+    hasNewSettings: file?.settings.clusterName !== description.clusterName || file?.settings.port !== description.port,
     clusterName,
     port: Number(description.port ?? configuration.mcastPort),
     nodeIdMax: transport === 'knet' ? KNET_NODE_ID_MAX : U32_MAX,
@@ -99,6 +106,7 @@ export async function withMembership(
     nextKey: crypto?.nextKey,
     checkHosts: isLoopbackOnly ? checkLoopback : undefined,
     folder,
+    isQuorate: async () => description.quorum?.provider !== undefined && cluster.quorum.isQuorate(),
     stop,
   })
   // While it stays in the ring, this node keeps out the member that has the same id.

@@ -33,6 +33,7 @@ import { unusedGroups } from '../coordination/lifecycle/service-replica.js'
 import { folderProblem } from '../coordination/replica/disk/folder-check.js'
 import { type HostMarker, hostReportOf, readMarker } from '../coordination/replica/disk/host-marker.js'
 import { HostStorage } from '../coordination/replica/disk/host-storage.js'
+import { formerFolderProblem } from '../coordination/replica/disk/other-folders.js'
 import { configuredFolderIn } from '../coordination/replica/disk/service-directories.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
@@ -79,7 +80,7 @@ import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
 import { resolveNodes } from './own-name.js'
-import { hasChangingList, type JoinedList, withMembership } from './start-membership.js'
+import { hasChangingList, type JoinedList, nameSetupOf, withMembership } from './start-membership.js'
 
 /** The options of `startNode`. Only `config` is required. */
 export interface StartOptions {
@@ -164,12 +165,17 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   const folder = servicesFolder(configuration, options)
   const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const marker = folder === undefined ? undefined : await awaitFolderAtStart(folder, readMarker(folder), warn)
+  if (folder !== undefined && options.memoryOnly !== true) {
+    const problem = await awaitFolderAtStart(folder, formerFolderProblem(folder, configuration.nodeId), warn)
+    if (problem !== undefined) throw problem
+  }
   const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
   const setup = {
     ...setupOf(configuration, options),
     hostReport: hostReportOf(marker),
     servicesFolder: folder,
     startsIsolated,
+    names: startsIsolated ? nameSetupOf(configuration) : undefined,
   }
   const start: Start = { setup, log, record: options.record }
   const starting = startEngine(start, options)

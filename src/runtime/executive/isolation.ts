@@ -10,8 +10,11 @@ export interface IsolationOutput {
 }
 
 export class Isolation {
+  /** While true, the isolation lasts, because no peer is known to belong to this cluster (name-check.ts). */
+  awaitsPeer = false
   readonly #output: IsolationOutput
   #isOver: boolean
+  #isDue = false
   #hasSeenTraffic = false
   #firstSignAt = NEVER
   #limit = { since: NEVER, ms: 0 }
@@ -22,7 +25,8 @@ export class Isolation {
   }
 
   get deadline(): number {
-    return this.#isOver ? NEVER : Math.max(this.#firstSignAt, this.#limit.since) + this.#limit.ms
+    if (this.#isOver || this.awaitsPeer) return NEVER
+    return this.#isDue ? -NEVER : Math.max(this.#firstSignAt, this.#limit.since) + this.#limit.ms
   }
 
   packetDropped(now: number): void {
@@ -41,7 +45,8 @@ export class Isolation {
   }
 
   end(): void {
-    if (this.#isOver) return
+    this.#isDue = true
+    if (this.#isOver || this.awaitsPeer) return
     this.#isOver = true
     this.#output.connect()
   }

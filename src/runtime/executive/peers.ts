@@ -23,6 +23,7 @@ import { SideLimit } from '../net/side-limit.js'
 import type { TransportMember } from '../net/transport.js'
 import { unresolvedKey } from '../observe/keys.js'
 import { Isolation } from './isolation.js'
+import { NameCheck } from './name-check.js'
 import type { ExecutiveSetup } from './setup.js'
 
 /**
@@ -36,6 +37,7 @@ export type ToPeers =
   | { readonly kind: 'send'; readonly address: string; readonly port: number; readonly bytes: Uint8Array }
   | { readonly kind: 'hint'; readonly nodeId: number; readonly address: string }
   | { readonly kind: 'block'; readonly nodeIds: readonly number[] }
+  | { readonly kind: 'answered'; readonly address: string; readonly isAdmitted: boolean }
   | { readonly kind: 'connect' }
   | { readonly kind: 'limitIsolation'; readonly ms: number }
   | { readonly kind: 'lookUpNow'; readonly nodeId: number }
@@ -53,6 +55,8 @@ export type FromPeers =
   | { readonly kind: 'listed'; readonly members: readonly TransportMember[] }
   /** The first packet of another node has arrived while this one is isolated. */
   | { readonly kind: 'ringTraffic' }
+  /** A peer sends ring traffic, but has not shown the name of its cluster. */
+  | { readonly kind: 'unanswered' }
   | { readonly kind: 'datagram'; readonly bytes: Uint8Array; readonly address: string; readonly port: number }
 
 export interface PeersOptions {
@@ -88,6 +92,7 @@ export class Peers implements PeerListener {
   readonly #options: PeersOptions
   readonly #names: LiveNames
   readonly #isolation: Isolation
+  readonly #nameCheck: NameCheck | undefined
   readonly #sideLimit = new SideLimit()
   #list: readonly NamedMember[] = []
   #ringMembers: readonly number[] = []
@@ -112,6 +117,17 @@ export class Peers implements PeerListener {
       ringTraffic: () => options.tell({ kind: 'ringTraffic' }),
       connect: options.connect,
     })
+    this.#nameCheck =
+      setup.names &&
+      new NameCheck(setup.names, {
+        send: (...datagram) => options.transport?.sendSide(...datagram),
+        unanswered: () => options.tell({ kind: 'unanswered' }),
+        admitted: () => {
+          this.#isolation.awaitsPeer = false
+          options.wake?.()
+        },
+      })
+    this.#isolation.awaitsPeer = this.#nameCheck?.hasAdmitted === false
     const changed = (): void => this.#changed()
     this.#names = new LiveNames({ nodeId: setup.nodeId, isLive: setup.hasLiveNames, log, lookUp, changed })
   }
@@ -151,6 +167,9 @@ export class Peers implements PeerListener {
   }
 
   ringChanged(members: readonly number[]): void {
+    for (const nodeId of this.#ringMembers) {
+      if (!members.includes(nodeId)) this.#nameCheck?.left(this.addressesOf(nodeId)[0] ?? '')
+    }
     this.#ringMembers = members
     this.#names.ringChanged(this.#options.clock(), members)
     if (this.#removedMembers.length === 0) return
@@ -175,6 +194,9 @@ export class Peers implements PeerListener {
         this.#blocked = message.nodeIds
         this.#changed()
         break
+      case 'answered':
+        this.#nameCheck?.answered(clock(), message.address, message.isAdmitted)
+        break
       case 'connect':
         this.#isolation.end()
         break
@@ -195,9 +217,16 @@ export class Peers implements PeerListener {
     return () => this.#isolation.packetDropped(this.#options.clock())
   }
 
+  /** The option `admits` of the node. */
+  get admits(): ((now: number, from: string) => boolean) | undefined {
+    const check = this.#nameCheck
+    return check && this.#options.setup.names?.clusterName ? (now, from) => check.admits(now, from) : undefined
+  }
+
   sideDatagram(now: number, bytes: Uint8Array, address: string, port: number): void {
     if (!this.#sideLimit.admits(now, address)) return
     this.#isolation.signCame(now)
+    if (this.#nameCheck?.receive(now, bytes, address, port)) return
     this.#options.tell({ kind: 'datagram', bytes: new Uint8Array(bytes), address, port })
   }
 
@@ -268,6 +297,7 @@ export class Peers implements PeerListener {
       nodeId,
       addresses: this.#blocked.includes(nodeId) ? addresses.map(() => '') : addresses,
     }))
+    this.#nameCheck?.setAddresses(members.flatMap(each => (each.nodeId === this.nodeId ? [] : each.addresses)))
     const connected = JSON.stringify(allowed)
     if (connected !== this.#connected) transport?.setMembers(allowed)
     this.#connected = connected

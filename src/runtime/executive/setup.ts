@@ -18,6 +18,7 @@ import type { LogFilterState } from '../log/filter.js'
 import type { RingIdStore } from '../net/driver.js'
 import { knetSettings, type TransportConfig } from '../net/transport.js'
 import { createRingsGeneration, ringsParts, ringsTransportConfig, secondName } from './legacy-setup.js'
+import type { NameSetup } from './name-check.js'
 import { RingIdFile } from './ring-id-file.js'
 import { type RingIdReserve, sequenceOfClock } from './ring-id-reserve.js'
 import type { RingsParts } from './transport/rings.js'
@@ -48,6 +49,8 @@ export interface ExecutiveSetup {
   readonly hostReport?: string
   /** If true, the node forms a ring of its own, and meets other nodes only after `connect` (peers.ts). */
   readonly startsIsolated?: boolean
+  /** Set for a node that starts isolated. */
+  readonly names?: NameSetup | undefined
   readonly logFilter: LogFilterState
   /** Daemon only: realtime scheduling and locked memory. The embedded library leaves the thread unchanged. */
   readonly scheduling?: SchedulingConfiguration
