@@ -275,12 +275,6 @@ await runNamed(
       file: 'dist/test/support/deploys/campaign.js',
     },
     {
-      name: 'upgrade',
-      what: 'real nodes under load: the upgrade from a release (default 0.1.0), its rollback, and the level switch; needs root',
-      file: 'dist/test/support/releases/campaign.js',
-      usage: '[VERSION]',
-    },
-    {
       name: 'statefulset',
       what: 'embedded nodes as pods under load: update, scaling, lost volumes, and the pause of writes; needs root',
       file: 'dist/test/support/statefulset/campaign.js',

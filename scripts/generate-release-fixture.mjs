@@ -1,9 +1,11 @@
-// Lets an earlier release write its archive in test/data/releases. Needs the git history, a build, and root.
+// Lets an earlier release write its archive in test/data/releases. Needs the git history, a build, root, and the
+// C daemon.
 // usage: node scripts/generate-release-fixture.mjs VERSION
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { writeAbandonedFiles } from '../dist/test/support/releases/abandoned-files.js'
 import { writeAgents } from '../dist/test/support/releases/agents.js'
 import { hasDivergedFiles, writeDivergedFiles } from '../dist/test/support/releases/diverged-files.js'
 import { writeHostFiles } from '../dist/test/support/releases/host-files.js'
@@ -16,6 +18,8 @@ import {
   releaseHas,
   THIS_BUILD,
 } from '../dist/test/support/releases/release.js'
+import { writeReplicaFiles } from '../dist/test/support/releases/replica-files.js'
+import { writeSwitchedFiles } from '../dist/test/support/releases/switched-files.js'
 import { writeLevelOne, writeState } from '../dist/test/support/releases/write-state.js'
 
 const [version] = process.argv.slice(2)
@@ -32,6 +36,11 @@ try {
   if (releaseHas(version, 'runStates')) await writeAgents(release, folder, version)
   if (releaseHas(version, 'primaryComponent')) await writePrimary(release.build, folder)
   if (hasDivergedFiles(version)) await writeDivergedFiles(release, folder)
+  if (releaseHas(version, 'recordedRecoveries')) {
+    await writeAbandonedFiles(release, folder)
+    await writeReplicaFiles(release, folder)
+    await writeSwitchedFiles(release.build, folder)
+  }
   await writeState(release, folder, version)
   // The copies of a file compress better next to each other.
   const kindOf = path => path.split('/').slice(2).join('/')

@@ -13,7 +13,7 @@ const COSTS = {
   'former-active': [40, 2],
   tools: [239, 0.4],
   'upgrade-files': [120, 0.6],
-  'upgrade-diverged': [35, 1.3],
+  'upgrade-replicas': [15, 1],
   'upgrade-transfers': [15, 1],
   'upgrade-primary': [75, 1.2],
   votequorum: [131, 0.2],

@@ -93,7 +93,7 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
     })
   })
 
-  it('reports a C daemon and the previous release as unknown, and sends them no query', async t => {
+  it('reports a C daemon as unknown and sends it no query, but asks the previous release', async t => {
     const cluster = await ServiceCluster.create(['ours', 'c', 'ours', 'ours'], { totem: 'token: 10000' })
     t.after(() => cluster.down())
     const previous = [process.execPath, join(previousBuild(PREVIOUS_RELEASE), 'bin/corosync')]
@@ -103,13 +103,10 @@ describe('corosync-explain health', { skip: interopSkip(), concurrency: true }, 
     const counters = [2, 3, 4].map(node => `ip daddr 10.77.0.${node} meta l4proto udp @th,88,16 0x0202 counter`)
     const table = `table ip queries {\nchain out {\ntype filter hook output priority 0\n${counters.join('\n')}\n}\n}\n`
     cluster.host(1).network('nft', ['-f', '-'], table)
-    await healthReaches(
-      cluster.host(1),
-      /^3 UNKNOWN: the links and configuration of nodes 2 \(n2\), 3 \(n3\) were not[^\n]*$/,
-    )
+    await healthReaches(cluster.host(1), /^3 UNKNOWN: the links and configuration of node 2 \(n2\) were not[^\n]*$/)
     const { stdout } = await cluster.host(1).run('nft', ['list', 'table', 'ip', 'queries'])
     const sent = Array.from(stdout.matchAll(/packets (\d+)/g), ([, count]) => count !== '0')
-    assert.deepEqual(sent, [false, false, true])
+    assert.deepEqual(sent, [false, true, true])
     await healthReaches(cluster.host(2), /^3 UNKNOWN: .* because this node runs C corosync/)
     await healthReaches(cluster.host(2), /^0 OK: without node 1/, '--without', '1')
   })

@@ -1,12 +1,7 @@
 // The previous release opens the files of this one. Unlike upgrade.test.ts, this can run beside other files.
 
 import { describe } from 'node:test'
-import { testKeptFiles } from '../support/releases/kept-files.js'
-import { PREVIOUS_RELEASE } from '../support/releases/release.js'
 import { testRollbackFiles } from '../support/releases/upgrade.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-describe('after a rollback to the previous release,', { skip: interopSkip() }, () => {
-  testRollbackFiles(PREVIOUS_RELEASE)
-  testKeptFiles()
-})
+describe('after a rollback to the previous release,', { skip: interopSkip() }, testRollbackFiles)

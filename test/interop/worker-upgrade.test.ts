@@ -1,4 +1,4 @@
-// Workers during an upgrade from the previous release. `npm run campaign upgrade -- 0.2.0` has older workers.
+// Workers during an upgrade from the previous release.
 
 import { describe } from 'node:test'
 import { PREVIOUS_RELEASE } from '../support/releases/release.js'

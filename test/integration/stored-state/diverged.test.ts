@@ -5,6 +5,7 @@ import { testDivergedFiles } from '../../support/releases/diverged-files.js'
 import { filesOf } from '../../support/releases/read-state.js'
 import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 
-describe('the current release, given diverged states written by release 0.4.0,', { timeout: 300_000 }, () =>
-  testDivergedFiles(filesOf('0.4.0'), () => loadRelease(THIS_BUILD)),
-)
+for (const version of ['0.5.0', '0.4.0'] as const)
+  describe(`the current release, given diverged states written by release ${version},`, { timeout: 300_000 }, () =>
+    testDivergedFiles(filesOf(version), () => loadRelease(THIS_BUILD)),
+  )

@@ -11,7 +11,7 @@ import { filesOf, nodesOnCopy, testStoredState } from '../../support/releases/re
 import { loadRelease, THIS_BUILD } from '../../support/releases/release.js'
 import { checkSaContent } from '../../support/releases/sa-content.js'
 
-for (const version of ['0.4.0', '0.3.0', '0.2.0'] as const) {
+for (const version of ['0.5.0', '0.4.0', '0.3.0', '0.2.0'] as const) {
   describe(`a cluster started on state files written by release ${version}`, { timeout: 300_000 }, () => {
     testStoredState(filesOf(version), () => loadRelease(THIS_BUILD))
   })

@@ -339,7 +339,7 @@ export class Operator {
   async #upgrade(): Promise<string> {
     const level = /feature level: (\d+)/.exec(await this.#command('corosync-services --versions'))![1]!
     writeFileSync(join(this.#site.administrator.home, 'next.deb'), BUILDS.current)
-    const values = { 'LEVEL=7': `LEVEL=${level}`, 'corosync-ts_0.6.0_amd64.deb': 'next.deb' }
+    const values = { 'LEVEL=8': `LEVEL=${level}`, 'corosync-ts_0.6.0_amd64.deb': 'next.deb' }
     const installing = this.#onEach(['upgrade', 0], ['next.deb'], values)
     await this.#mistakes.follow([...installing, this.#here(['upgrade', 1])], this.#machines)
     for (const machine of this.#machines) await machine.run('sed -i /_FEATURE_LEVEL=/d /etc/corosync-node/environment')

@@ -143,7 +143,12 @@ export async function checkAvailability(cluster: Cluster, isInMaintenance: boole
 }
 
 /** A state machine of the application, which concatenates its commands. Its log always has feature level 1. */
-export function openLedger({ library }: Release, cluster: Cluster, stateDir: string): Promise<Replica<string>> {
+export function openLedger(
+  { library }: Release,
+  cluster: Cluster,
+  stateDir: string,
+  fsync = true,
+): Promise<Replica<string>> {
   let text = ''
   const machine = {
     apply(command: Uint8Array) {
@@ -156,5 +161,5 @@ export function openLedger({ library }: Release, cluster: Cluster, stateDir: str
     },
   }
   const directory = join(stateDir, `ledger-${cluster.nodeId}`)
-  return library.replicate(cluster, 'ledger', machine, { quorum: 'majority', directory, fsync: true })
+  return library.replicate(cluster, 'ledger', machine, { quorum: 'majority', directory, fsync })
 }

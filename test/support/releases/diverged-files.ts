@@ -26,10 +26,7 @@ export async function writeDivergedFiles(release: Release, folder: string): Prom
     await one!.map('m').set('key', 'replaced')
     await nodes.close()
     const alone = await nodes.start(3)
-    await eventually('the recovery of all services', async () => {
-      await alone.forceRecovery()
-      return (await alone.serviceStatus()).every(({ isReady }) => isReady)
-    })
+    await nodes.recover(alone)
     await Promise.all([nodes.start(1), nodes.start(2)])
     await nodes.ready()
     await eventually('the kept files', () => existsSync(join(nodes.stateDir, `${KEPT}-manifest`)))
@@ -55,7 +52,7 @@ export async function writeDivergedFiles(release: Release, folder: string): Prom
 }
 
 /** All nodes have the key `early` when `use` is called. */
-async function withCluster(
+export async function withCluster(
   release: Release,
   stateDir: string,
   use: (nodes: Nodes, clusters: readonly Cluster[]) => Promise<void>,

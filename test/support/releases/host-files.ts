@@ -13,7 +13,8 @@ import { Programs } from './programs.js'
 import { entryPoint, type ReleasedVersion, releaseHas, THIS_BUILD } from './release.js'
 
 const MARKER = 'marker-services-shop-1'
-const KEPT = [MARKER, 'secrets', 'volume']
+const BACKUP = 'host.backup'
+const KEPT = [MARKER, 'secrets', 'volume', BACKUP]
 /** Replaces the temporary folder in the marker, which has absolute paths. */
 const NEUTRAL_FOLDER = '/var/lib/corosync'
 const PIPELINING = 'checkpoint {\npipelining: yes\n}\n'
@@ -71,6 +72,7 @@ export async function writeHostFiles(build: string, folder: string, version: Rel
     await as('admin', 'credential add reader secrets/reader.json --role read --prefix shop/ --hosts n1.example.org')
     await as('admin', 'credential add former secrets/former.json --hosts n1.example.org')
     if (releaseHas(version, 'credentialCopy')) await lockOverTls(build, host, as.server)
+    if (releaseHas(version, 'recordedRecoveries')) await programs.services(`backup ${BACKUP}`)
     await as('admin', 'credential revoke former')
     if (isPipelined) await writePipelined(join(host, 'socket'))
   } finally {
@@ -112,6 +114,19 @@ export function testHostFiles(folder: string, version: ReleasedVersion): void {
       await as('admin', 'credential revoke reader')
       assert.match(await as('reader', 'get shop/orders 4711', 1), /revoked/)
       assertNothingSetAside(host)
+    })
+  }
+
+  if (releaseHas(version, 'recordedRecoveries')) {
+    it('restores a backup with added credentials, and repeats a later revocation', async t => {
+      const { programs } = programsOnCopy(t)
+      const restore = `restore ${BACKUP} --cluster-name corosync-ts --node-id 1 --state-dir node`
+      assert.match(await programs.services(restore, 1), /reader \(read\), former \(write\)/)
+      await programs.services(`${restore} --revoke former`)
+      const ring = `--node-id 1 --nodes 127.0.0.1 --ring-port ${await freePort()}`
+      const as = await listen(programs, `corosync-node ${ring} --state-dir node`, /^ready: /m)
+      assert.equal(await as('reader', 'get shop/orders 4711'), 'nail\n')
+      assert.match(await as('former', 'get shop/orders 4711', 1), /revoked/)
     })
   }
 

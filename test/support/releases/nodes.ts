@@ -55,7 +55,10 @@ export class Nodes {
     this.#port = port
   }
 
-  options(nodeId: number, listed: readonly number[] = [1, 2, 3]): StartOptions & { config: NodeDescription } {
+  options(
+    nodeId: number,
+    listed: readonly number[] = [1, 2, 3],
+  ): Omit<StartOptions, 'config'> & { config: NodeDescription } {
     const nodes = listed.map(id => ({ nodeId: id, address: `127.0.0.${id}` }))
     return {
       config: { nodeId, nodes, port: this.#port, clusterName: 'shop', token: 10_000, totem: { hold: 180 } },
@@ -83,6 +86,14 @@ export class Nodes {
       result.status === 'rejected' ? `node ${this.#running[i]!.nodeId}: ${result.reason}` : [],
     )
     if (reasons.length > 0) assert.fail([...reasons, 'The log:', ...this.errors].join('\n'))
+  }
+
+  /** An earlier release recovers only the services that have read their directories, so this may repeat the call. */
+  async recover(cluster: Cluster): Promise<void> {
+    await eventually('the recovery of all services', async () => {
+      await cluster.forceRecovery()
+      return (await cluster.serviceStatus()).every(({ isReady }) => isReady)
+    })
   }
 
   /** Waits until all services have the feature level of this checkout. */

@@ -176,10 +176,7 @@ export function testStoredPrimary(folder: string, build: () => string, version: 
       const isOutside = async () =>
         !(await cluster.serviceStatus()).some(({ isReady }) => isReady) && lines.some(line => OUTSIDE.test(line))
       await eventually('the wait for the primary', isOutside, () => lines.join('\n'))
-      await eventually('the recovery of all services', async () => {
-        await cluster.forceRecovery()
-        return (await cluster.serviceStatus()).every(({ isReady }) => isReady)
-      })
+      await nodes.recover(cluster)
       await checkData(nodes, cluster)
     })
   }

@@ -112,11 +112,7 @@ export function testStoredState(folder: string, reader: () => Promise<Release>):
     it(`restores the data from the ${files} of node ${nodeId} in a forced recovery without peers`, async t => {
       const nodes = await nodesOnCopy(t, await reader(), folder, { part: 'closed' })
       const cluster = await nodes.start(nodeId)
-      // An earlier release recovers only the services that have read their directories.
-      await eventually('the recovery of all services', async () => {
-        await cluster.forceRecovery()
-        return (await cluster.serviceStatus()).every(({ isReady }) => isReady)
-      })
+      await nodes.recover(cluster)
       await checkData(folder, nodes, cluster)
     })
   }

@@ -8,30 +8,21 @@ import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../../src/library/r
 
 export const THIS_BUILD = fileURLToPath(new URL('../../../../', import.meta.url))
 
-/** `level` is the highest feature level of a release, and `refusal` its error for the files of a higher one. */
+/** `level` is the highest feature level of a release. */
 export const RELEASES = {
-  '0.1.0': { level: 4, hasSessions: false, refusal: /the stored log is malformed/ },
-  '0.2.0': {
-    level: 5,
-    hasSessions: true,
-    refusal: /features of a later release\. Upgrade this process, which runs version 0\.2\.0/,
-  },
-  '0.3.0': {
-    level: 6,
-    hasSessions: true,
-    refusal: /features of a later release\. Upgrade this process, which runs version 0\.3\.0/,
-  },
-  '0.4.0': {
-    level: 7,
-    hasSessions: true,
-    refusal: /features of a later release\. Upgrade this process, which runs version 0\.4\.0/,
-  },
+  '0.1.0': { level: 4 },
+  '0.2.0': { level: 5 },
+  '0.3.0': { level: 6 },
+  '0.4.0': { level: 7 },
+  '0.5.0': { level: 8 },
 } as const
 
 export type ReleasedVersion = keyof typeof RELEASES
 
-/** The release from which CI upgrades, and the default of scripts/build-previous-release.sh. */
-export const PREVIOUS_RELEASE: ReleasedVersion = '0.4.0'
+/** The only release that runs beside this one, and the default of scripts/build-previous-release.sh. */
+export const PREVIOUS_RELEASE: ReleasedVersion = '0.5.0'
+/** Its error for the files of a higher feature level. */
+export const LATER_LEVEL_REFUSAL = /features of a later release\. Upgrade this process, which runs version 0\.5\.0/
 export const RELEASED_VERSIONS = Object.keys(RELEASES) as readonly ReleasedVersion[]
 
 export function releaseHas(version: ReleasedVersion, rule: FeatureRule): boolean {

@@ -17,7 +17,7 @@ import { type Host, type HostProcess, Testbed } from '../testbed/testbed.js'
 import { NetworkClient } from './network-clients.js'
 import { assertNothingSetAside, storedFiles } from './nodes.js'
 import { Programs } from './programs.js'
-import { entryPoint, PREVIOUS_RELEASE, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
+import { entryPoint, LATER_LEVEL_REFUSAL, PREVIOUS_RELEASE, previousBuild, THIS_BUILD } from './release.js'
 
 export type SiteKind = 'embedded nodes' | 'daemons'
 export type Version = 'previous' | 'current'
@@ -53,29 +53,26 @@ export class UpgradeSite {
   /** The embedded node or the clients of each host. */
   readonly #applications = new Map<Host, readonly NodeProcess[]>()
   readonly #servers = new Map<Host, HostProcess>()
-  readonly #previous: (typeof RELEASES)[ReleasedVersion]
-  /** True if each application holds a lock for as long as its host is not restarted. */
-  readonly #hasHolders: boolean
+  readonly #heldLevel: number
   /** The lock of the applications of each host has a new name after each start. */
   readonly #lockNames = new Map<Host, string>()
   #clients: readonly NetworkClient[] = []
   #starts = 0
 
-  /** The feature level is held from the start. Version 0.1.0 ignores that setting. */
-  static async create(kind: SiteKind, from: ReleasedVersion): Promise<UpgradeSite> {
-    const builds = { previous: previousBuild(from), current: THIS_BUILD }
+  /** The feature level is held from the start. */
+  static async create(kind: SiteKind, heldLevel: number): Promise<UpgradeSite> {
+    const builds = { previous: previousBuild(PREVIOUS_RELEASE), current: THIS_BUILD }
     const testbed = await Testbed.create({ hosts: 3 })
     testbed.configure({
       transport: 'udpu',
       totem: `token: ${TOKEN_MS}\nfast_path: yes`,
-      quorum: `max_feature_level: ${RELEASES[from].level}`,
+      quorum: `max_feature_level: ${heldLevel}`,
     })
-    return new UpgradeSite(kind, testbed, builds, from)
+    return new UpgradeSite(kind, testbed, builds, heldLevel)
   }
 
-  private constructor(kind: SiteKind, testbed: Testbed, builds: Record<Version, string>, from: ReleasedVersion) {
-    this.#previous = RELEASES[from]
-    this.#hasHolders = from === PREVIOUS_RELEASE
+  private constructor(kind: SiteKind, testbed: Testbed, builds: Record<Version, string>, heldLevel: number) {
+    this.#heldLevel = heldLevel
     this.#kind = kind
     this.#testbed = testbed
     this.#builds = builds
@@ -92,11 +89,9 @@ export class UpgradeSite {
   async found(): Promise<void> {
     const { directory, hosts } = this.#testbed
     const { previous } = this.#builds
-    const { hasSessions } = this.#previous
-    if (hasSessions)
-      await new Programs(previous, directory).services(`init secrets --host ${hosts.map(host => host.address())}`)
+    await new Programs(previous, directory).services(`init secrets --host ${hosts.map(host => host.address())}`)
     await this.#startAll('previous')
-    if (hasSessions) this.#clients = NetworkClient.startAll(hosts[0]!, previous, join(directory, 'secrets/app.json'))
+    this.#clients = NetworkClient.startAll(hosts[0]!, previous, join(directory, 'secrets/app.json'))
     await Promise.all(this.#clients.map(client => client.working()))
     await this.#working()
     await this.#all(each => each.call({ kind: 'durable' }))
@@ -111,7 +106,7 @@ export class UpgradeSite {
       const other = version === 'current' ? 'previous' : 'current'
       await this.#start(host, version, mixed.includes(host.index) ? other : version)
       await this.#working()
-      if (outlastsLease && this.#hasHolders && host.index === 1) await this.#outlastLease()
+      if (outlastsLease && host.index === 1) await this.#outlastLease()
     }
   }
 
@@ -134,22 +129,12 @@ export class UpgradeSite {
     const files = storedFiles(host.directory)
     const logged = this.#logText.length
     await this.#start(host, 'previous')
-    await eventually('the refusal', () => this.#previous.refusal.test(this.#logText.slice(logged)))
+    await eventually('the refusal', () => LATER_LEVEL_REFUSAL.test(this.#logText.slice(logged)))
     await Promise.all(this.#clients.map(client => client.working()))
     await this.#stop(host)
     assert.deepEqual(storedFiles(host.directory), files)
     await this.#start(host, 'current')
     await this.#working()
-  }
-
-  /** Without a new feature level, the previous release still serves after a finalization. */
-  async rollBackOne(): Promise<void> {
-    const host = this.#testbed.host(3)
-    for (const version of ['previous', 'current'] as const) {
-      await this.#stop(host)
-      await this.#start(host, version)
-      await this.#working()
-    }
   }
 
   async finalize(): Promise<void> {
@@ -204,7 +189,7 @@ export class UpgradeSite {
 
   #listenOptions(host: Host) {
     const secretsDir = join(this.#testbed.directory, 'secrets/node')
-    return this.#previous.hasSessions ? { address: host.address(), secretsDir, maxLeaseMs: LEASE_MS } : undefined
+    return { address: host.address(), secretsDir, maxLeaseMs: LEASE_MS }
   }
 
   get #first(): NodeProcess {
@@ -218,7 +203,7 @@ export class UpgradeSite {
   async #working(): Promise<void> {
     await this.#all(each => each.call({ kind: 'ready' }))
     await Promise.all([this.#all(each => each.call({ kind: 'working' })), ...this.#clients.map(each => each.working())])
-    if (this.#hasHolders) await this.#checkHolders()
+    await this.#checkHolders()
   }
 
   /** The applications of a restarted host take a lock. All others must still hold theirs, as the cluster confirms. */
@@ -246,7 +231,7 @@ export class UpgradeSite {
     await Promise.all(hosts.map(host => this.#start(host, version)))
     if (this.#kind === 'daemons') await Promise.all(hosts.map(host => this.#launch(host, ['current', 'previous'])))
     // The load would only use processor time while no lock is granted.
-    if (this.#previous.hasSessions) await this.#all(each => each.call({ kind: 'quiet' }))
+    await this.#all(each => each.call({ kind: 'quiet' }))
   }
 
   async #start(host: Host, version: Version, serverVersion = version): Promise<void> {
@@ -260,9 +245,7 @@ export class UpgradeSite {
       () => daemon.stderr,
     )
     const listen = this.#listenOptions(host)
-    const options = listen
-      ? ['--listen', listen.address, '--secrets-dir', listen.secretsDir, `--max-lease=${LEASE_MS / 1000}`]
-      : []
+    const options = ['--listen', listen.address, '--secrets-dir', listen.secretsDir, `--max-lease=${LEASE_MS / 1000}`]
     const program = join(this.#builds[serverVersion], 'bin/corosync-services')
     const server = host.spawn(process.execPath, [program, 'serve', ...options])
     for (const output of [server.child.stdout!, server.child.stderr!]) {
@@ -277,16 +260,16 @@ export class UpgradeSite {
     const listen = this.#listenOptions(host)
     const node = {
       config: { nodeId: host.index, nodes, token: TOKEN_MS },
-      encryption: false,
       stateDir: host.directory,
-      ...(listen && { listen }),
+      encryption: { keyFile: join(this.#testbed.directory, 'secrets/node/ring.key') },
+      listen,
     }
     const embedded = this.#kind === 'embedded nodes' ? node : undefined
     const { PATH, COROSYNC_STRICT_INVARIANTS } = process.env
     const env = {
       PATH,
       COROSYNC_STRICT_INVARIANTS,
-      ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${this.#previous.level}` }),
+      ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${this.#heldLevel}` }),
     }
     const applications = versions.map(version => {
       const [library, name] = [entryPoint(this.#builds[version], 'index'), `${version}-${host.index}.${++this.#starts}`]

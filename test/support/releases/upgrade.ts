@@ -1,4 +1,4 @@
-// Defines the tests of an upgrade from an earlier release, which scripts/build-previous-release.sh builds, and of the
+// Defines the tests of an upgrade from the previous release, which scripts/build-previous-release.sh builds, and of the
 // rollback to it.
 
 import assert from 'node:assert/strict'
@@ -8,53 +8,56 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { testAbandonedFiles, writeAbandonedFiles } from './abandoned-files.js'
 import { testStoredAgents } from './agents.js'
-import { hasDivergedFiles, testDivergedFiles, writeDivergedFiles } from './diverged-files.js'
+import { testDivergedFiles, writeDivergedFiles } from './diverged-files.js'
 import { Nodes, storedFiles } from './nodes.js'
 import { testStoredPrimary, writePrimary } from './primary.js'
 import { nodesOnCopy, testStoredBackup, testStoredState } from './read-state.js'
 import {
   hasLowerLevel,
+  LATER_LEVEL_REFUSAL,
   loadRelease,
   PREVIOUS_RELEASE,
   previousBuild,
   RELEASES,
-  type ReleasedVersion,
-  releaseHas,
   THIS_BUILD,
 } from './release.js'
+import { testReplicaFiles, writeReplicaFiles } from './replica-files.js'
 import { UpgradeSite } from './site.js'
 import { writeState } from './write-state.js'
 
 const AGENTS_WRITER = join(THIS_BUILD, 'dist/test/support/releases/agents-writer.js')
 
-/** `level` is the feature level after the step. Version 0.1.0 does not report it. */
+/** `level` is the feature level after the step. */
 type Step = readonly [name: string, step: (site: UpgradeSite) => Promise<void>, level?: number]
 
-function stepsOf(version: ReleasedVersion): readonly Step[] {
-  const heldLevel = RELEASES[version].level
-  // An old server on a new daemon.
-  const mixed = version === PREVIOUS_RELEASE ? [2] : []
-  return [
-    ['previous release', site => site.found()],
-    ['upgrade with the hold', site => site.roll('current', { mixed, outlastsLease: true }), heldLevel],
-    ['crash of all nodes with the hold', site => site.crash(), heldLevel],
-    ['rollback', site => site.roll('previous', { losesMaps: true, outlastsLease: true })],
-    ['second upgrade', site => site.roll('current', { losesMaps: true }), heldLevel],
-    ['finalize', site => site.finalize(), FEATURE_LEVEL],
-    hasLowerLevel(version)
-      ? ['refused rollback', site => site.attemptRollback(), FEATURE_LEVEL]
-      : ['rollback of one node after finalizing', site => site.rollBackOne(), FEATURE_LEVEL],
-    ['crash of all nodes', site => site.crash(), FEATURE_LEVEL],
-  ]
-}
+const PREVIOUS_LEVEL = RELEASES[PREVIOUS_RELEASE].level
+/** If both releases have the same level, the cluster starts one below, so that a switch under load is still tested. */
+const HELD_LEVEL = Math.min(PREVIOUS_LEVEL, FEATURE_LEVEL - 1)
+const FINALIZE: Step = ['finalize', site => site.finalize(), FEATURE_LEVEL]
+const ROLLBACK: readonly Step[] = [
+  ['rollback', site => site.roll('previous', { losesMaps: true, outlastsLease: true })],
+  ['second upgrade', site => site.roll('current', { losesMaps: true, outlastsLease: true }), PREVIOUS_LEVEL],
+]
+const REFUSED_ROLLBACK: Step = ['refused rollback', site => site.attemptRollback(), FEATURE_LEVEL]
 
-export function testUpgradeFrom(version: ReleasedVersion, kind: 'embedded nodes' | 'daemons'): void {
-  describe(`an upgrade from ${version} under load, with a rollback`, () => {
+const STEPS: readonly Step[] = [
+  ['previous release', site => site.found()],
+  // Host 2 runs an old server on a new daemon.
+  ['upgrade with the hold', site => site.roll('current', { mixed: [2] }), HELD_LEVEL],
+  ['crash of all nodes with the hold', site => site.crash(), HELD_LEVEL],
+  // The rollback and the second upgrade run at the level of the previous release.
+  ...(hasLowerLevel(PREVIOUS_RELEASE) ? [...ROLLBACK, FINALIZE, REFUSED_ROLLBACK] : [FINALIZE, ...ROLLBACK]),
+  ['crash of all nodes', site => site.crash(), FEATURE_LEVEL],
+]
+
+export function testUpgrade(kind: 'embedded nodes' | 'daemons'): void {
+  describe(`an upgrade from ${PREVIOUS_RELEASE} under load, with a rollback`, () => {
     it(`loses no acknowledged write and no lock on ${kind}`, async t => {
-      const site = await UpgradeSite.create(kind, version)
+      const site = await UpgradeSite.create(kind, HELD_LEVEL)
       t.after(() => site.down())
-      for (const [name, step, level] of stepsOf(version)) {
+      for (const [name, step, level] of STEPS) {
         const began = performance.now()
         try {
           await step(site)
@@ -70,10 +73,8 @@ export function testUpgradeFrom(version: ReleasedVersion, kind: 'embedded nodes'
   })
 }
 
-export function testRollbackFiles(version: ReleasedVersion): void {
-  const released = RELEASES[version]
-  const hasAgents = releaseHas(version, 'runStates')
-  const hasPrimary = releaseHas(version, 'primaryComponent')
+export function testRollbackFiles(): void {
+  const version = PREVIOUS_RELEASE
 
   describe(`release ${version}, given files that this release wrote with its new features disabled,`, {
     timeout: 300_000,
@@ -81,20 +82,24 @@ export function testRollbackFiles(version: ReleasedVersion): void {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
     const reader = () => loadRelease(previousBuild(version))
     before(async () => {
-      process.env.COROSYNC_MAX_FEATURE_LEVEL = `${released.level}`
-      if (hasAgents) execFileSync(process.execPath, [AGENTS_WRITER, folder, version])
-      if (hasPrimary) await writePrimary(THIS_BUILD, folder, released.level)
+      process.env.COROSYNC_MAX_FEATURE_LEVEL = `${PREVIOUS_LEVEL}`
+      execFileSync(process.execPath, [AGENTS_WRITER, folder, version])
+      await writePrimary(THIS_BUILD, folder, PREVIOUS_LEVEL)
       await writeState(await loadRelease(THIS_BUILD), folder, version)
-      if (hasDivergedFiles(version)) await writeDivergedFiles(await loadRelease(THIS_BUILD), folder)
+      await writeDivergedFiles(await loadRelease(THIS_BUILD), folder)
+      await writeAbandonedFiles(await loadRelease(THIS_BUILD), folder)
+      await writeReplicaFiles(await loadRelease(THIS_BUILD), folder)
       delete process.env.COROSYNC_MAX_FEATURE_LEVEL
     })
     after(() => rmSync(folder, { recursive: true }))
 
     testStoredState(folder, reader)
     testStoredBackup(folder, reader)
-    if (hasAgents) testStoredAgents(folder, reader, version)
-    if (hasPrimary) testStoredPrimary(folder, () => previousBuild(version), version)
-    if (hasDivergedFiles(version)) testDivergedFiles(folder, reader)
+    testStoredAgents(folder, reader, version)
+    testStoredPrimary(folder, () => previousBuild(version), version)
+    testDivergedFiles(folder, reader)
+    testAbandonedFiles(folder, reader)
+    testReplicaFiles(folder, reader)
     if (!hasLowerLevel(version)) return
 
     it('refuses the files on all nodes if the new features were enabled later, and leaves the files unchanged', async t => {
@@ -107,8 +112,8 @@ export function testRollbackFiles(version: ReleasedVersion): void {
       const old = await Nodes.create(await reader(), upgraded.stateDir)
       t.after(() => old.close())
       for (const cluster of await old.startAll()) {
-        await assert.rejects(cluster.map('early').set('order', 'lost'), released.refusal)
-        await assert.rejects(cluster.lock('early'), released.refusal)
+        await assert.rejects(cluster.map('early').set('order', 'lost'), LATER_LEVEL_REFUSAL)
+        await assert.rejects(cluster.lock('early'), LATER_LEVEL_REFUSAL)
       }
       await old.close()
       assert.deepEqual(storedFiles(upgraded.stateDir), files)

@@ -1,4 +1,4 @@
-// Workers of this release and of an earlier one, while a standalone node is upgraded from that release, and switches
+// Workers of this release and of the previous one, while a standalone node is upgraded from that release, and switches
 // from feature level 5 to the later ones.
 
 import assert from 'node:assert/strict'
@@ -36,8 +36,6 @@ async function upgradeWorkers(t: TestContext, version: ReleasedVersion): Promise
   }
 
   await restart(previous, 5)
-  if (version === '0.2.0')
-    await assert.rejects(connect({ ...options, maxBlockedMs: 1000 }), refusalOf(/maxBlockedMs needs version 0\.3/))
   const connectOld: typeof connect = (await import(entryPoint(previous, 'client'))).connect
   await using old = await connectOld(options)
   await using client = await connect(options)

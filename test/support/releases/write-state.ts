@@ -12,7 +12,7 @@ import { endSession, type HolderReceipt, writeHolderContent } from './holder-con
 import { writeLockSetContent } from './lock-set-content.js'
 import { Nodes } from './nodes.js'
 import { Programs } from './programs.js'
-import { entryPoint, RELEASES, type Release, type ReleasedVersion, releaseHas } from './release.js'
+import { entryPoint, type Release, type ReleasedVersion, releaseHas } from './release.js'
 import { trySaLock, writeSaContent } from './sa-content.js'
 import { type SessionReceipt, writeSessionContent } from './session-content.js'
 
@@ -57,7 +57,7 @@ async function flushLocks({ release, stateDir }: Nodes, cluster: Cluster): Promi
 /** Uses the features of `version`. */
 export async function writeState(release: Release, folder: string, version: ReleasedVersion): Promise<void> {
   const nodes = await Nodes.create(release, join(folder, 'closed'))
-  const { hasSessions } = RELEASES[version]
+  const hasSessions = releaseHas(version, 'sessions')
   const listen = { socket: join(folder, 'socket'), maxLeaseMs: LEASE_MS }
   let client: ClusterClient | undefined
   const holders: HolderReceipt[] = []

@@ -4,12 +4,8 @@ import type { TestContext } from 'node:test'
 import { ConsensusCore } from '../../../src/library/replication/consensus/core.js'
 
 /** `alter` gets a copy of each message, and returns false to drop it. The result ends the change. */
-export function alterDelivery(
-  t: TestContext,
-  nodeId: number,
-  alter: (bytes: Buffer) => boolean,
-  { prototype }: typeof ConsensusCore = ConsensusCore,
-): () => void {
+export function alterDelivery(t: TestContext, nodeId: number, alter: (bytes: Buffer) => boolean): () => void {
+  const { prototype } = ConsensusCore
   const { deliver } = prototype
   const restore = () => {
     prototype.deliver = deliver
