@@ -1,7 +1,7 @@
 // What both commands that restore a backup ask and say about credentials. In: `--revoke` or `--keep-credentials`, and
 // the result of the restore. Out: the operator's decision, and the list of valid credentials.
 
-import type { RestoredCredential } from '../library/backup/restore.js'
+import type { RestoreInfo } from '../library/startup/restore.js'
 import type { CredentialDecision } from '../library/startup/restored-credentials.js'
 import { tableLines } from './services/admin-command.js'
 import type { OptionValues } from './services/options.js'
@@ -17,7 +17,7 @@ export function credentialDecisionOf(options: OptionValues): CredentialDecision 
 }
 
 /** `hasFile`: the restore has read the node's credentials.json. */
-export function validCredentialsText(credentials: readonly RestoredCredential[], hasFile: boolean): string {
+export function validCredentialsText(credentials: RestoreInfo['credentials'], hasFile: boolean): string {
   const rows = credentials.map(({ name, role, source, prefix }) => [name, role, source, prefix])
   const lines =
     rows.length === 0

@@ -22,6 +22,8 @@ import { type CredentialDecision, restoreCredentials } from './restored-credenti
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 import { describedNodes } from './start-membership.js'
 
+export type { RestoreInfo }
+
 const LIBRARY_ADVICE =
   "Add a third argument to restoreBackup: { revoke: ['NAME'] } revokes those, and { revoke: [] } keeps all"
 
