@@ -56,6 +56,7 @@ export class ClusterNode {
   readonly #loopback = new Loopback()
   readonly #output: RingOutput
   readonly #whileIsolated: (() => void) | undefined
+  readonly #admits: NodeOptions['admits']
   readonly #readyCallbacks: (() => void)[] = []
   readonly #membershipCallbacks: ((membership: NodeMembership) => void)[] = []
   readonly #received: (buf: Uint8Array, len: number) => void
@@ -83,6 +84,7 @@ export class ClusterNode {
     this.#output = new RingOutput(config.nodeId, output, this.#loopback)
     this.#output.isIsolated = options.whileIsolated !== undefined
     this.#whileIsolated = options.whileIsolated
+    this.#admits = options.admits
     const exited = new ExitedNodes()
     const totemLog = new TotemLog(output.log, options.addressesOf)
     // Logs packets from other protocol versions. Only version 3 needs this: the 1.4 and 2.4 transports filter such
@@ -230,12 +232,13 @@ export class ClusterNode {
   }
 
   /**
-   * Processes a datagram that passed the transport's checks. It is valid only during the call; `from` is for logging.
+   * Processes a datagram that passed the transport's checks. It is valid only during the call; `from` is its source.
    */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     this.#now = now
+    const isAdmitted = this.#admits === undefined || this.#admits(now, from)
     if (this.#output.isIsolated) this.#whileIsolated?.()
-    else if (!this.#ignoresPeers) this.#receive(buf, off, len, from)
+    else if (isAdmitted && !this.#ignoresPeers) this.#receive(buf, off, len, from)
   }
 
   /** Ends the isolation of a node that has started with `whileIsolated`. */

@@ -101,6 +101,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     hostReport: setup.hostReport,
     reporter,
     whileIsolated: peers.whileIsolated,
+    admits: peers.admits,
     observer: driver.observer,
     totemEvent: driver.totemEvent,
     tokenReceived: driver.tokenReceived,

@@ -303,6 +303,7 @@ export class Executive {
       hostReport,
       reporter: this.#reporter,
       whileIsolated: this.#peers.whileIsolated,
+      admits: this.#peers.admits,
       observer: this.#tracer.observer,
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)

@@ -1,7 +1,7 @@
 // Opens the directories of a node's coordination services. In: the node's folder, if it has one. Out: directories,
 // or an error. Only a default folder that has never had a state gives way to memory, with one warning.
 
-import { basename, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../../base/cs-errors.js'
 import { traitsOf } from '../../../../base/service-traits.js'
@@ -17,6 +17,7 @@ import { openServiceDirectory } from '../../../replication/storage/open.js'
 import { VolumeFiles } from '../../../replication/storage/volume-files.js'
 import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
+import { formerFolderProblem } from './other-folders.js'
 import { BUSY_RETRY_MS, HANDOVER_WAIT_MS } from './primary-file.js'
 import { serviceFolderName } from './service-directories.js'
 import { spaceOf } from './service-space.js'
@@ -47,6 +48,8 @@ export class ServiceStorage {
   marksHost = false
   /** The last error with which `open` has rejected. */
   openError: Error | undefined
+  /** Set if the node has its state under another cluster name or port. No directory is opened then. */
+  formerFolder: Error | undefined
   readonly #cluster: ClusterHandle
   #path: string | undefined
   #except: readonly string[] = []
@@ -76,11 +79,8 @@ export class ServiceStorage {
     this.#isOptional = isOptional
     const names = await hostDisk.readdir(path).catch(() => undefined)
     this.#existing = new Set(names)
-    const others = names === undefined ? await foldersOfSameNode(path, this.#cluster.nodeId) : []
-    if (others.length === 0) return
-    const advice = `If the cluster was renamed, stop this node, move the new folder away, and rename that folder to ${basename(path)}.`
-    const message = `${path} is new, and does not have the state in ${others.join(', ')}. ${advice}`
-    this.#cluster.context.log('warning', message)
+    this.formerFolder = names === undefined ? await formerFolderProblem(path, this.#cluster.nodeId) : undefined
+    if (this.formerFolder !== undefined) this.#isOptional = false
   }
 
   /** True if this process has a folder, unless that is a default which it cannot create. */
@@ -152,6 +152,7 @@ export class ServiceStorage {
       return undefined
     try {
       await guard?.checkFolder(this.#path)
+      if (this.formerFolder !== undefined) throw this.formerFolder
       await this.#markHost()
       const directory = await this.#openWhenFree(service, group, path, batchMs, guard !== undefined)
       this.#failures.delete(service)
@@ -235,15 +236,4 @@ export class ServiceStorage {
 
 function isBusy(error: unknown): boolean {
   return error instanceof ClusterError && error.number === CsError.BUSY
-}
-
-/** The folders that the same node id has under other cluster names. */
-async function foldersOfSameNode(path: string, nodeId: number): Promise<readonly string[]> {
-  try {
-    const names = await hostDisk.readdir(dirname(path))
-    return names.filter(name => name !== basename(path) && name.startsWith('services-') && name.endsWith(`-${nodeId}`))
-  } catch {
-    // The error is reported when the directories are opened.
-    return []
-  }
 }
