@@ -257,8 +257,6 @@ async function chooseStorage(
       'The services will not start with an empty state while it exists. To discard it, move that folder away ' +
       'and restart.'
     if (marker !== undefined) context.alert('warning', `memoryOnly ignores the stored state in ${folder}. ${advice}`)
-  } else if (stateDir === '') {
-    context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
   } else if (folder !== undefined) {
     const isOptional = typeof stateDir !== 'string' && marker === undefined
     const problem = isOptional ? undefined : await folderProblem(folder)

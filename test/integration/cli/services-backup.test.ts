@@ -52,7 +52,7 @@ describe('corosync-services without a coordination server', { skip: unless('bind
 
   it('backs up the state that connected clients replicate, and restores it for a daemon or an embedded node', async t => {
     const path = join(daemon.folder, 'backup')
-    const client = await connect({ prefix: PREFIX })
+    const client = await connect({ prefix: PREFIX, memoryOnly: true })
     t.after(() => client.close())
     await client.map('orders').set('4711', 1)
     assert.match((await daemon.run(SERVICES, 'backup', path)).stdout, /^wrote \d+ bytes to .*\bmaps\b/)

@@ -51,7 +51,7 @@ describe('corosync-services', { skip: unless('binding') }, () => {
       more: `system {\nstatus_listen: 127.0.0.1:${statusPort}\nstatus_show_names: yes\n}`,
     })
     await daemon.child.until(READY)
-    cluster = await connect({ prefix: PREFIX })
+    cluster = await connect({ prefix: PREFIX, memoryOnly: true })
   })
   after(async () => {
     await server?.stop()

@@ -178,7 +178,7 @@ describe('a client of a daemon whose state is in memory only', { timeout: 280_00
   const refusal = {
     code: 'CS_ERR_FAILED_OPERATION',
     applied: 'no',
-    message: /on node 7\. Run 'corosync-services serve'/,
+    message: /on node 7; run 'corosync-services serve'/,
   }
 
   it('cannot store a job without a coordination server, unless it asks for memory', async t => {

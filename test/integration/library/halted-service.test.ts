@@ -36,7 +36,7 @@ async function siteOf(t: TestContext) {
   async function start(nodeId: number): Promise<Cluster> {
     const config = { nodeId, nodes, port, token: 10_000 }
     const listen = { socket: socketOf(nodeId) }
-    const node = await startNode({ config, listen, engine: 'dgram', handOverMs: 0, log: () => {} })
+    const node = await startNode({ config, listen, memoryOnly: true, engine: 'dgram', handOverMs: 0, log: () => {} })
     running.push(node)
     return node
   }

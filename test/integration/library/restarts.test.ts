@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { connect } from '../../../src/client.js'
 import {
   ClosedError,
   type Cluster,
@@ -219,7 +220,7 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
       () => channel.publish(1, { retainMs: 60_000 }),
     ]
     for (const call of calls)
-      await assert.rejects(call(), /no state directory on node 1\. Pass stateDir.*memoryOnly: true/)
+      await assert.rejects(call(), /no state directory on node 1; pass stateDir.*memoryOnly: true/)
     await assert.rejects(map.set('a', 1), refusal(/the maps are in memory only/))
     assert.deepEqual([await map.get('a'), await map.get('e')], [undefined, undefined])
   })
@@ -230,7 +231,7 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
     const map = node.map<number>('workers')
     await node.lock('printer', () => map.set('a', 1, { ephemeral: true }))
     await node.elect('scheduler')
-    await Promise.all([map.update('a', count => count! + 1), map.increment('a')])
+    await Promise.all([map.update('a', count => count! + 1), map.update('a', count => count! + 1)])
     await (await node.channel('news')).publish(1)
     assert.equal(await map.get('a'), 3)
     await node.ready(WAIT)
@@ -243,10 +244,10 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
     await node.ready(WAIT)
     await user.map('carts').set('bob', 4)
     await user.queue('mails').put(1)
-    await assert.rejects(node.map('carts').set('bob', 5), refusal(/no state directory on node 2\./))
+    await assert.rejects(node.map('carts').set('bob', 5), refusal(/no state directory on node 2;/))
     assert.equal(await node.map('carts').get('bob'), 4)
     const job = await node.queue('mails').take()
-    await assert.rejects(node.ready({ waitMs: 0 }), /maps, queues: this node refuses writes.* on node 2\./)
+    await assert.rejects(node.ready({ waitMs: 0 }), /maps, queues: this node refuses writes.* on node 2;/)
     assert.match((await node.health.readiness()).reasons.join(), /refuses writes/)
     await user.ready(WAIT)
     await Promise.all([node.map('carts').delete('bob'), job.done()])
@@ -262,7 +263,7 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
       nodes[i]!.context.departure.absentMs = WAIT_MS
       await nodes[i]!.close()
       nodes[i] = await start(i + 1, { stateDir, handOverMs: WAIT_MS })
-      if (i === 1) await assert.rejects(nodes[0]!.map('carts').set('ada', 1), refusal(/directory on node 3\./))
+      if (i === 1) await assert.rejects(nodes[0]!.map('carts').set('ada', 1), refusal(/directory on node 3;/))
     }
     await Promise.all(nodes.map(node => node.ready(WAIT)))
     await nodes[0]!.map('carts').set('ada', 1)
@@ -279,6 +280,49 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
       assert.deepEqual([existed, value, status.find(({ service }) => service === 'maps')!.storage], [true, 2, 'disk'])
     }
     await Promise.all([1, 2, 3].map(write))
+  })
+
+  it('name a voter that runs no replica, and the remedies for a daemon', async t => {
+    const { start, optionsOf, stateDir } = await site(t, 3)
+    const config = optionsOf(3).config as NodeDescription
+    const nodes = config.nodes.map(node => ({ ...node, sharedState: node.nodeId !== 3 }))
+    const [node] = await Promise.all([
+      start(1, { stateDir }),
+      start(2, { stateDir }),
+      start(3, { config: { ...config, nodes } }),
+    ])
+    await node.lock('printer')
+    await assert.rejects(node.queue('mails').put(1), refusal(/no replica on node 3; .*serve.*shared_state: no/))
+  })
+
+  it("refuse a network client's write at once, and keep its session", async t => {
+    const { start, stateDir } = await site(t, 1)
+    const socket = join(stateDir, 'socket')
+    await (await start(1, { listen: { socket } })).ready(WAIT)
+    const client = await connect({ servers: [socket] })
+    try {
+      await client.map('workers').set('a', 1, { ephemeral: true })
+      await assert.rejects(client.map('carts').set('bob', 1), refusal(/no state directory on node 1;/))
+      assert.equal(await client.map('workers').get('a'), 1)
+    } finally {
+      await client.close()
+    }
+  })
+
+  it('do not acknowledge a waiting write that a forced recovery commits in memory', async t => {
+    const { start, stateDir } = await site(t, 2, 1)
+    const [voter, other] = await Promise.all([start(1, { stateDir }), start(2)])
+    await voter.ready(WAIT)
+    await other.map('carts').set('bob', 4)
+    await voter.close()
+    await eventually(() => other.members.length === 1)
+    const outcome = other
+      .map('carts')
+      .set('bob', 5)
+      .catch(error => error)
+    await other.forceRecovery()
+    assert.match((await outcome)?.message, /the write may be lost|the write was refused|not applied/)
+    await assert.rejects(other.map('carts').set('bob', 6), refusal(/no state directory on node 2;/))
   })
 
   it('store data through a non-voter without a directory', async t => {

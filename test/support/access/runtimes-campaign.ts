@@ -19,7 +19,8 @@ const REFUSED_VERSION = '21.7.3'
 const SERVER = `import { startNode } from '${import.meta.resolve('corosync-ts')}'
   const addresses = []
   for (const { port, listen } of JSON.parse(process.argv[2])) {
-    const node = await startNode({ config: { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port }, listen })
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port }
+    const node = await startNode({ config, listen, memoryOnly: true })
     await node.ready()
     addresses.push(node.listenAddress)
   }

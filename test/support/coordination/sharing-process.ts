@@ -12,7 +12,7 @@ interface Count {
 const TTL_MS = 3000
 const RENEW_MS = 300
 
-const cluster = await connect()
+const cluster = await connect({ memoryOnly: true })
 const counts = cluster.map<Count>('counts')
 console.log('ready')
 // The first start of a service needs all nodes.

@@ -64,7 +64,7 @@ class Deployment {
     if (stateDir !== undefined) mkdirSync(stateDir, { recursive: true })
     const name = `node-${nodeId}.${++this.#starts}`
     const config = { nodeId, port: this.#port, nodes: NODE_IDS.map(id => ({ nodeId: id, address: `127.0.0.${id}` })) }
-    const embedded = { config, ...(stateDir !== undefined && { stateDir }) }
+    const embedded = { config, ...(stateDir === undefined ? { memoryOnly: true } : { stateDir }) }
     // The older release may have no counters.
     const setup = { library, embedded, hasCounter: false, pauseMs: WRITE_PAUSE_MS, journal: this.#journal, name }
     this.#nodes.set(nodeId, new NodeProcess(setup, { log: this.#log, stallMs }))

@@ -11,7 +11,7 @@ export interface NodeSetup {
   /** The URL of the entry point of the release that this node runs. */
   readonly library: string
   /** Undefined for a client of the host's daemon. */
-  readonly embedded: Pick<StartOptions, 'config' | 'stateDir' | 'listen'> | undefined
+  readonly embedded: Pick<StartOptions, 'config' | 'stateDir' | 'memoryOnly' | 'listen'> | undefined
   readonly hasCounter: boolean
   /** The pause of each writer between two calls. */
   readonly pauseMs: number

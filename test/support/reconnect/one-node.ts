@@ -171,7 +171,7 @@ async function identity(site: Site): Promise<void> {
 
 /** Without a server, this process has the only copy of each state. */
 async function onlyCopy(site: Site): Promise<void> {
-  const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
+  const cluster = await connect({ reconnect: true, timeoutMs: 60_000, memoryOnly: true })
   const lost: string[] = []
   cluster.on('stateLost', ({ service }) => lost.push(service))
   const map = cluster.map<number>('m')

@@ -27,7 +27,7 @@ function isWithoutQuorum(error: unknown): false {
 
 /** Runs on nodes 2 and 3 until it is killed. It replies to each event of node 1 with its value. */
 async function peer(): Promise<void> {
-  const cluster = await connect()
+  const cluster = await connect({ memoryOnly: true })
   await cluster.cpg.join('g', { onEvent: () => {} })
   const channel = await cluster.channel<string>('news')
   const news = await channel.subscribe({ filter: (_, { nodeId }) => nodeId === 1 })
@@ -81,7 +81,7 @@ async function killAtRandom(site: Site, cluster: Cluster, kills: number): Promis
 }
 
 async function restarts(site: Site, kills = 0): Promise<void> {
-  const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
+  const cluster = await connect({ reconnect: true, timeoutMs: 60_000, memoryOnly: true })
   const lost: unknown[] = []
   cluster.on('stateLost', event => lost.push(event))
   const group = await cluster.cpg.join('g', { onEvent: () => {} })

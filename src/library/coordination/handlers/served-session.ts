@@ -149,7 +149,7 @@ export class ServedSession implements SessionMember {
     this.#pendingWrites++
     try {
       // Before the checks of the quota, which would report an applied write as refused.
-      return backend.sessions.storedResult(write) ?? (await backend.writeInSession(write, command))
+      return backend.storedResult(write, command) ?? (await backend.writeInSession(write, command))
     } catch (cause) {
       if (cause instanceof GrantsPausedError) {
         const seconds = Math.ceil(grantPauseMs(cause.gate) / 1000)

@@ -118,7 +118,7 @@ export function writesPersistentEntry(
 ): boolean {
   if (writeKindOf(bytes) !== 'value') return false
   const command = decodeWith(COMMAND, bytes)
-  if (command.kind === 'increment') return isEphemeral(command.map, command.key) !== true
+  // An increment is never ephemeral: it creates an ordinary entry if the ephemeral one is gone by then.
   if (command.kind !== 'transact') return !makesEphemeral(bytes)
   // An update keeps the owner of an ephemeral entry. If the entry is gone, its condition fails.
   const staysEphemeral = ({ flags, key }: MapWrite): boolean =>

@@ -367,6 +367,17 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return this.#machine.gate
   }
 
+  /** The result of a session's write that was applied before. Like the first reply, it may need a disk. */
+  storedResult(write: SessionWrite, source: CommandSource): unknown {
+    const result = this.sessions.storedResult(write)
+    if (result !== undefined) this.#space.disk.checkApplied(this.#commandOf(source))
+    return result
+  }
+
+  #commandOf(source: CommandSource): Uint8Array {
+    return typeof source === 'function' ? source(this.#machine.level) : source
+  }
+
   /** Submits a command with a session as its owner. The server limits each client. */
   writeInSession({ id, epoch, sequence, acknowledged }: SessionWrite, source: CommandSource): Promise<unknown> {
     return this.#admit(source, this.sessions.ownerOf(id), command =>
@@ -398,7 +409,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     acceptsMemory = false,
   ): Promise<unknown> {
     return this.#whenReady(() => {
-      const command = typeof source === 'function' ? source(this.#machine.level) : source
+      const command = this.#commandOf(source)
       const space = this.#space
       const sendData = (): Promise<unknown> => {
         const applied = send(space.fitted(command))

@@ -14,7 +14,7 @@ import fs from 'node:fs'
 import { startNode } from 'corosync-ts'
 const [engine, port] = process.argv.slice(1)
 const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: Number(port) }
-const node = await startNode({ config, engine, log() {} })
+const node = await startNode({ config, engine, memoryOnly: true, log() {} })
 await node.map('m').set('k', 1)
 const taken = []
 try {

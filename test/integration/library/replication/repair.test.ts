@@ -38,6 +38,7 @@ async function siteOf(t: TestContext, ids: readonly number[]) {
       config: { nodeId, nodes, port, clusterName: 'shop', token: 10_000 },
       engine: 'dgram',
       handOverMs: 0,
+      memoryOnly: more.stateDir === undefined,
       log: ({ message }) => lines.push(`${nodeId}: ${message}`),
       ...more,
     })

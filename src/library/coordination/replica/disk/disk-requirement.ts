@@ -3,7 +3,7 @@
 // The replica that submits a command decides, so the state machines and the other replicas know nothing of this.
 
 import { CsError } from '../../../../base/cs-errors.js'
-import { ClusterError, NoQuorumError, ResultUnknownError, withFate } from '../../../core/errors.js'
+import { ClusterError, NoQuorumError, withFate } from '../../../core/errors.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import { nodesInWords } from '../../../core/members.js'
 import type { ReplicaDriver } from '../../../replication/driver.js'
@@ -14,10 +14,12 @@ import type { PersistentData } from '../../state/size-limit.js'
 
 /** The replica does not report when its state becomes durable. */
 const POLL_MS = 5
+/** The wait for a voter if the state has data. Its other calls wait meanwhile, such as the renewal of a job. */
+const BRIEF_WAIT_MS = 1000
 
 /** Why the state is not on disk. */
 interface Cause {
-  /** `no directory` lasts until an operator acts. A voter that is `unconfirmed` may be starting. */
+  /** `no directory` lasts until an operator acts. A voter that is `unconfirmed` may be starting or restarting. */
   readonly kind: 'no directory' | 'unconfirmed' | 'waiting'
   readonly text: string
 }
@@ -68,11 +70,17 @@ export class DiskRequirement {
    * Checks a command again when it has been applied. For example, node 4 has no directory, and queues a write while the
    * voters are down. A forced recovery on node 4 then continues the state in memory, and commits that write.
    */
+  checkApplied(command: Uint8Array): void {
+    if (!this.#forbids(command)) return
+    const message = `the write may be lost, because the ${this.#service} are in memory only: ${this.#cause.text}`
+    throw withFate(new ClusterError(CsError.FAILED_OPERATION, message), 'unknown')
+  }
+
   confirm(command: Uint8Array, applied: Promise<unknown>): Promise<unknown> {
     if (this.#data === undefined) return applied
     return applied.then(result => {
-      if (!this.#forbids(command)) return result
-      throw new ResultUnknownError('unknown', `the ${this.#service} are in memory only: ${this.#cause.text}`)
+      this.checkApplied(command)
+      return result
     })
   }
 
@@ -86,7 +94,10 @@ export class DiskRequirement {
       await timers.pause(POLL_MS)
       const { kind, text } = this.#cause
       const key = `${this.#driver.ringSeq} ${text}`
-      if (key !== this.#wait.key) this.#wait = { key, until: timers.now() + timeoutMs }
+      if (key !== this.#wait.key) {
+        const isBrief = kind === 'unconfirmed' && !this.#data!.isEmpty()
+        this.#wait = { key, until: timers.now() + (isBrief ? BRIEF_WAIT_MS : timeoutMs) }
+      }
       if (kind === 'no directory' || timers.now() >= Math.min(this.#wait.until, latest)) return
     }
   }
@@ -106,27 +117,29 @@ export class DiskRequirement {
       return { kind: 'waiting', text: algorithm.blockingReason?.text ?? memoryOnlyReason! }
     if (votersWithoutDirectory.length > 0)
       return { kind: 'no directory', text: this.#advice(nodesInWords(votersWithoutDirectory)) }
-    if (down.length > 0) return { kind: 'waiting', text: `every voter must run once, so start ${nodesInWords(down)}` }
+    if (down.length > 0)
+      return { kind: 'unconfirmed', text: `every voter must run once, so start ${nodesInWords(down)}` }
     if (withoutReplica.length > 0)
-      return { kind: 'unconfirmed', text: this.#advice(nodesInWords(withoutReplica), 'daemon') }
+      return { kind: 'unconfirmed', text: this.#advice(nodesInWords(withoutReplica), false) }
     if (missingVoters.length === 0 && unreportedVoters.length > 0)
       return { kind: 'unconfirmed', text: this.#advice(`node ${unreportedVoters.join(' or ')}`) }
     return { kind: 'waiting', text: memoryOnlyReason ?? 'the switch to disk storage is in progress' }
   }
 
-  /** `engine` is that of the named nodes, which this replica assumes to be like its own. */
-  #advice(nodes: string, engine = this.#cluster.engine): string {
-    const remedy =
-      engine === 'daemon'
-        ? `no coordination server stores the state on ${nodes}. Run 'corosync-services serve' there, or set ` +
-          "'shared_state: no' for a node that shall store nothing"
-        : `there is no state directory on ${nodes}. Pass stateDir there`
-    const option =
-      this.#cluster.engine === 'daemon'
-        ? 'memoryOnly: true to connect, or --memory-only to this server'
-        : 'memoryOnly: true to this node'
-    const failure = this.#directoryFailure
-    const own = failure === undefined ? '' : `. This node cannot use its directory: ${failure.replace(/\.$/, '')}`
+  /** Nodes with a replica are assumed to run as this one does: embedded, or beside a daemon. */
+  #advice(nodes: string, haveReplica = true): string {
+    const isEmbedded = this.#cluster.engine !== 'daemon'
+    const server = "run 'corosync-services serve' there without --memory-only, or give it 'shared_state: no'"
+    const remedy = !isEmbedded
+      ? `no coordination server stores the state on ${nodes}; ${server}`
+      : haveReplica
+        ? `there is no state directory on ${nodes}; pass stateDir there, without memoryOnly`
+        : `there is no replica on ${nodes}; if it runs only a daemon, ${server}`
+    const option = isEmbedded
+      ? 'memoryOnly: true to this node'
+      : 'memoryOnly: true to connect, or --memory-only to serve'
+    const failure = this.#directoryFailure?.replace(/\.$/, '')
+    const own = failure === undefined ? '' : `. This node cannot use its directory: ${failure}`
     return `${remedy}. If the data may be lost when all nodes stop, pass ${option}${own}`
   }
 }
