@@ -63,6 +63,16 @@ test('a test cluster throws the errors of every entry point', async () => {
 }, ${INSTALL_MS})
 `
 
+/** A function that blocks under a lock for longer than the lease, and resolves with true if it has kept the lock. */
+const BLOCKING = `async ({ connect }) => {
+  const client = await connect({ leaseMs: 2000 })
+  const lock = await client.lock('blocking')
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100)
+  const { isHeld } = lock
+  await client.close()
+  return isHeld
+}`
+
 const TYPED_CLIENT = `
 import { connect } from 'corosync-ts-client'
 export const visits: Promise<number> = connect().then(client => client.map('visits').increment('home'))
@@ -134,8 +144,8 @@ describe('the npm package, installed from a git URL,', () => {
     const node = new Child(join(project, 'node_modules/.bin/corosync-node'), [], options)
     t.after(() => node.stop())
     await node.until(/^ready: /)
-    return async (file: string): Promise<string> => {
-      const client = new Child(process.execPath, [file], options)
+    return async (...args: string[]): Promise<string> => {
+      const client = new Child(process.execPath, args, options)
       await client.ended
       return client.stdout + client.stderr
     }
@@ -165,6 +175,8 @@ describe('the npm package, installed from a git URL,', () => {
     const outputOf = await standaloneNode(t)
     client.write('first.mjs', exampleOf('packaging/client/README.md', 'first'))
     assert.equal(await outputOf('../client/first.mjs'), '1\n')
+    client.write('blocking.cjs', `(${BLOCKING})(require('corosync-ts-client')).then(console.log)`)
+    assert.equal(await outputOf('../client/blocking.cjs'), 'true\n')
     assert.equal(
       await client.run('node', '-p', "Object.keys(require('corosync-ts-client'))"),
       await run('node', '-p', "Object.keys(require('corosync-ts/client'))"),
@@ -198,6 +210,16 @@ describe('the npm package, installed from a git URL,', () => {
     write('cluster.test.js', JEST)
     const report = await run('npx', 'jest', '--json', `--cacheDirectory=${folder}/jest`, 'cluster.test.js')
     assert.equal(JSON.parse(report).numPassedTests, 1)
+  })
+
+  it('keeps the lock of a blocked network client in Jest', async t => {
+    const outputOf = await standaloneNode(t)
+    const result = `(${BLOCKING})(require('corosync-ts/client'))`
+    write('blocking.test.js', `test('blocking', () => expect(${result}).resolves.toBe(true), ${INSTALL_MS})`)
+    const jest = ['node_modules/jest/bin/jest.js', '--detectOpenHandles', `--cacheDirectory=${folder}/jest`]
+    const report = await outputOf(...jest, 'blocking.test.js')
+    assert.match(report, /Tests: +1 passed/)
+    assert.doesNotMatch(report, /open handle/)
   })
 
   it('runs the simulator, with its worker processes and its timeline', async () => {

@@ -4,9 +4,15 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
-import { type ClusterClient, connect, WaitTimeoutError } from '../../../../src/client.js'
+import { ClosedError, type ClusterClient, connect, WaitTimeoutError } from '../../../../src/client.js'
+import { SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
+import { ClusterClient as Client } from '../../../../src/library/network-client/client.js'
+import { ClientConnection } from '../../../../src/library/network-client/client-connection.js'
+import { SYSTEM_ENVIRONMENT } from '../../../../src/library/network-client/connector.js'
+import { LeaseThread } from '../../../../src/library/network-client/lease-thread.js'
+import { clientSettingsOf } from '../../../../src/library/network-client/settings.js'
 import { Child } from '../../../support/processes/child.js'
-import { WAIT_MS } from '../../../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { StandaloneSite } from '../../../support/tools/standalone-site.js'
 
 const LEASE_MS = 3000
@@ -211,4 +217,65 @@ describe('the thread that renews leases', { timeout: 3 * WAIT_MS }, () => {
       )
       assert.equal(await rival.leader(name), undefined)
     })
+})
+
+describe('a lock that is granted before the thread is ready', { timeout: 3 * WAIT_MS }, () => {
+  const isTaken = async (name: string) => (await rival.locks()).some(lock => lock.name === name)
+
+  async function request(t: TestContext, options: object = {}) {
+    const name = `early-${++programs}`
+    const start = { succeed: () => {}, fail: (_: Error) => {} }
+    const thread = new LeaseThread(SYSTEM_TIMERS, (reported, ended) => {
+      Object.assign(start, { succeed: () => reported('ready'), fail: ended })
+      return { postMessage: () => {}, terminate: () => {} }
+    })
+    const settings = await clientSettingsOf({ servers: site.socket })
+    const connection = new ClientConnection(settings, SYSTEM_ENVIRONMENT, thread)
+    await connection.open()
+    const client = new Client(connection)
+    t.after(() => client.close())
+    const lock = client.lock(name, options)
+    const settled = t.mock.fn()
+    lock.then(settled, settled)
+    // This read follows the request.
+    assert.ok((await client.locks()).some(each => each.name === name))
+    return { name, client, lock, start, isPending: () => settled.mock.callCount() === 0 }
+  }
+
+  it('resolves only then, even after its waitMs', async t => {
+    const { name, lock, start, isPending } = await request(t, { waitMs: 2000 })
+    await assert.rejects(rival.lock(name, { waitMs: 2100 }), WaitTimeoutError)
+    assert.ok(isPending())
+    start.succeed()
+    assert.ok((await lock).isHeld)
+  })
+
+  it('is requested again if its ttlMs passes meanwhile', async t => {
+    const { name, lock, start } = await request(t, { ttlMs: 1000 })
+    const { fence } = await rival.lock(name, ({ fence }) => ({ fence }))
+    start.succeed()
+    assert.ok((await lock).fence > fence)
+  })
+
+  it('is released before it rejects, if the start fails', async t => {
+    const { name, lock, start } = await request(t)
+    start.fail(new Error('EMFILE'))
+    await assert.rejects(lock, { code: 'CS_ERR_NOT_SUPPORTED', message: /EMFILE.*maxBlockedMs: 0/ })
+    assert.equal(await isTaken(name), false)
+  })
+
+  it('is released by its signal', async t => {
+    const abort = new AbortController()
+    const { name, lock } = await request(t, { signal: abort.signal })
+    abort.abort()
+    await assert.rejects(lock, { name: 'AbortError' })
+    await eventually(async () => !(await isTaken(name)))
+  })
+
+  it('is released by close', async t => {
+    const { name, client, lock } = await request(t)
+    await client.close()
+    await assert.rejects(lock, ClosedError)
+    assert.equal(await isTaken(name), false)
+  })
 })

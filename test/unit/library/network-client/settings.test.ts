@@ -51,8 +51,18 @@ describe('the options of a network client', () => {
     await refuses({ token: 'Bearer SECRET' }, /the text of a token/)
     await refuses({ ca: 'ca.crt' }, /read the file first/)
     await refuses({ leaseMs: 999 }, /leaseMs .* 1000/)
+    await refuses({ maxBlockedMs: -1 }, /maxBlockedMs .* 0/)
     await refuses({ timeoutMs: 0 }, /timeoutMs/)
     await refuses({ label: 'x'.repeat(129) }, /length of label/)
+  })
+
+  it('can be sent to a thread even if the list of servers is a proxy', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-settings-'))
+    const credentialFile = join(folder, 'app.json')
+    writeFileSync(credentialFile, '{"token":"SECRET"}')
+    const { source } = await clientSettingsOf({ credentialFile, servers: new Proxy(['n1'], {}) })
+    rmSync(folder, { recursive: true })
+    assert.deepEqual(structuredClone(source)?.given.servers, ['n1'])
   })
 
   it('accept a credential file saved by a Windows editor', async t => {
