@@ -11,22 +11,26 @@ const modules = fileURLToPath(new URL('../dist/src', import.meta.url))
  * The declarations for `import` re-export them.
  * @param {string} folder
  * @param {string[]} entryPoints
- * @param {string[]} uncommented folders of src/ whose doc comments are left out
+ * @param {RegExp} [uncommented] paths below src/ whose doc comments are left out, except where an entry point exports
  * @returns {void}
  */
-export function writeDeclarations(folder, entryPoints, uncommented = []) {
+export function writeDeclarations(folder, entryPoints, uncommented) {
   rmSync(folder, { recursive: true, force: true })
-  const reached = new Set(entryPoints.map(name => join(modules, `${name}.d.ts`)))
+  const entries = entryPoints.map(name => join(modules, `${name}.d.ts`))
+  const reached = new Set(entries)
+  const exported = new Set()
   for (const file of reached) {
     const text = readFileSync(file, 'utf8')
     for (const [, name] of text.matchAll(/(?:from |import[ (])["'](\.[^"']+)\.js["']/g)) {
-      reached.add(join(dirname(file), `${name}.d.ts`))
+      const imported = join(dirname(file), `${name}.d.ts`)
+      reached.add(imported)
+      if (entries.includes(file)) exported.add(imported)
     }
     const copy = join(folder, relative(modules, file))
     mkdirSync(dirname(copy), { recursive: true })
     // The compiler's indentation would take 2 % of the client's package.
     const compact = text.replace(/^( {4})+/gm, indent => '\t'.repeat(indent.length / 4))
-    const keepsComments = !uncommented.some(name => file.startsWith(join(modules, name, sep)))
+    const keepsComments = exported.has(file) || !uncommented?.test(relative(modules, file).replaceAll(sep, '/'))
     writeFileSync(copy, keepsComments ? compact : compact.replace(/^\t*\/\*\*[\s\S]*?\*\/\n?/gm, ''))
   }
   for (const name of entryPoints) writeFileSync(join(folder, `${name}.d.mts`), `export * from './${name}.js'\n`)

@@ -8,19 +8,11 @@ import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 
 const USAGE = 'usage: npm run package:client -- [FOLDER]     the default is dist/'
-/** The client's types refer to these folders only indirectly. Their comments would take the archive above 1 MB. */
-const INTERNALS = [
-  'base/wire',
-  'engine',
-  'runtime',
-  'library/call-protocol',
-  'library/codecs',
-  'library/replication',
-  'library/coordination/common',
-  'library/coordination/replica',
-  'library/coordination/server-connection',
-  'library/coordination/state',
-]
+/**
+ * The client's types refer to most of these files only indirectly, and their comments would take the archive above
+ * 1 MB. Public interfaces inherit members from the two exceptions.
+ */
+const INTERNALS = /^(base\/wire|engine|runtime|library)\/(?!core\/events\.|coordination\/maps\/change-queue\.)/
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 const args = process.argv.slice(2)
