@@ -39,6 +39,7 @@ const COSTS = {
   'two-nodes': [58, 0.85],
   'changing-members': [57, 0.6],
   alerts: [56, 0.75],
+  'cluster-names': [40, 0.6],
   statefulset: [56, 0.85],
   notifyd: [53, 0.15],
   defaults: [52, 0.15],
