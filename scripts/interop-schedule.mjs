@@ -6,13 +6,13 @@ import { basename } from 'node:path'
 /** The approximate duration of each file in seconds, and the average number of cores that it uses. */
 const COSTS = {
   // Their clients must keep their leases during restarts under load, which other files can starve for longer.
-  'upgrade-daemons': [300, 2],
-  upgrade: [155, 2],
+  'upgrade-daemons': [330, 2],
+  upgrade: [185, 2],
   'operate-node': [45, 2],
   // It restarts servers in the seconds before a daemon replaces its frozen agent.
   'former-active': [40, 2],
   tools: [239, 0.4],
-  'upgrade-files': [120, 0.6],
+  'upgrade-files': [140, 0.6],
   'upgrade-replicas': [15, 1],
   'upgrade-transfers': [15, 1],
   'upgrade-primary': [75, 1.2],

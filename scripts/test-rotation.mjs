@@ -40,6 +40,7 @@ const SLOW_FILES = {
   'integration/cli/services-backup': 8,
   'integration/cli/services-repair': 15,
   'integration/cli/standalone': 15,
+  'integration/cli/restore-credentials': 12,
   'integration/cli/stored-state': 15,
   'integration/daemon/availability': 13,
   'integration/daemon/host-limits': 7,
