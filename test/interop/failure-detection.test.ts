@@ -60,6 +60,14 @@ for (const [name, config] of RINGS) {
     )
     after(() => cluster?.down())
 
+    it('differ from one that stops, whose leave message names the run id that a C daemon has forwarded', async () => {
+      await cluster.stop(2, 'SIGTERM')
+      await cluster.settled([1, 3, 4])
+      for (const node of [1, 3, 4]) assert.doesNotMatch(cluster.log(node), /Failed to receive the leave message/)
+      cluster.start(2)
+      await cluster.settled([1, 2, 3, 4])
+    })
+
     it('are removed from the ring as soon as their host reports their exit, unless that would cost quorum', async () => {
       await cluster.stop(4, 'SIGKILL')
       await cluster.settled([1, 2, 3])

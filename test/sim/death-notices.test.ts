@@ -260,7 +260,7 @@ const leavesOf3 = (seen: Seen): boolean[] =>
     .map(({ unannounced }) => !unannounced.includes(3))
 
 describe('the leave message of a run without the ring id file, delayed until the next run has joined', () => {
-  const stray: Fault = { kind: 'stray', host: 2, forMs: 1200, lateMs: 12_000 }
+  const stray: Fault = { kind: 'stray', host: 2, forMs: 5000, lateMs: 12_000 }
   const CASES: Readonly<Record<string, Partial<Setting>>> = {
     'in a ring of this release': {},
     'on knet': { links: 2 },
