@@ -3,6 +3,7 @@
 // and protocol events.
 
 import type { TotemObserver } from '../../../src/engine/totem/types.js'
+import { sequenceOfClock } from '../../../src/runtime/executive/ring-id-reserve.js'
 import { nodeConfig } from '../../../src/runtime/executive/setup.js'
 import { NOTICE_COPIES_MS } from '../../../src/sim/death-notice.js'
 import { EventSchedule } from '../../../src/sim/event-schedule.js'
@@ -43,6 +44,10 @@ export class EngineRing implements Ring {
   readonly #nodes: EngineNode[] = []
   /** Nodes reach each other if they have the same entry, or none. */
   #sides = new Map<number, number>()
+  /** The nodes whose datagrams are held. */
+  readonly #diverted = new Set<number>()
+  /** The number in the ring id file of each node that last started without it. */
+  readonly #unusedFiles = new Map<number, number>()
   #next: Task | undefined
   #isRunning = false
 
@@ -81,6 +86,34 @@ export class EngineRing implements Ring {
       occurred: event => occurred(event, nodeId),
     })
     return this.#nodes[host.index]!
+  }
+
+  /** To be called in a node's process, before it connects. Without the file, it takes a number from its clock. */
+  useRingIdFile(nodeId: number, hasFile: boolean): void {
+    const { disk } = this.#hosts[nodeId - 1]!
+    const stored = this.#unusedFiles.get(nodeId) ?? disk.read()
+    disk.write(hasFile ? stored : sequenceOfClock())
+    if (hasFile) this.#unusedFiles.delete(nodeId)
+    else this.#unusedFiles.set(nodeId, stored)
+  }
+
+  loseRingIdFile(nodeId: number): void {
+    this.#unusedFiles.delete(nodeId)
+    this.#hosts[nodeId - 1]!.disk.damage({ kind: 'lost' })
+  }
+
+  /** Holds what a node sends during `act`. Resolves with the function that delivers those datagrams. */
+  async divert(nodeId: number, act: () => Promise<void>): Promise<() => void> {
+    const deliver = this.#network.divert(nodeId - 1)
+    this.#diverted.add(nodeId)
+    await act()
+    this.#diverted.delete(nodeId)
+    this.#network.endDiversion(nodeId - 1)
+    return () => {
+      this.changedAt = this.#scheduler.now
+      deliver(this.#scheduler.now)
+      this.#schedule()
+    }
   }
 
   kill({ host, isRunning }: EngineNode, isNoticed: boolean): void {
@@ -132,6 +165,10 @@ export class EngineRing implements Ring {
   }
 
   reaches(a: number, b: number): boolean {
+    return a === b || (this.#areOnOneSide(a, b) && !this.#diverted.has(a) && !this.#diverted.has(b))
+  }
+
+  #areOnOneSide(a: number, b: number): boolean {
     return this.#sides.get(a) === this.#sides.get(b)
   }
 
@@ -146,7 +183,7 @@ export class EngineRing implements Ring {
 
   #forEachCut(act: (from: number, to: number) => void): void {
     for (const from of this.#hosts) {
-      for (const to of this.#hosts) if (!this.reaches(from.nodeId, to.nodeId)) act(from.index, to.index)
+      for (const to of this.#hosts) if (!this.#areOnOneSide(from.nodeId, to.nodeId)) act(from.index, to.index)
     }
   }
 

@@ -4,6 +4,7 @@
 
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
+import { testSetup } from '../../../src/testing/test-node.js'
 import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/history/setup.js'
 import type { Tell } from '../coordination/history/stage.js'
 import { SharingHistory } from '../coordination/sharing-history.js'
@@ -12,7 +13,9 @@ import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
 import { OperationHistory } from './operations/history.js'
 import { RecoveryHistory } from './recoveries.js'
 
-/** The share of histories in which an operator restarts, repairs and rebuilds the cluster. */
+/** The share of histories whose nodes set only the required options. */
+const DEFAULTS = 0.15
+/** The share of the others in which an operator restarts, repairs and rebuilds the cluster. */
 const OPERATIONS = 0.25
 /** The share of the others whose clients are network clients, and not the embedded nodes themselves. */
 const SESSIONS = 0.25
@@ -49,12 +52,23 @@ const FAULTS: readonly FaultName[] = [
   ...(['partition', 'loss', 'kill', 'kill', 'wipe', 'rollingRestart'] as const),
 ]
 
+const DEFAULT_FAULTS: readonly FaultName[] = [
+  ...(['stopAll', 'closeAll', 'strayRun', 'strayRun', 'loseRingIdFile', 'omitDirectory', 'wipe'] as const),
+  ...(['partition', 'kill', 'block', 'freeze', 'loss', 'rollingRestart'] as const),
+]
+
 export class WholeNodeHistory {
   readonly #history: SharingHistory | SessionHistory | RecoveryHistory | OperationHistory
 
   /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const isUnfocused = Object.keys(focus).length === 0
+    const defaults = new Prng(seed, 'defaults')
+    const isDrawn = defaults.chance(DEFAULTS) && isUnfocused
+    if (focus.usesDefaults ?? isDrawn) {
+      this.#history = new SharingHistory(seed, tell, { ...drawDefaultSetup(defaults, focus), ...focus })
+      return
+    }
     if (focus.procedures !== undefined || (isUnfocused && new Prng(seed, 'operations').chance(OPERATIONS))) {
       this.#history = new OperationHistory(seed, tell, focus)
       return
@@ -83,6 +97,30 @@ export class WholeNodeHistory {
 
   run(): Promise<void> {
     return this.#history.run()
+  }
+}
+
+/** No node asks for memory, or changes a timeout. All, some or none have a directory. */
+function drawDefaultSetup(prng: Prng, focus: Focus): Focus {
+  const { nodes = [1, 2, 3, 4, 5].slice(0, prng.pick([3, 3, 3, 4, 5])), services = prng.pick(SERVICES) } = focus
+  const { totem } = testSetup({ nodeId: 1, nodes: nodes.map(nodeId => ({ nodeId })) })
+  const lacking = prng.shuffled(nodes).slice(0, prng.pick([0, 0, 1, 1, 2, nodes.length]))
+  const { directories = nodes.filter(node => !lacking.includes(node)) } = focus.engineFocus ?? {}
+  const isDurable = directories.length === nodes.length
+  const { usesFastPath } = totem
+  const drawn = drawEngine(prng, nodes.length, services, false)
+  const triggers = drawn.triggers.map(event => (event === 'loans' && !usesFastPath ? 'heartbeats' : event))
+  const more: FaultName[] = isDurable
+    ? ['stopMajority', 'restartMajority']
+    : ['addDirectory', 'addDirectory', 'stopAll', 'stopAll', 'closeAll']
+  return {
+    ...{ kind: 'embedded', nodes, voters: nodes, services, isDurable, hasWrongClocks: false, isAgreedOnly: false },
+    ...{ changesVoters: false, removesSlowNodes: totem.removesSlowNodes, tokenMs: totem.tokenTimeoutMs },
+    engine: {
+      ...{ ...drawn, directories, usesFastPath, triggers, faultsMax: 8, heldLevel: undefined, largeState: undefined },
+      ...focus.engineFocus,
+    },
+    faults: [...DEFAULT_FAULTS, ...more],
   }
 }
 

@@ -141,5 +141,26 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
       ],
     ],
   ),
+  {
+    words: 'a write is acknowledged in memory, although no node has asked for that',
+    change: set('data-needs-disk', 'true'),
+    fault: /acknowledged write \d+ is lost/,
+    focus: {
+      ...{ usesDefaults: true, nodes: [1, 2, 3], services: ['maps'], faults: ['closeAll'] },
+      engineFocus: { ...FAST_NETWORK, directories: [] },
+    },
+  },
+  {
+    words: 'the delayed leave message of an earlier run releases a lock',
+    change: set('exit-names-run-in-ring', 'true'),
+    fault: /has two holders|before the signal/,
+    focus: {
+      usesDefaults: true,
+      nodes: [1, 2, 3],
+      services: ['locks'],
+      faults: ['strayRun'],
+      engineFocus: FAST_NETWORK,
+    },
+  },
   ...OPERATION_RULES,
 ]

@@ -22,7 +22,7 @@ import { type Scheduler, type SimulatedHost, SimulatedProcess } from '../../simu
 import { SimulatedSockets } from '../../simulation/sockets.js'
 import type { Daemon, Ring, RingChange } from '../../simulation/types.js'
 import { Periods } from './periods.js'
-import type { EngineSetup, Setup } from './setup.js'
+import { type EngineSetup, mayForget, type Setup } from './setup.js'
 
 /** A holder renews its lease about once a second. */
 export const RENEWAL_MS = 2000
@@ -106,6 +106,8 @@ export class Host implements SimulatedHost {
   readonly listed: ListedNodesMap
   readonly disks = new Map<string, SimulatedFiles>()
   clockStartMs = START_OF_TIME
+  /** Whether its next run gets a state directory. Only histories with `EngineSetup.directories` read it. */
+  hasDirectory = true
   /** The ring sequence number with which its daemon starts. */
   ringSequence = 0
   wallRate = 1
@@ -171,6 +173,7 @@ export class Deployment {
       this.review()
     }
     const { engine } = setup
+    for (const host of this.hosts) host.hasDirectory = engine?.directories?.includes(host.nodeId) ?? true
     this.engines = engine && new EngineRing({ ...options, ...engine, description: describe(setup, engine), changed })
     const isEmbedded = setup.kind === 'embedded'
     this.ring = this.engines ?? new SimulatedRing({ ...setup, scheduler, prng, isEmbedded, changed, tell })
@@ -178,6 +181,10 @@ export class Deployment {
 
   get isSettled(): boolean {
     return this.hosts.every(({ keeper, client }) => keeper?.isSettled && client !== undefined)
+  }
+
+  get #usesDefaults(): boolean {
+    return this.#setup.engine?.directories !== undefined
   }
 
   isVoter({ nodeId }: Host): boolean {
@@ -213,8 +220,9 @@ export class Deployment {
     const { tokenMs, consensusMs, removesSlowNodes } = this.#setup
     const process = new SimulatedProcess(pid ?? ++this.#lastPid, host, this.#scheduler.now)
     return this.runIn(process, async () => {
+      if (this.#usesDefaults) this.engines!.useRingIdFile(host.nodeId, host.hasDirectory)
       const cluster = host.daemon!.connect()
-      cluster.context.isMemoryOnly = true
+      cluster.context.isMemoryOnly = !this.#usesDefaults
       if (this.engines !== undefined) await once(cluster, 'ring')
       else {
         host.listed.serve(cluster, {
@@ -249,7 +257,8 @@ export class Deployment {
     const server = isServer ? new CoordinationServer(options) : undefined
     host.keeper = { process, cluster, server, isSettled: false, isReady: false }
     this.#options.tell(`process ${process.pid} starts the replicas of node ${host.nodeId}`)
-    if (this.#setup.isDurable && this.isVoter(host)) this.#mountDisks(host, cluster)
+    const hasDirectory = this.#usesDefaults ? host.hasDirectory : this.#setup.isDurable
+    if (hasDirectory && this.isVoter(host)) this.#mountDisks(host, cluster)
     this.settle(host.keeper)
     if (!isServer) this.#addClient(host, cluster)
   }
@@ -302,7 +311,7 @@ export class Deployment {
       })
       keeper.isReady = true
       const host = this.hosts.find(host => host.keeper === keeper)
-      if (host !== undefined) host.hasStoredState = host.disks.size > 0
+      if (host !== undefined) host.hasStoredState = this.#setup.isDurable && host.hasDirectory && host.disks.size > 0
     })
   }
 
@@ -399,7 +408,7 @@ export class Deployment {
       client.inMinority.set(!this.isMajority(ring))
       // Locks on disk are dropped when too many nodes of a ring have restarted.
       const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
-      const mayDropLocks = this.#setup.isDurable && !this.isMajority(knowing)
+      const mayDropLocks = !mayForget(this.#setup) && !this.isMajority(knowing)
       client.interrupted.set(mayDropLocks && !this.isSettled)
       client.cutOff.set(client.isEnding || !this.isMajority(ring) || mayDropLocks)
       client.stalled.set(!isServed || !this.isMajority(working) || isStalled)
@@ -420,8 +429,9 @@ export class Deployment {
 
 export function describe(
   setup: Setup,
-  { usesFastPath, heldLevel, follows }: EngineSetup,
+  { usesFastPath, heldLevel, follows, directories }: EngineSetup,
 ): EngineRingOptions['description'] {
+  if (directories !== undefined) return { nodes: setup.nodes.map(nodeId => ({ nodeId })) }
   const quorum = {
     ...(heldLevel !== undefined && { max_feature_level: heldLevel }),
     ...(follows !== undefined && { shared_state: 'follow' }),

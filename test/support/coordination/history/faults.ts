@@ -16,6 +16,8 @@ const TRIGGERED = 0.6
 /** Longer than any documented wait. */
 const HANG_MS = 120_000
 const REPEATS_MAX = 12
+/** The grants for which delayed datagrams wait at most, until one goes to their sender. */
+const GRANTS_AWAITED = 6
 const CLOCK_ERRORS_MS = [-3_600_000, -20_000, -2000, 2000, 20_000, 3_600_000] as const
 const WALL_RATES = [1, 1, 0.9, 0.999, 1.001, 1.1] as const
 /** The tolerance of an ordinary quartz. */
@@ -65,6 +67,11 @@ export class Faults {
       restartMajority: () => this.#restartMajority(),
       wipe: () => this.#restart(host, () => this.#wipe(host)),
       finalize: () => this.#finalize(host),
+      addDirectory: () => this.#addDirectory(),
+      omitDirectory: () => this.#restart(host, () => this.#omitDirectory(host, this.#durationMs())),
+      loseRingIdFile: () => this.#restart(host, () => this.#loseRingIdFile(host)),
+      strayRun: () => this.#strayRun(host),
+      closeAll: () => this.#closeAll(),
     }
     if (deployment.hosts.some(({ suspendedUntil }) => suspendedUntil > this.#stage.now)) this.#stage.isTimeExact = false
     this.#active++
@@ -322,8 +329,82 @@ export class Faults {
     this.#stage.fault('lost disks', `node ${host.nodeId} loses its power and its disk`)
     deployment.cutPower(host)
     host.disks.clear()
+    if (this.#stage.setup.engine!.directories !== undefined) deployment.engines!.loseRingIdFile(host.nodeId)
     host.hasStoredState = false
     await scheduler.sleep(prng.pick([10, 3000]))
+  }
+
+  /** An operator gives one more node a directory. After the last one, the state moves to disk. */
+  async #addDirectory(): Promise<void> {
+    const { deployment } = this.#stage
+    const host = deployment.hosts.find(({ hasDirectory }) => !hasDirectory)
+    if (host === undefined) return
+    await this.#restart(host, async () => {
+      this.#stage.fault('added directories', `node ${host.nodeId} stops, and gets a directory`)
+      await deployment.stop(host)
+      host.hasDirectory = true
+    })
+  }
+
+  /** The host runs once without its directory, and stops. */
+  async #omitDirectory(host: Host, ms: number, around = (run: () => Promise<void>) => run()): Promise<void> {
+    const { deployment, scheduler, prng } = this.#stage
+    const { hasDirectory, nodeId } = host
+    await this.#kill(host)
+    this.#stage.fault('omitted directories', `node ${nodeId} runs for ${ms} ms without a directory`)
+    Object.assign(host, { hasDirectory: false, hasStoredState: false })
+    await around(async () => {
+      await deployment.start(host)
+      await scheduler.sleep(ms)
+      await (prng.chance(0.8) ? deployment.stop(host) : this.#kill(host))
+    })
+    host.hasDirectory = hasDirectory
+  }
+
+  async #loseRingIdFile(host: Host): Promise<void> {
+    await this.#kill(host)
+    this.#stage.fault('lost ring id files', `node ${host.nodeId} loses its ring id file`)
+    this.#stage.deployment.engines!.loseRingIdFile(host.nodeId)
+  }
+
+  /**
+   * The datagrams of a run without the directory are delayed until the next run is ready, and has perhaps taken a lock
+   * or job. Often that run is partitioned just then, so that it cannot notice that it is removed.
+   */
+  async #strayRun(host: Host): Promise<void> {
+    const stage = this.#stage
+    const { deployment, prng, setup } = stage
+    const { nodeId } = host
+    let deliver: (() => void) | undefined
+    await this.#restart(host, () =>
+      this.#omitDirectory(host, prng.pick([300, 1500]), async run => {
+        stage.tell(`the datagrams of node ${nodeId} are held`, true)
+        deliver = await deployment.engines!.divert(nodeId, run)
+      }),
+    )
+    if (deliver === undefined) return
+    if (prng.chance(0.8)) await stage.until(() => this.#isReady(host), `node ${nodeId} does not get the state`)
+    for (let left = setup.services.includes('locks') ? GRANTS_AWAITED : 0; left > 0; left--) {
+      stage.burst()
+      if ((await stage.nextEvent('grants')) === host) break
+    }
+    stage.fault('delayed runs', `the datagrams of an earlier run of node ${nodeId} arrive`)
+    deliver()
+    if (prng.chance(0.7)) await this.#split([[nodeId]], this.#durationMs())
+  }
+
+  /** All applications close their nodes, and start again. */
+  async #closeAll(): Promise<void> {
+    const { deployment, scheduler, prng } = this.#stage
+    if (!this.#areAllReady || deployment.disturbed.holds) return
+    this.#stage.fault('stops of all nodes', 'all nodes stop')
+    for (const host of deployment.hosts) this.#restarting.add(host)
+    await Promise.all(deployment.hosts.map(host => deployment.stop(host)))
+    this.#stoppedAll()
+    await scheduler.sleep(prng.pick([10, 8000]))
+    for (const host of prng.shuffled(deployment.hosts)) await deployment.start(host)
+    this.#restarting.clear()
+    this.#stage.burst()
   }
 
   /** Each node waits until the previous one has the state. */

@@ -6,6 +6,7 @@ import type { Job, JobQueue } from '../../../../src/index.js'
 import { WaitTimeoutError } from '../../../../src/library/core/errors.js'
 import type { Client } from './deployment.js'
 import { Holds } from './holds.js'
+import { mayForget } from './setup.js'
 import type { Act, Stage, Workload } from './stage.js'
 
 const QUEUE = 'jobs'
@@ -61,9 +62,9 @@ export class JobWorkload implements Workload {
   }
 
   stoppedAll(): void {
-    const { isDurable, hasWrongClocks } = this.#stage.setup
-    if (!isDurable) this.#first = this.#jobs.length
-    if (hasWrongClocks) this.#areTimesExact = false
+    const { setup } = this.#stage
+    if (mayForget(setup)) this.#first = this.#jobs.length
+    if (setup.hasWrongClocks) this.#areTimesExact = false
   }
 
   async #put(client: Client): Promise<void> {

@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import type { Client } from './deployment.js'
+import { mayForget } from './setup.js'
 import type { Act, Stage, Workload } from './stage.js'
 
 const MAP = 'ledger'
@@ -18,7 +19,7 @@ export class Ledger implements Workload {
   }
 
   stoppedAll(): void {
-    if (!this.#stage.setup.isDurable) this.#acknowledged.length = 0
+    if (mayForget(this.#stage.setup)) this.#acknowledged.length = 0
   }
 
   async #write({ cluster, host }: Client): Promise<void> {

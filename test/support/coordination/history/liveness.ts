@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
 import type { Client, Host } from './deployment.js'
-import type { Setup } from './setup.js'
+import { mayForget, type Setup } from './setup.js'
 import type { Stage } from './stage.js'
 
 const LOOK_MS = 500
@@ -28,6 +28,14 @@ const CALLS: Readonly<Record<Setup['services'][number], (cluster: Cluster, name:
   maps: (cluster, name) => cluster.map('probes').set(name, 1),
   queues: (cluster, name) => cluster.queue(name).put(1),
   events: async (cluster, name) => (await cluster.channel(name)).publish(1, { retainMs: 1000 }),
+}
+
+/** For a state that may not be on disk, and then refuses to store data. */
+const CALLS_WITHOUT_DATA: typeof CALLS = {
+  ...CALLS,
+  maps: (cluster, name) => cluster.map('probes').delete(name),
+  queues: (cluster, name) => cluster.queue(name).info(),
+  events: async (cluster, name) => (await cluster.channel(name)).publish(1),
 }
 
 interface Probe {
@@ -121,10 +129,11 @@ export class Liveness {
     const probe: Probe = { service, startedAt: scheduler.now, voters, outcome: 'it is pending' }
     this.#probes.set(client, probe)
     this.#calling.add(client)
+    const calls = setup.isDurable || mayForget(setup) ? CALLS : CALLS_WITHOUT_DATA
     const call = async (): Promise<void> => {
       while (this.#probes.has(client) && !client.isEnding) {
         try {
-          await CALLS[service](client.cluster, `probe ${client.number}`)
+          await calls[service](client.cluster, `probe ${client.number}`)
           if (this.#probes.delete(client)) this.#stage.count('calls on a healthy majority')
         } catch (error) {
           if (!(error instanceof ClusterError)) throw error

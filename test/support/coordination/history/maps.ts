@@ -3,6 +3,7 @@
 import type { Client } from './deployment.js'
 import { Lifetimes } from './lifetimes.js'
 import { Registers } from './registers.js'
+import { mayForget } from './setup.js'
 import type { Act, Stage, Workload } from './stage.js'
 import { ACCOUNTS, Transactions } from './transactions.js'
 import { Watches } from './watches.js'
@@ -56,9 +57,9 @@ export class MapWorkload implements Workload {
   }
 
   stoppedAll(): void {
-    const { isDurable, hasWrongClocks } = this.#stage.setup
-    if (!isDurable) this.#states.push(new MapState(this.#stage))
-    else if (hasWrongClocks) this.#state.lifetimes.stoppedWithWrongClocks()
+    const { setup } = this.#stage
+    if (mayForget(setup)) this.#states.push(new MapState(this.#stage))
+    else if (setup.hasWrongClocks) this.#state.lifetimes.stoppedWithWrongClocks()
   }
 
   async finish(client: Client): Promise<void> {

@@ -12,8 +12,10 @@ const FAULTS = [
 
 /** Only histories of whole nodes have these. */
 type EngineFaultName = 'blockRepeatedly' | 'hang' | 'pauseRepeatedly' | 'loss' | 'restartMajority' | 'wipe' | 'finalize'
+/** Only histories with `EngineSetup.directories` have these. */
+type DirectoryFaultName = 'addDirectory' | 'omitDirectory' | 'loseRingIdFile' | 'strayRun' | 'closeAll'
 
-export type FaultName = (typeof FAULTS)[number] | EngineFaultName
+export type FaultName = (typeof FAULTS)[number] | EngineFaultName | DirectoryFaultName
 
 /** The steps of ../../whole-nodes/operations/. */
 export const PROCEDURES = [
@@ -24,6 +26,11 @@ export type ProcedureName = (typeof PROCEDURES)[number]
 
 /** The settings of a history on the real engine. */
 export interface EngineSetup {
+  /**
+   * Defined if the nodes set only the required options, and so none asks for memory: those that start with a state
+   * directory. No acknowledged write may then be lost, whichever nodes stop.
+   */
+  readonly directories?: readonly number[] | undefined
   readonly usesFastPath: boolean
   /** `quorum.max_feature_level`. */
   readonly heldLevel: number | undefined
@@ -81,6 +88,8 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   /** For ../../whole-nodes/history.ts: the clients are network clients, and some settings of the engine. */
   readonly hasSessions?: boolean
   readonly engineFocus?: Partial<EngineSetup>
+  /** The nodes set only the required options. */
+  readonly usesDefaults?: boolean
   /** For ../../whole-nodes/recoveries.ts. Servers list each other, and some clients use that list. */
   readonly hasRecoveries?: boolean
   /** For ../../whole-nodes/operations/, which draws each step from these. */
@@ -89,6 +98,11 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   readonly isTolerable?: boolean
   /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */
   readonly transfers?: 'marked' | 'plain' | 'sets'
+}
+
+/** Whether the data may be lost when all nodes stop, because they have asked for memory. */
+export function mayForget({ isDurable, engine }: Setup): boolean {
+  return !isDurable && engine?.directories === undefined
 }
 
 export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {

@@ -51,6 +51,7 @@ export class DiskRequirement {
   }
 
   get #isMet(): boolean {
+    // rule: data-needs-disk
     return this.#data === undefined || this.#driver.algorithm.control?.isDurable === true
   }
 
