@@ -24,7 +24,7 @@ export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: st
   ['a member must call addNode first', `run '${SERVICES} node add' first`],
   ['Check its address and its state directory', 'Check its address and its --state-dir'],
   ['Give all nodes the same clusterName, or give this', 'Give this'],
-  ['. To rename a cluster, stop all its nodes first', ''],
+  ['To rename a cluster, stop all its nodes first', 'Check --nodes and --ring-port'],
   ['pass nodeId, or give each node its own directory', 'pass --node-id, or give each node its own --state-dir'],
   ['pass another stateDir', 'pass another --state-dir'],
   ["stateDir '", "--state-dir '"],

@@ -51,8 +51,9 @@ export function retiredReason(nodeId: number, address: string): string {
 /** `fault` says which peer has another name. */
 export function otherNameError(nodeId: number, fault: string): NotAMemberError {
   const message =
-    `${fault}, and must not continue without a majority of its own cluster. Give all nodes the same clusterName, or ` +
-    'give this cluster other addresses or another port. To rename a cluster, stop all its nodes first'
+    `${fault}, and must not continue without a majority of its own cluster. ` +
+    'Give all nodes the same clusterName, or give this cluster other addresses or another port. ' +
+    'To rename a cluster, stop all its nodes first'
   return replacedError(nodeId, message, false)
 }
 
