@@ -67,7 +67,7 @@ export function reportUnknownFields(
     const call = level.path === '' ? 'startNode' : `startNode's ${level.path}`
     // Programs keep their own data in the list of nodes, such as a zone.
     const isOwn =
-      level === node &&
+      level.path === node.path &&
       advice === undefined &&
       !resemblesNodeSetting(name) &&
       !encryption.paths.some(each => each.startsWith(`${field}.`))

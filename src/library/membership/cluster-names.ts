@@ -15,7 +15,7 @@ export type NameVerdict = 'same' | 'guest' | 'other' | 'unknown'
 export class ClusterNames {
   readonly #nodeId: number
   readonly #own: string
-  /** The name of the first ring that this node has joined without one. It stays, or the node could link two clusters. */
+  /** The name of the first ring that this node has joined without one. It stays, so that it links no two clusters. */
   #joined = ''
 
   constructor(nodeId: number, clusterName: string) {

@@ -28,7 +28,7 @@ export interface EntryChange<Value> {
   readonly revision: number
   /** True if earlier changes may be missing. The changes with this mark lead to the current entries. */
   readonly isResync: boolean
-  /** Set if the entry exists, but its new value is not JSON. A map that is opened with `{ bytes: true }` can read it. */
+  /** Set if the entry exists, but its new value is not JSON. To read it, open the map with `{ bytes: true }`. */
   readonly error?: Error
 }
 
