@@ -83,8 +83,8 @@ export interface NodeOptions {
   readonly map?: LiveMap
   /** If set, the node exchanges no packet with others until `connect`. It is called for each one that is dropped. */
   readonly whileIsolated?: (() => void) | undefined
-  /** If set, the node drops each packet for whose source address it returns false. */
-  readonly admits?: ((now: number, from: string) => boolean) | undefined
+  /** If set, the node drops each packet for which it returns false. `otherRing` is set for a join from another ring. */
+  readonly admits?: ((now: number, from: string, otherRing?: number) => boolean) | undefined
   /** This node's host report (base/wire/host-report.ts). If omitted, it reports nothing. */
   readonly hostReport?: string | undefined
   /** Writes this node's report. If omitted, the node takes no part in surveys. */
