@@ -145,7 +145,7 @@ export class ClientConnection {
     })
   }
 
-  /** From now on, the thread renews the leases while the event loop is blocked. Undefined if there is no need to wait. */
+  /** From now on, the thread renews the leases while the event loop is blocked. Undefined if no wait is needed. */
   useThread(): Promise<void> | undefined {
     if (this.#end !== undefined) return undefined
     return this.#thread?.serve(this.#renewed)?.catch((cause: Error) => {

@@ -1,5 +1,5 @@
-// The thread that lease-worker.ts starts. In: orders, and the certificates that the main thread trusts by default. Out: a
-// message when it is ready, and then its reports.
+// The thread that lease-worker.ts starts. In: orders, and the certificates that the main thread trusts by default. Out:
+// a message when it is ready, and then its reports.
 
 import { parentPort } from 'node:worker_threads'
 import { dialServer } from './addresses.js'

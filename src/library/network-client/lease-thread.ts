@@ -57,7 +57,7 @@ export class LeaseThread {
     this.#startThread = startThread
   }
 
-  /** Serves the client until `remove`. Undefined if the thread is ready. Otherwise it settles with the thread's start. */
+  /** Serves the client until `remove`. Undefined if the thread is ready. Otherwise it settles with its start. */
   serve(client: RenewedClient): Promise<void> | undefined {
     if (!this.#ids.has(client)) {
       this.#ids.set(client, ++this.#lastId)
