@@ -8,12 +8,12 @@ import { Disk, hostDisk } from '../../base/sys/disk.js'
 import { replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
 import { decodeWith, encodeWith, type FieldCodec, listOf, optional, recordOf, TEXT, U32 } from '../codecs/codecs.js'
 import { mayHoldState } from '../coordination/replica/disk/host-marker.js'
+import { LIST_FILE } from '../coordination/replica/disk/other-folders.js'
 import { ClusterError } from '../core/errors.js'
 import type { KnownList } from './gossip.js'
 import { LIST_ID, PACKED_LIST, packList, unpackList } from './node-list.js'
 import { type ClusterSettings, parseSettings } from './settings.js'
 
-const FILE_NAME = 'nodes.json'
 const FORMAT = 1
 /** Used only to check the types of the fields. */
 const CONTENT = recordOf({ nodeId: U32, list: PACKED_LIST, removedAt: optional(LIST_ID) })
@@ -26,7 +26,7 @@ export interface StoredNode extends KnownList {
 }
 
 export async function writeListFile(folder: string, stored: StoredNode): Promise<void> {
-  const path = join(folder, FILE_NAME)
+  const path = join(folder, LIST_FILE)
   const volume = new Disk(folder)
   await volume.mkdir(folder, { recursive: true, mode: 0o700 })
   const { given, ...fields } = stored
@@ -37,7 +37,7 @@ export async function writeListFile(folder: string, stored: StoredNode): Promise
 
 /** Undefined if there is no file. Throws a ClusterError that names the file if it cannot be used. */
 export async function readListFile(folder: string): Promise<StoredNode | undefined> {
-  const path = join(folder, FILE_NAME)
+  const path = join(folder, LIST_FILE)
   try {
     const { format, settings, ...fields } = JSON.parse((await hostDisk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
     if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)

@@ -212,6 +212,9 @@ async function findStored({
   const candidates = found.length > 1 && found.some(isHere) ? found.filter(isHere) : found
   if (candidates.length <= 1) return candidates[0]
   const ids = candidates.map(node => node.nodeId).join(' ')
-  const advice = 'pass nodeId, or give each node its own directory'
+  const { nodeId: first } = candidates[0]!
+  const advice = candidates.every(node => node.nodeId === first)
+    ? `move the folders services-*-${first} of other cluster names or ports out of it`
+    : 'pass nodeId, or give each node its own directory'
   throw new ClusterError(CsError.INVALID_PARAM, `stateDir '${stateDir}' has the state of nodes ${ids}: ${advice}`)
 }

@@ -10,6 +10,9 @@ import { ReplicaFilesError } from '../../../core/errors.js'
 import { isAbsence, mayHide, mayHoldState } from './host-marker.js'
 import { DECISION_FILE, PRIMARY_DIRECTORY } from './primary-file.js'
 
+/** All that a node without a vote stores (membership/list-file.ts). */
+export const LIST_FILE = 'nodes.json'
+
 type ListNames = (path: string) => Promise<readonly string[]>
 
 /**
@@ -17,12 +20,13 @@ type ListNames = (path: string) => Promise<readonly string[]>
  * leaves a state directory that cannot be listed to the caller's other checks.
  */
 export async function formerFolderProblem(folder: string, nodeId: number): Promise<ReplicaFilesError | undefined> {
-  const names = await hostDisk.readdir(dirname(folder)).catch((): string[] => [])
+  const namesIn = (path: string): Promise<readonly string[]> => hostDisk.readdir(path).catch(() => [])
+  const names = await namesIn(dirname(folder))
   if (names.includes(basename(folder))) return undefined
   const former: string[] = []
   for (const name of names.filter(each => each.startsWith('services-') && each.endsWith(`-${nodeId}`)).sort()) {
     const path = join(dirname(folder), name)
-    if (await mayHoldState(path)) former.push(path)
+    if ((await mayHoldState(path)) || (await namesIn(path)).includes(LIST_FILE)) former.push(path)
   }
   if (former.length === 0) return undefined
   return new ReplicaFilesError(
