@@ -7,6 +7,7 @@ import { GenerationLog } from '../../base/generation-log.js'
 import type { LogSink } from '../../base/log-types.js'
 import { CPG_SAFETY_KEY, EXITED_NODES_KEY } from '../../base/wire/cpg-safety-ipc.js'
 import { CPG_SLOTS_KEY } from '../../base/wire/cpg-slots-ipc.js'
+import { createJoin, MessageType, type WireGeneration } from '../../base/wire/generation.js'
 import type { QuorumView } from '../../base/wire/quorum-ipc.js'
 import { CfgService } from '../services/cfg/service.js'
 import { watchControlKeys } from '../services/cmap/control-keys.js'
@@ -64,6 +65,10 @@ export class ClusterNode {
   readonly #quorumRules: QuorumRules | undefined
   readonly #servicesMajority: ServicesMajority
   readonly #survey: Survey | undefined
+  readonly #wire: WireGeneration
+  readonly #join = createJoin()
+  /** The number of the last ring that has formed. */
+  #ringSeq = 0
   #now = 0
   /** True if a new membership round must start once the current call returns. */
   #gatherWanted = false
@@ -85,6 +90,7 @@ export class ClusterNode {
     this.#output.isIsolated = options.whileIsolated !== undefined
     this.#whileIsolated = options.whileIsolated
     this.#admits = options.admits
+    this.#wire = wire
     const exited = new ExitedNodes()
     const totemLog = new TotemLog(output.log, options.addressesOf)
     // Logs packets from other protocol versions. Only version 3 needs this: the 1.4 and 2.4 transports filter such
@@ -236,7 +242,7 @@ export class ClusterNode {
    */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     this.#now = now
-    const isAdmitted = this.#admits === undefined || this.#admits(now, from)
+    const isAdmitted = this.#admits === undefined || this.#admits(now, from, this.#otherRingOf(buf, off, len))
     if (this.#output.isIsolated) this.#whileIsolated?.()
     else if (isAdmitted && !this.#ignoresPeers) this.#receive(buf, off, len, from)
   }
@@ -346,6 +352,13 @@ export class ClusterNode {
     return { ring: this.ring.ring, members: this.ring.members, synchronised: !this.layer.sync.running }
   }
 
+  /** The ring of the sender of a join, unless it is this node's ring. */
+  #otherRingOf(buf: Uint8Array, off: number, len: number): number | undefined {
+    const wire = this.#wire
+    const isJoin = wire.open(buf, off, len) === MessageType.join && wire.readJoin(buf, off, len, this.#join)
+    return isJoin && this.#join.ringSeq !== this.#ringSeq ? this.#join.ringSeq : undefined
+  }
+
   #receive(buf: Uint8Array, off: number, len: number, from: string): void {
     this.#lastBuf = buf
     this.#lastOff = off
@@ -365,6 +378,7 @@ export class ClusterNode {
 
   #announceMembership(): void {
     const { membership } = this
+    this.#ringSeq = membership.ring.seq
     if (membership.synchronised) this.#ignoresPeers = false
     this.#servicesMajority.ringChanged(membership.members)
     for (const callback of this.#membershipCallbacks) callback(membership)

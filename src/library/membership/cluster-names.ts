@@ -6,8 +6,9 @@ import { type DiskReport, NO_NODE, recordedDisk, reportIn } from './disks.js'
 import type { MessageOfKind } from './messages.js'
 
 type Hello = MessageOfKind<'hello'>
-/** It is not a character of base64, which tells this entry of a greeting from the report of the disk. */
+/** They are not digits of base64, which tells these entries of a greeting from the report of the disk. */
 const JOINED = '='
+const RUN = '#'
 
 /** `guest`: one of the two nodes has no name, and they may share a ring. `unknown`: the greeting cannot tell. */
 export type NameVerdict = 'same' | 'guest' | 'other' | 'unknown'
@@ -15,17 +16,21 @@ export type NameVerdict = 'same' | 'guest' | 'other' | 'unknown'
 export class ClusterNames {
   readonly #nodeId: number
   readonly #own: string
+  readonly #run: string
   /** The name of the first ring that this node has joined without one. It stays, so that it links no two clusters. */
   #joined = ''
 
-  constructor(nodeId: number, clusterName: string) {
+  constructor(nodeId: number, clusterName: string, run = '') {
     this.#nodeId = nodeId
     this.#own = clusterName
+    this.#run = run
   }
 
   /** The entries that this node adds to the `addresses` of its greetings. Older releases skip them. */
   get entries(): Hello['addresses'] {
-    return this.#joined === '' ? [] : [{ nodeId: NO_NODE, address: `${JOINED}${this.#joined}` }]
+    const entry = (mark: string, text: string): Hello['addresses'] =>
+      text === '' ? [] : [{ nodeId: NO_NODE, address: `${mark}${text}` }]
+    return [...entry(RUN, this.#run), ...entry(JOINED, this.#joined)]
   }
 
   /** `own` is 'opening' while this node reads its disk. */
@@ -57,9 +62,17 @@ export class ClusterNames {
   }
 }
 
-function nameIn({ clusterName, addresses }: Hello): string {
-  const entry = addresses.find(({ nodeId, address }) => nodeId === NO_NODE && address.startsWith(JOINED))
-  return clusterName || (entry?.address.slice(JOINED.length) ?? '')
+/** Undefined for releases up to 0.5.0, which do not stop because of a name. */
+export function runIn(hello: Hello): string | undefined {
+  return entryIn(hello, RUN)
+}
+
+function nameIn(hello: Hello): string {
+  return hello.clusterName || (entryIn(hello, JOINED) ?? '')
+}
+
+function entryIn({ addresses }: Hello, mark: string): string | undefined {
+  return addresses.find(({ nodeId, address }) => nodeId === NO_NODE && address.startsWith(mark))?.address.slice(1)
 }
 
 /** True if the log of another node records a disk for this node, and the node does not have that one. */

@@ -2,6 +2,7 @@
 // In: the node's description, and events of the cluster. Out: calls of the engine. list-editor.ts changes the list, and
 // admission.ts answers nodes that join.
 
+import { randomBytes } from 'node:crypto'
 import { escapeControls } from '../../base/printable.js'
 import { Disk } from '../../base/sys/disk.js'
 import { isLoopbackAddress } from '../../engine/config/ip.js'
@@ -96,6 +97,7 @@ export class MembershipDriver {
     this.gossip = new ListGossip({
       nodeId,
       clusterName,
+      run: randomBytes(4).toString('hex'),
       given: joined ? { ...given, nodes: given.nodes.filter(node => node.nodeId === nodeId) } : given,
       stored,
       joined,

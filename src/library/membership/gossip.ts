@@ -5,7 +5,7 @@
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { RecordedDirectories } from '../replication/machine/types.js'
-import { ClusterNames } from './cluster-names.js'
+import { ClusterNames, runIn } from './cluster-names.js'
 import {
   type DiskReport,
   diskReportOf,
@@ -119,6 +119,8 @@ export interface JoinedPlace {
 export interface GossipOptions {
   readonly nodeId: number
   readonly clusterName: string
+  /** Differs at each start of the node. */
+  readonly run?: string
   /** The list from the application, version 0. For a node that has joined, only its own entry. */
   readonly given: NodeList
   readonly stored: KnownList | undefined
@@ -146,8 +148,8 @@ export class ListGossip {
   /** When each blocked node last showed the id of another cluster. */
   readonly #blocked = new Map<number, number>()
   readonly #names: ClusterNames
-  /** Since when each blocked node has shown another name. */
-  readonly #otherNames = new Map<number, number>()
+  /** The last run of each blocked node that has shown another name, and since when. */
+  readonly #otherNames = new Map<number, { readonly run: string | undefined; readonly since: number }>()
   #hasHadMajority = false
   /** The last superseded disk of each node that has been logged. */
   readonly #refused = new Map<number, number>()
@@ -165,7 +167,7 @@ export class ListGossip {
   constructor(options: GossipOptions) {
     const { nodeId, given, stored, joined, hasFolder, output } = options
     this.#options = options
-    this.#names = new ClusterNames(nodeId, options.clusterName)
+    this.#names = new ClusterNames(nodeId, options.clusterName, options.run)
     // rule: stored-list-wins
     const isStoredNewer = stored !== undefined && compareLists(stored.list.id, given.id) >= 0
     const clusterId = stored?.list.id.clusterId ?? ''
@@ -398,7 +400,8 @@ export class ListGossip {
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster
     if (isTrusted) this.#unblock(nodeId)
-    if (isAtAddress) output.admit?.(source)
+    // Behind NAT, no peer has its listed address.
+    if (isListed) output.admit?.(source)
     if (message.kind === 'retired') {
       if (message.target === self && isTrusted) this.#hearRetirement(message)
       return
@@ -447,19 +450,21 @@ export class ListGossip {
     }
     if (nodeId !== undefined && verdict === 'other') {
       this.#contact.peerSeen(now)
-      this.#hearOtherName(now, nodeId, `${source} ${this.#names.difference(hello)}`)
+      this.#hearOtherName(now, nodeId, runIn(hello), `${source} ${this.#names.difference(hello)}`)
     }
     this.#connect(now)
     return false
   }
 
   /** A majority continues, so a stray node cannot stop it. A minority must not become a second cluster. */
-  #hearOtherName(now: number, nodeId: number, difference: string): void {
+  #hearOtherName(now: number, nodeId: number, run: string | undefined, difference: string): void {
     const { output } = this.#options
-    const since = this.#otherNames.get(nodeId) ?? now
+    const last = this.#otherNames.get(nodeId)
+    // A node that is refused and restarted again and again never stays.
+    const since = last !== undefined && last.run === run ? last.since : now
     const fault = `node ${nodeId} at ${difference}`
-    if (!this.#otherNames.has(nodeId)) output.log('error', `Node ${nodeId} belongs to another cluster: ${difference}.`)
-    this.#otherNames.set(nodeId, since)
+    if (last === undefined) output.log('error', `Node ${nodeId} belongs to another cluster: ${difference}.`)
+    this.#otherNames.set(nodeId, { run, since })
     if (this.#hasMajority) return
     const voters = listedVoters(this.#list)
     const mayGetMajority = voters.filter(voter => !this.#otherNames.has(voter)).length >= majorityOf(voters)

@@ -167,9 +167,7 @@ export class Peers implements PeerListener {
   }
 
   ringChanged(members: readonly number[]): void {
-    for (const nodeId of this.#ringMembers) {
-      if (!members.includes(nodeId)) this.#nameCheck?.left(this.addressesOf(nodeId)[0] ?? '')
-    }
+    this.#nameCheck?.ringChanged(this.#ringMembers.flatMap(id => (members.includes(id) ? [] : this.addressesOf(id))))
     this.#ringMembers = members
     this.#names.ringChanged(this.#options.clock(), members)
     if (this.#removedMembers.length === 0) return
@@ -218,9 +216,9 @@ export class Peers implements PeerListener {
   }
 
   /** The option `admits` of the node. */
-  get admits(): ((now: number, from: string) => boolean) | undefined {
+  get admits(): NameCheck['admits'] | undefined {
     const check = this.#nameCheck
-    return check && this.#options.setup.names?.clusterName ? (now, from) => check.admits(now, from) : undefined
+    return check && this.#options.setup.names?.clusterName ? check.admits.bind(check) : undefined
   }
 
   sideDatagram(now: number, bytes: Uint8Array, address: string, port: number): void {

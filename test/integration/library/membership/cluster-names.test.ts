@@ -103,7 +103,9 @@ describe('a node with another cluster name', { skip, timeout: 120_000 }, () => {
     const [one, two] = await Promise.all([site.start(1, pair, { quorum }), site.start(2, pair, { quorum })])
     await Promise.all([one.ready(), two.ready()])
     await two.close()
-    await assert.rejects(refusalOf(site.startIn('renamed', 2, pair, { quorum, ...TEST })), /stop all its nodes first/)
+    // A supervisor restarts it for longer than a node with another name may stay.
+    for (const until = performance.now() + 2500; performance.now() < until; )
+      await assert.rejects(refusalOf(site.startIn('renamed', 2, pair, { quorum, ...TEST })), /stop all its nodes first/)
     await one.map('orders').set('first', 1)
 
     // This one needs no peer, so it stays.
@@ -193,6 +195,23 @@ describe('a cluster that gets a name or another port', { skip, timeout: 120_000 
       assert.equal(await again[0]!.map('orders').get('first'), 1)
     })
   }
+
+  it('does not leave the node list of a node without a vote behind', async t => {
+    const site = await changingCluster(t, { handOverMs: 0, engine: 'dgram', encryption: { key: KEY } })
+    const one = await site.start(1, addressed(1), NO_NAME)
+    await untilVoters([1], one)
+    const two = await site.join(2, { sharedState: false })
+    await Promise.all([one.close(), two.close()])
+    renameSync(join(site.volume(1), `services-port-${site.port}-1`), join(site.volume(1), 'services-test-1'))
+    await site.start(1, addressed(1), TEST)
+    const error = await site.join(2, { sharedState: false }).then(
+      () => assert.fail('it has started'),
+      (cause: Error) => cause,
+    )
+    execSync(commandIn(error.message, 'mv'))
+    await (await site.join(2, { sharedState: false })).close()
+    assert.equal((await site.join(2, { sharedState: false })).nodeId, 2)
+  })
 
   it('starts empty beside the old state once its folder has been created', async t => {
     const site = await changingCluster(t, { handOverMs: 0, engine: 'dgram' })

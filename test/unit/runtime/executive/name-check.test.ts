@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ANSWER_MS, DAEMON_MS, NameCheck } from '../../../../src/runtime/executive/name-check.js'
+import { ANSWER_MS, DAEMON_MS, NameCheck, UNLISTED_MAX } from '../../../../src/runtime/executive/name-check.js'
 
 const KEY = new Uint8Array(32).fill(1)
 const NEXT_KEY = new Uint8Array(32).fill(2)
@@ -25,7 +25,7 @@ function pair(other?: string, { keys = [KEY], isLost = (): boolean => false } = 
     for (; state.now - since <= limitMs; state.now += 200) if (a.admits(state.now, 'b')) return state.now - since
     return undefined
   }
-  return { a, state, admission, restartAs: (name: string) => start('b', name, keys) }
+  return { a, state, admission, start, restartAs: (name: string) => start('b', name, keys) }
 }
 
 describe('the name check of a named node', () => {
@@ -60,19 +60,72 @@ describe('the name check of a named node', () => {
     const { a, admission, restartAs, state } = pair('shop')
     admission()
     state.isLost = () => true
-    a.left('b')
+    a.ringChanged(['b'])
     state.isLost = () => false
     restartAs('test')
     assert.equal(admission(), undefined)
   })
 
   it('takes silent peers to be daemons, until one shows another name', () => {
-    const { a, admission, restartAs, state } = pair()
+    const { admission, restartAs, state } = pair()
     assert.ok(admission()! >= DAEMON_MS)
-    a.left('b')
-    assert.deepEqual([a.admits(state.now, 'b'), a.admits(state.now, 'c')], [true, true])
     restartAs('test').admits(state.now, 'a')
     assert.equal(admission(), undefined)
+  })
+
+  it('asks each further daemon once, and again after it has left the ring', () => {
+    const { a, admission, start, state } = pair()
+    admission()
+    a.ringChanged(['b'])
+    assert.equal(admission(), 200)
+    start('c', '', [KEY])
+    assert.deepEqual([a.admits(state.now, 'c'), a.admits(state.now + 200, 'c')], [false, false])
+  })
+
+  it('joins no daemon while a listed node has another name or none, even with a second node of its own', () => {
+    for (const name of ['test', '']) {
+      const { a, admission, start } = pair()
+      a.setAddresses(['b', 'c', 'd'])
+      start('c', name, [KEY])
+      start('d', 'shop', [KEY])
+      assert.equal(admission(), undefined)
+      start('c', 'shop', [KEY])
+      assert.notEqual(admission(), undefined)
+    }
+  })
+
+  it('joins daemons beside another name if its cluster has done so before', () => {
+    const { a, admission, start, state } = pair()
+    admission()
+    start('c', 'test', [KEY]).admits(state.now, 'a')
+    a.ringChanged(['b'])
+    assert.equal(admission(), 200)
+    const restarted = start('d', 'shop', [KEY])
+    assert.ok([0, 200, 400, 600, 800].some(ms => restarted.admits(state.now + ms, 'b')))
+  })
+
+  it('checks a source that is not listed, as behind NAT', () => {
+    for (const name of ['shop', 'test']) {
+      const { a, admission } = pair(name)
+      a.setAddresses(['c'])
+      assert.equal(admission(), name === 'shop' ? 200 : undefined)
+    }
+    const { a } = pair()
+    a.answered(0, 'nat', true)
+    assert.deepEqual([a.hasAdmitted, a.admits(0, 'nat')], [true, true])
+    for (let i = 0; i < UNLISTED_MAX; i++) a.admits(0, `held ${i}`)
+    assert.equal(a.admits(0, 'nat'), true)
+    for (let i = 0; i < UNLISTED_MAX; i++) a.answered(0, `admitted ${i}`, true)
+    assert.equal(a.admits(0, 'nat'), false)
+  })
+
+  it('asks a member again when it sends a join from another ring', () => {
+    for (const name of ['shop', 'test', '']) {
+      const { a, admission, restartAs } = pair('shop')
+      admission()
+      restartAs(name)
+      assert.deepEqual([a.admits(1000, 'b', 4), a.admits(2000, 'b', 4)], [false, name === 'shop'])
+    }
   })
 
   it('does not count a pause as silence, and remembers an answer', () => {
