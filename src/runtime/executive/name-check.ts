@@ -26,7 +26,7 @@ const COPIES = 4
 /** A peer that has answered in any way is not taken to be a daemon for this long. */
 export const ANSWER_MS = 10_000
 /** A peer that was admitted this recently is not asked again, which would delay the ring at every start. */
-const FRESH_MS = 500
+const JUST_ADMITTED_MS = 500
 /** The most sources that are remembered without being listed. Any host can send from many. */
 export const UNLISTED_MAX = 256
 
@@ -115,7 +115,8 @@ export class NameCheck {
     if (otherRing !== undefined && otherRing !== peer.otherRing) {
       peer.otherRing = otherRing
       // Node 3 is killed, and another process starts at its address before the ring has dropped it.
-      if (peer.standing !== 'held' && now - peer.admittedAt >= FRESH_MS) Object.assign(peer, UNKNOWN, { otherRing })
+      if (peer.standing !== 'held' && now - peer.admittedAt >= JUST_ADMITTED_MS)
+        Object.assign(peer, UNKNOWN, { otherRing })
     }
     return peer.standing !== 'held' || this.#ask(now, from, peer)
   }
