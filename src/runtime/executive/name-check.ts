@@ -142,7 +142,7 @@ export class NameCheck {
     const digest = signed.subarray(-DIGEST_BYTES)
     const isSame = this.#digest.equals(digest)
     const peer = this.#find(address) ?? this.#addUnlisted(address)
-    if (!NO_NAME.equals(digest)) peer.standing = 'held'
+    if (!digestOf('').equals(digest)) peer.standing = 'held'
     // The main thread decides about a node without a name, because that depends on its disk.
     else if (peer.standing !== 'admitted' && peer.questions > 0) this.#output.unanswered()
     this.#hasDaemons ||= isSame && (flags & HAS_DAEMONS) !== 0
@@ -226,5 +226,3 @@ export class NameCheck {
 function digestOf(clusterName: string): Buffer {
   return createHash('sha256').update(clusterName).digest().subarray(0, DIGEST_BYTES)
 }
-
-const NO_NAME = digestOf('')
