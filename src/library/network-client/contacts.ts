@@ -59,12 +59,12 @@ export class Contacts {
     return learnServers === false || servers[0]?.kind === 'socket' ? [] : learnedAddresses(this.#learned)
   }
 
-  /** The first list of a connection always counts, because rings start again after a restore. */
+  /** The first list of a connection replaces an earlier one, because rings start again after a restore. */
   follow(client: CallClient): void {
-    let isFirst = true
+    const before = this.#learned
     client.onServers = message => {
-      if (isFirst) this.#learned = { ...this.#learned, ringSeq: 0 }
-      isFirst = false
+      // A list from the lease thread may have overtaken the first one.
+      if (this.#learned === before) this.#learned = { ...before, ringSeq: 0 }
       this.#adoptServers(learnFrom(this.#learned, message))
     }
     if (client.servers !== undefined) client.onServers(client.servers)

@@ -82,7 +82,9 @@ it('writes that were lost because an old copy of the state directory was put bac
   await eventually(() => losses.length >= 2)
 
   await start(1)
-  const [{ message }] = await once(nodes.get(1)!, 'stateLost')
+  // A loss that is found before `startNode` resolves reaches only the log.
+  const logged = lines.find(line => /^1: .*'maps' has stopped on this node/.test(line))
+  const message = logged ?? (await once(nodes.get(1)!, 'stateLost'))[0].message
   assert.match(message, /'maps'.*committed writes that the other nodes lack.*backup first.*--stopped-node/)
   assert.match((await nodes.get(1)!.health.readiness()).reasons.join(), /(maps|all services).*committed writes/)
   for (const id of [1, 2])

@@ -43,3 +43,28 @@ describe('a client that is offered a successor', () => {
     assert.equal(offer(main, '0', [2, 3], { silent: [1], waitedMs: OWN_HISTORY_WAIT_MS }), 'superseded')
   })
 })
+
+describe('the first list of servers on a connection', () => {
+  const listAfter = (meanwhile: (contacts: Contacts) => void) => {
+    const contacts = new Contacts({ servers: [], learned: { ...directoryOf([1]), ringSeq: 9 } }, () => {})
+    const client = { onServers(_: object) {} }
+    contacts.follow(client as never)
+    meanwhile(contacts)
+    client.onServers(directoryOf([2]))
+    return contacts.known.learned.servers.map(({ nodeId }) => nodeId)
+  }
+
+  it('replaces an earlier list of a higher ring', () =>
+    assert.deepEqual(
+      listAfter(() => {}),
+      [2],
+    ))
+
+  it('does not replace a later list from the lease thread', () => {
+    const learned = { ...directoryOf([3]), ringSeq: 10 }
+    assert.deepEqual(
+      listAfter(contacts => contacts.adopt({ learned })),
+      [3],
+    )
+  })
+})
