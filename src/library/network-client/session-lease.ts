@@ -110,8 +110,8 @@ export class SessionLease implements HeldLease {
     const stall = this.#stall
     if (stall === undefined || this.#timers.now() > stall.endedAt + this.lengthMs) return undefined
     return (
-      `this process has stalled for at least ${stall.ms} ms, so it could not renew its lease. If synchronous code ` +
-      'blocks the event loop, set the option maxBlockedMs of connect above its longest run time'
+      `this process has stalled for at least ${stall.ms} ms, and could not renew its lease. It was paused, ` +
+      'reached no server meanwhile, or blocked its event loop for longer than the option maxBlockedMs of connect'
     )
   }
 

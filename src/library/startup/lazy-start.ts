@@ -24,7 +24,7 @@ function copyOf<Value>(value: Value, levels = COPIED_LEVELS): Value {
  * Starts an embedded node in this process. Resolves when the node is in a ring, even alone; `ready()` of the result
  * waits until it has the state. The very first start of locks, maps and queues needs all voters.
  *
- * Traffic is not encrypted without `encryption`. Maps and queues need `stateDir` on every voter.
+ * Addresses beyond loopback need `encryption`. Maps and queues need `stateDir` on every voter.
  *
  * @throws `ConfigurationError` if the configuration is invalid. Its `problems` have the details.
  * @throws `EngineError` if the node cannot start, for example because its port is in use.

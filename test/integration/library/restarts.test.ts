@@ -325,6 +325,20 @@ describe('embedded nodes that have not asked for memory', { timeout: 280_000 }, 
     await assert.rejects(other.map('carts').set('bob', 6), refusal(/no state directory on node 2;/))
   })
 
+  it('say that a voter has lost its stateDir, before they suggest a forced recovery', async t => {
+    const { start, startAll, stateDir } = await site(t, 3)
+    const nodes = await startAll({ stateDir, handOverMs: 0 })
+    await nodes[0]!.map('carts').set('bob', 4)
+    const says = (node: Cluster, reason: RegExp) =>
+      eventually(async () => reason.test((await node.health.readiness()).reasons.join()))
+    await nodes[2]!.close()
+    nodes[2] = await start(3, { handOverMs: 0 })
+    await says(nodes[2], /has no state directory; restart it with one/)
+    await Promise.all(nodes.map(node => node.close()))
+    const [node] = await Promise.all([start(1, { stateDir }), start(2), start(3)])
+    await says(node, /restart them with that directory; otherwise, to accept the loss/)
+  })
+
   it('store data through a non-voter without a directory', async t => {
     const { start, stateDir } = await site(t, 2, 1)
     const [voter, other] = await Promise.all([start(1, { stateDir }), start(2)])

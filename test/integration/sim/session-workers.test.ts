@@ -187,7 +187,7 @@ describe('a queue worker whose event loop is blocked', () => {
     play(async scene => {
       const job = await scene.block()
       await scene.scheduler.sleep(2 * LEASE_MS)
-      assert.match(await scene.finish(job), /OwnershipLostError.*blocks the event loop.*maxBlockedMs/)
+      assert.match(await scene.finish(job), /OwnershipLostError.*blocked its event loop.*maxBlockedMs/)
     }))
 
   it('keeps its job if a background thread renews the lease, even while the servers restart in turn', () =>

@@ -255,11 +255,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   get expectations(): ReplicaExpectations {
     const storage = storageOf(this.cluster)
+    const isEmbedded = this.cluster.engine !== 'daemon'
     return {
       nodeId: this.cluster.nodeId,
       voters: this.clients.replica?.configured.lists?.voters ?? [],
       mustStore: storage.isResponsibleFor(this.#service),
-      isMemoryOnly: storage.marksHost && !storage.keepsState,
+      isMemoryOnly: !storage.keepsState && (storage.marksHost || (isEmbedded && !this.driver?.hasDirectory)),
       failure: storage.failureOf(this.#service),
       refusal: this.clients.replica?.refusalReason,
     }

@@ -3,7 +3,7 @@
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
-import { ArgumentError, checkFunction, checkWhole, describeValue } from '../../core/validation/arguments.js'
+import { ArgumentError, checkFunction, checkWhole, describeValue, isPromise } from '../../core/validation/arguments.js'
 import { CALL_CHECKS, type CallOptions, trailingSignal } from '../../core/validation/call-options.js'
 import { STRICT } from '../../core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/validation/options.js'
@@ -340,6 +340,8 @@ export class SharedMap<Value> {
     const decision = { value: this.#bytesOf(stored) }
     const decide = (entry: VersionedValue | undefined): typeof decision | undefined => {
       if (!isSameValue(this.#valueOf(key, entry), seen)) return undefined
+      // A rounded integer equals its neighbours too.
+      this.#checkRewrite(entry, seen)
       this.#checkRewrite(entry, stored)
       return decision
     }
@@ -378,6 +380,8 @@ export class SharedMap<Value> {
           `${this.#placeOf(key)}, the function of update returned nothing. Return the new value or, to delete the entry, return DELETE: ${IMPORT_DELETE}.`,
         )
       }
+      if (isPromise(result))
+        throw new ArgumentError(`${this.#placeOf(key)}, the function of update must be synchronous.`)
       value = result === DELETE ? undefined : result
       const bytes = this.#bytesOf(value)
       this.#checkRewrite(entry, value)

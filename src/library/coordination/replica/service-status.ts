@@ -28,7 +28,7 @@ export interface ReplicaExpectations {
   readonly voters: readonly number[]
   /** False if another process keeps this node's copy on disk. */
   readonly mustStore: boolean
-  /** True if this node's server or agent runs without a state directory. */
+  /** True if this embedded node, server or agent runs without a state directory. */
   readonly isMemoryOnly?: boolean
   /** Why the directory could not be opened. */
   readonly failure?: string | undefined
@@ -80,6 +80,8 @@ export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExp
     const cause = missingVoters.length === 0 ? '' : `; it waits for ${nodesInWords(missingVoters)}`
     return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
   }
+  if (missingVoters.includes(nodeId) && isDurable && expected.isMemoryOnly)
+    return 'this node is a voter of a state on disk, but has no state directory; restart it with one'
   if (missingVoters.includes(nodeId))
     return `this node does not ${isDurable ? 'have the latest state on disk' : 'hold the state'} yet`
   return isReady || (isDurable && !mustStore) ? undefined : 'this node is still catching up'

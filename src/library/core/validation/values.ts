@@ -126,10 +126,11 @@ export function valueFormatOf<Value>(
     const integer = findRoundedInteger(UTF8.decode(stored))
     if (integer === undefined) return
     // The application may have calculated with the rounded integer, so any large number is suspect.
-    const path = pathToPart(value, part => part === Number(integer)) ?? pathToPart(value, isBeyondSafeIntegers)
+    const rounded: readonly unknown[] = [Number(integer), `${Number(integer)}`]
+    const path = pathToPart(value, part => rounded.includes(part)) ?? pathToPart(value, isBeyondSafeIntegers)
     if (path === undefined) return
     const cause = `the entry has ${integer.slice(0, PATH_MAX)}, which JavaScript reads as ${Number(integer)}`
-    const effect = `${cause}. Store it as a string, or open the map with { bytes: true }`
+    const effect = `${cause}. Open the map with { bytes: true } to read it exactly, and store it as a string`
     report({ path, found: 'a rounded integer', effect })
   }
   return { encode, decode: JSON_VALUES.decode, checkRewrite } as ValueFormat<Value>

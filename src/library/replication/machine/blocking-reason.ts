@@ -108,7 +108,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     }
     case 'memory':
       if (absent.length === 0) {
-        return `${list} restarted without the state, and may have had commands that no other replica has: ${remedy}`
+        return `${list} restarted without the state, and may have had commands that no other replica has: if the state is still on a disk, restart ${them} with that directory; otherwise, ${remedy}`
       }
       return `${present.length > 0 ? `${nodesInWords(present)} restarted without the state, and ` : ''}acknowledged writes may exist only on ${nodesInWords(absent)}: ${remedy}`
     case 'disk': {

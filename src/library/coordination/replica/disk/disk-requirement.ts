@@ -130,7 +130,8 @@ export class DiskRequirement {
   /** Nodes with a replica are assumed to run as this one does: embedded, or beside a daemon. */
   #advice(nodes: string, haveReplica = true): string {
     const isEmbedded = this.#cluster.engine !== 'daemon'
-    const server = "run 'corosync-services serve' there without --memory-only, or give it 'shared_state: no'"
+    const isOnlyVoter = this.#driver.algorithm.voters?.length === 1
+    const server = `run 'corosync-services serve' there without --memory-only${isOnlyVoter ? '' : ", or give it 'shared_state: no'"}`
     const remedy = !isEmbedded
       ? `no coordination server stores the state on ${nodes}; ${server}`
       : haveReplica

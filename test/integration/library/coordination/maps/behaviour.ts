@@ -108,6 +108,15 @@ export function mapBehaviour(stores: StoreCluster): void {
     )
     const read = await map.get('k')
     await assert.rejects(map.compareAndSet('k', read, { ...read, n: 2 }), refusal)
+    await assert.rejects(map.compareAndSet('k', read, {}), refusal)
+    await assert.rejects(
+      map.update('k', () => ({ user: { id: String(2 ** 53) } })),
+      refusal,
+    )
+    await assert.rejects(
+      map.update('k', async () => ({})),
+      /must be synchronous/,
+    )
     assert.deepEqual(await raw.get('k'), stored)
     assert.deepEqual(await map.update('k', () => ({ n: 2 ** 52 })), { n: 2 ** 52 })
   })
