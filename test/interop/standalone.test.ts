@@ -172,7 +172,7 @@ describe('the command-line tools with corosync-node servers', { timeout: 300_000
   it("take a backup without the availability manager's state, and restore it on a single node", async () => {
     for (const key of 'abcde') await client.map('large').set(key, large)
     assert.match(await tool('backup b'), /^wrote \d+ bytes to b: all services\n$/)
-    await site.run('node --restore b')
+    await site.run('node --restore b --keep-credentials')
     const node = await site.startNode()
     assert((await tool(`--server ${site.socket} get large e`)) === `${large}\n`)
     assert.match(await tool(`--server ${site.socket} backup c`), /^wrote \d+ bytes to c: all services\n$/)
