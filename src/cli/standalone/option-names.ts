@@ -23,7 +23,7 @@ export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: st
   ['setNodeAddress changes', `'${SERVICES} node set-address' changes`],
   ['a member must call addNode first', `run '${SERVICES} node add' first`],
   ['Check its address and its state directory', 'Check its address and its --state-dir'],
-  ['Give all nodes the same clusterName, or give this', 'Give this'],
+  ['Give a node the clusterName of its peers only if it is a real member, because it then gets their data. ', ''],
   ['To rename a cluster, stop all its nodes first', 'Check --nodes and --ring-port'],
   ['pass nodeId, or give each node its own directory', 'pass --node-id, or give each node its own --state-dir'],
   ['pass another stateDir', 'pass another --state-dir'],
@@ -69,7 +69,7 @@ const OPTION_PATTERNS: readonly (readonly [pattern: RegExp, replacement: string]
   ],
   [/\bencryption\.nextKeyFile\b/g, '--next-key-file'],
   [/\bencryption\.keyFile\b/g, 'the ring key of --secrets-dir'],
-  [/, or give (?:it|them) shared_state: no/g, ''],
+  [/, or give (?:it|them) shared_state: no(?:\. Beside a daemon, .*? built-in services)?/g, ''],
   [/the coordination server \(corosync-services serve\) or the application there/g, 'corosync-node there'],
   [
     /\btotem\.remove_slow_nodes has no effect, because it is not set or/g,

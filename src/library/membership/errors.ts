@@ -52,7 +52,8 @@ export function retiredReason(nodeId: number, address: string): string {
 export function otherNameError(nodeId: number, fault: string): NotAMemberError {
   const message =
     `${fault}, and must not continue without a majority of its own cluster. ` +
-    'Give all nodes the same clusterName, or give this cluster other addresses or another port. ' +
+    'Give one of the clusters other addresses or another port. ' +
+    'Give a node the clusterName of its peers only if it is a real member, because it then gets their data. ' +
     'To rename a cluster, stop all its nodes first'
   return replacedError(nodeId, message, false)
 }

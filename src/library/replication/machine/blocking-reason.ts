@@ -104,7 +104,9 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
           : []),
         ...(isConfigurable ? [`or give ${them} shared_state: no`] : []),
       ]
-      return `${fact}: ${steps.join(', ')}`
+      const mayLackServer = isConfigurable && absent.some(node => advice.ring.includes(node))
+      const server = mayLackServer ? ". Beside a daemon, 'corosync-services serve' holds the built-in services" : ''
+      return `${fact}: ${steps.join(', ')}${server}`
     }
     case 'memory':
       if (absent.length === 0) {

@@ -78,7 +78,7 @@ describe('voters that are taken from the configuration file', () => {
     for (const idle of [3, 4]) site.join(idle)
     site.reload({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
     await begins(
-      /nodes 3 4 do not: check that the process with the replica is running on nodes 3 4, or give them shared_state: no$/,
+      /nodes 3 4 do not: check that the process with the replica is running on nodes 3 4, or give them shared_state: no\. .*corosync-services serve/,
     )
     site.reload({ 1: undefined, 2: undefined, 3: 'no', 4: 'no' })
     await site.votes(1, 1, 2)
