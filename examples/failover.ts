@@ -4,6 +4,9 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -28,9 +31,10 @@ function start(program: string, args: readonly string[], onLine: (line: string) 
 }
 
 await requireAddresses()
+const stateDir = mkdtempSync(join(tmpdir(), 'corosync-failover-'))
 tell(`Three nodes start a session server on 127.0.0.1:${port}.`)
 const nodes = [1, 2, 3].map(node =>
-  start('node', [`${node}`, port], line => {
+  start('node', [`${node}`, port, stateDir], line => {
     const [, pid] = /process (\d+) is active/.exec(line) ?? []
     if (pid === undefined) return
     active = { node, pid: Number(pid) }
@@ -38,6 +42,9 @@ const nodes = [1, 2, 3].map(node =>
     events.emit('active')
   }),
 )
+// The nodes are killed first, because their listeners were added earlier.
+process.on('exit', () => rmSync(stateDir, { recursive: true, force: true, maxRetries: 5 }))
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(1))
 const client = start('session-client', ['127.0.0.1', port], line => {
   tell(`Client: ${line}`)
   events.emit('reply')
