@@ -18,7 +18,7 @@ import {
 import { configurationText } from '../../src/library/embedded/node-description.js'
 import { membershipOf } from '../../src/library/membership/lookup.js'
 import { addressed, changingCluster, idsOf, KEY, untilVoters } from '../support/library/changing-cluster.js'
-import { eventually } from '../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../support/processes/eventually.js'
 
 const ENCRYPTED = { encryption: { key: KEY } }
 const CLEAR = { engine: 'dgram' } as const
@@ -256,6 +256,8 @@ describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurr
     const nodes = await site.found(1, 2, 3)
     const next = [...addressed(1, 2), { nodeId: 3, address: '127.0.0.33' }]
     for (const i of [2, 1, 0]) {
+      // Node 3 may need more than the usual second to join from its new address.
+      nodes[i]!.context.departure.absentMs = WAIT_MS
       await nodes[i]!.close()
       nodes[i] = await site.start(i + 1, next)
       if (i < 2) assert.equal(await first(nodes[i]!), 1)

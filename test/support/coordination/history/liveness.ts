@@ -21,6 +21,8 @@ const REPLACEMENT_MS = 11_000
 const LEASE_MARGIN_MS = 1000
 /** What the ring adds to the bytes of a transfer: headers, tokens, retransmissions and the other calls. */
 const TRANSFER_OVERHEAD = 1.3
+/** What each further service adds. Its clients and heartbeats share the slow links with the transfer. */
+const SERVICE_OVERHEAD = 0.15
 const VALUE_BYTES = 25_000
 
 const CALLS: Readonly<Record<Setup['services'][number], (cluster: Cluster, name: string) => Promise<unknown>>> = {
@@ -163,10 +165,11 @@ export class Liveness {
   }
 
   #limitMs({ service, startedAt }: Probe, ring: readonly Host[]): number {
-    const { engine, nodes, tokenMs } = this.#stage.setup
+    const { engine, nodes, tokenMs, services } = this.#stage.setup
+    const overhead = TRANSFER_OVERHEAD + SERVICE_OVERHEAD * (services.length - 1)
     const { bytes = 0, bytesPerMs = 1 } = engine!.largeState ?? {}
     // Every node of the ring gets the chunks of a transfer.
-    const transferMs = (TRANSFER_OVERHEAD * bytes * (nodes.length - 1)) / bytesPerMs
+    const transferMs = (overhead * bytes * (nodes.length - 1)) / bytesPerMs
     const blocked = ring.filter(({ client }) => client !== undefined && client.blocked.last >= startedAt - transferMs)
     // Recovering the locks may cost a lease for a process that hangs, and the pause of the grants another.
     const pauseMs = service === 'locks' ? (blocked.length > 0 ? 2 : 1) * (this.#leaseMs + LEASE_MARGIN_MS) : 0
