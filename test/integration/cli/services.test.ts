@@ -275,11 +275,11 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
     const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
     assert.match((await daemon.call(servicesTool, '--versions')).stderr, /no coordination server/)
     await serve()
-    assert.match((await daemon.call(servicesTool)).stdout, /^feature level: 4 of 8: node 7 holds level 4; .*finalize/m)
+    assert.match((await daemon.call(servicesTool)).stdout, /^feature level: 4 of 9: node 7 holds level 4; .*finalize/m)
     assert.match((await daemon.call(servicesTool, '--finalize-upgrade')).stdout, /^finalized: .*locks, maps/)
     assert.match(
       (await daemon.call(servicesTool, '--versions')).stdout,
-      /^versions: node 7: [\d.]+\nfeature level: 8\n$/,
+      /^versions: node 7: [\d.]+\nfeature level: 9\n$/,
     )
   })
 

@@ -9,11 +9,19 @@ export const V0_1_LEVEL = 4
 export const V0_2_LEVEL = 5
 export const V0_3_LEVEL = 6
 export const V0_4_LEVEL = 7
-const V0_5_LEVEL = 8
+export const V0_5_LEVEL = 8
+const V0_6_LEVEL = 9
 /** The highest level that this release supports. */
-export const FEATURE_LEVEL = V0_5_LEVEL
+export const FEATURE_LEVEL = V0_6_LEVEL
 /** The levels of all numbered releases, newest first. */
-export const RELEASE_LEVELS: readonly number[] = [V0_5_LEVEL, V0_4_LEVEL, V0_3_LEVEL, V0_2_LEVEL, V0_1_LEVEL]
+export const RELEASE_LEVELS: readonly number[] = [
+  V0_6_LEVEL,
+  V0_5_LEVEL,
+  V0_4_LEVEL,
+  V0_3_LEVEL,
+  V0_2_LEVEL,
+  V0_1_LEVEL,
+]
 
 export const RULE_LEVELS = {
   // Replication

@@ -39,7 +39,7 @@ async function withBackup(t: TestContext, snapshots: readonly ServiceSnapshot[] 
 }
 
 describe('a backup file', () => {
-  for (const featureLevel of [6, 7, 8])
+  for (const featureLevel of [6, 7, 8, 9])
     it(`is restored if its locks start with a copy of the credentials, at feature level ${featureLevel}`, async t => {
       const locks = emptyMachine('locks')
       locks.featureLevelChanged(featureLevel)
