@@ -334,6 +334,7 @@ export class AmfAgent {
       ...(removesSlowNodes && { leaseMs }),
       ...(unitWaits && { unitWaits }),
       ...(stopHash && { stopHash }),
+      triesPrograms: true as const,
     }
     return { endsWithinMs, quorum, hasWatchdog, ...place, ...disk, ...lease, ...optional }
   }

@@ -24,6 +24,8 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['try-monitor', 'monitorTrials'],
   ['monitor-tried', 'monitorTrials'],
   ['stop-notice', 'earlyRelease'],
+  ['try-programs', 'programTrials'],
+  ['programs-tried', 'programTrials'],
 ])
 
 const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCommand, { do: 'answer' }>, FeatureRule>([
@@ -46,6 +48,7 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCom
   ['tracking', 'reportedCertainty'],
   ['unitWaits', 'earlyRelease'],
   ['stopHash', 'earlyRelease'],
+  ['triesPrograms', 'programTrials'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

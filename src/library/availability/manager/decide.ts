@@ -6,6 +6,7 @@ import type { ManagerContext } from './context.js'
 import { Handover } from './handover.js'
 import { Lifecycle } from './lifecycle.js'
 import { Maintenance } from './maintenance.js'
+import { reviewProgramTrial } from './model/program-trials.js'
 import { ErrorHandling } from './recovery.js'
 
 export const STARTUP = 'startup'
@@ -33,6 +34,7 @@ export function decide(context: ManagerContext): void {
       for (const group of context.catalog.groups.values()) handover.step(group, lifecycle.wantedUnits(group.dn))
     }
     administration.finishShutdowns()
+    reviewProgramTrial(context)
     if (!context.isChanged) return
   }
   throw new Error('the decisions of the availability manager do not converge')

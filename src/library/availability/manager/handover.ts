@@ -9,6 +9,7 @@ import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit, lostRival } from './fencing.js'
 import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './model/catalog.js'
+import { triedUnitOf } from './model/program-trials.js'
 import { isRetried, planWithRetries } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { HaState, PartState } from './state.js'
@@ -128,6 +129,7 @@ export class Handover {
   #isInService(unit: CatalogUnit): boolean {
     // rule: unfit-unit-is-not-chosen
     if (fitnessProblemOf(this.#context, unit) !== undefined) return false
+    if (triedUnitOf(this.#context, unit.dn) !== undefined) return false
     return (
       this.#context.adminOf(...unit.around) === 'unlocked' &&
       unit.components.every(component => {

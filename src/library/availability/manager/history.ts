@@ -48,6 +48,8 @@ export function causesOf(context: ManagerContext, command: AmfCommand, { nodeId 
     const known = (command.failed ?? []).filter(({ component }) => context.catalog.components.has(component))
     return known.map(({ component, reason }) => ({ what: 'refused', name: component, reason }))
   }
+  if (command.do === 'try-programs')
+    return command.units.map(name => ({ what: 'administered', name, reason: 'trial of changed programs on' }))
   if (command.do === 'confirm-down') return [{ what: 'administered', name: nodeDnOf(command.node), reason: command.do }]
   if (command.do !== 'fenced') return [causeOf(context, command) ?? []].flat()
   const name = claimedNode(context, command.number)

@@ -7,6 +7,7 @@ import { hasDependencies } from './dependencies.js'
 import { backoffMs } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogComponent, CatalogUnit } from './model/catalog.js'
+import { isStoppedForTrial } from './model/program-trials.js'
 import { failedCleanupsOf, isRetried, mayRestart, noteRecovery, RETRY_PAUSE_MAX_MS } from './retries.js'
 import { mayStart } from './start-gate.js'
 import type { CleanupDoubt } from './state.js'
@@ -62,8 +63,8 @@ export class Lifecycle {
       this.#context.startTimer(`cleanup ${component.dn}`, restarts ? Math.min(pauseMs, RETRY_PAUSE_MAX_MS) : pauseMs)
       if (restarts && state.isStartDue && mayRestart(this.#context, component)) this.#retryStart(component)
     }
-    const isWanted =
-      isUnitWanted && (component.isPreinstantiable ? !this.#context.isOutdated(component.dn) : this.#hasWork(component))
+    const isReplaced = this.#context.isOutdated(component.dn) || isStoppedForTrial(this.#context, component)
+    const isWanted = isUnitWanted && (component.isPreinstantiable ? !isReplaced : this.#hasWork(component))
     const { level } = component.component
     if (state.presence === 'uninstantiated' || state.presence === 'restarting') {
       if (!isWanted) {

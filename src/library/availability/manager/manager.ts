@@ -26,6 +26,7 @@ import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model/mode
 import { problemsAtLevel } from './model/model-level.js'
 import type { TrialReport, TrialRequest } from './model/monitor-trials.js'
 import { catalogOf, type LookupReport, noteLookups } from './model/name-lookups.js'
+import { endTrialOf, type ProgramTrialReport, type ProgramTrialRequest } from './model/program-trials.js'
 import { underNextModel } from './model/replace-model.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { olderSnapshot, substituteOf } from './older-clients.js'
@@ -58,6 +59,9 @@ export type AmfCommand =
   /** Has the agent of a running component run that monitor once. */
   | ({ readonly do: 'try-monitor' } & TrialRequest)
   | ({ readonly do: 'monitor-tried' } & TrialReport)
+  /** Has the agents run the changed programs of that model in place of these standbys, until they register. */
+  | ({ readonly do: 'try-programs' } & ProgramTrialRequest)
+  | ({ readonly do: 'programs-tried' } & ProgramTrialReport)
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
@@ -183,6 +187,8 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'fitness',
   'try-monitor',
   'monitor-tried',
+  'try-programs',
+  'programs-tried',
 ]
 
 export class AmfManager {
@@ -255,7 +261,7 @@ export class AmfManager {
   featureLevelChanged(level: number): void {
     this.#level = level
     // Clients without these rules cannot compute what follows from the commands.
-    for (const rule of ['absentAgents', 'runStates', 'doubtRetries', 'monitorTrials', 'earlyRelease'] as const)
+    for (const rule of ['absentAgents', 'runStates', 'doubtRetries', 'earlyRelease', 'programTrials'] as const)
       if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }
@@ -283,6 +289,7 @@ export class AmfManager {
     this.#lastCommand = undefined
     if (context !== undefined) new NodeAgents(context).left(owners)
     if (context !== undefined) noteDepartures(context.state, owners)
+    if (context !== undefined) endTrialOf(context, owners)
     this.#decide()
     if (context !== undefined && recordHistory(context, undefined)) context.startTimer(CLOCK, 0)
     this.#decided()

@@ -44,6 +44,11 @@ export interface AgentFacts {
   readonly takeover?: TakeoverParts
   /** The volume of the node's stored state is full. */
   readonly isDiskFull?: true
+  /**
+   * The agent runs the trials of model/program-trials.ts.
+   * @internal
+   */
+  readonly triesPrograms?: true
 }
 
 export interface JoinRequest extends AgentFacts, CopyReport {
@@ -185,6 +190,7 @@ export class NodeAgents {
       isDiskFull: facts.isDiskFull,
       unitWaits: facts.unitWaits,
       stopHash: facts.stopHash,
+      triesPrograms: facts.triesPrograms,
     }
     for (const [key, value] of Object.entries(optional)) {
       if (value === undefined) Reflect.deleteProperty(node, key)

@@ -14,6 +14,7 @@ import type { AmfAnswer, AmfCommand } from './manager.js'
 import { nodeDnOf } from './model/catalog.js'
 import { noteCopy } from './model/model-copies.js'
 import { noteTrial, requestTrial } from './model/monitor-trials.js'
+import { noteProgramTrial, requestProgramTrial } from './model/program-trials.js'
 import { NodeAgents } from './node-agents.js'
 import { addressRefusal, moveRefusal } from './planned-moves.js'
 import { groupsOf } from './progress.js'
@@ -55,6 +56,10 @@ function apply(context: ManagerContext, command: AmfCommand, owner: AmfOwner): A
       return answerOf(requestTrial(context, command))
     case 'monitor-tried':
       return answerOf(noteTrial(context, command, owner))
+    case 'try-programs':
+      return answerOf(requestProgramTrial(context, command, owner))
+    case 'programs-tried':
+      return answerOf(noteProgramTrial(context, command, owner))
     case 'swap':
       return swapTo(context, lifecycleOf(context), command.name, command.to)
     case 'join':

@@ -6,6 +6,7 @@ import type { AmfModel, PeriodicMonitor } from '../../../engine/config/amf/model
 import type { NameLookup } from '../../../engine/config/amf/named-monitors.js'
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog } from './model/catalog.js'
+import type { EndedTrial, OpenTrial } from './model/program-trials.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 
 /** The administrative states, from least to most restrictive. */
@@ -132,6 +133,8 @@ export interface AmfNodeState extends Level5NodeFields {
   takeover?: TakeoverParts
   /** @internal */
   isDiskFull?: true
+  /** @internal */
+  triesPrograms?: true
   /** @internal */
   unitWaits?: UnitWaits
   /**
@@ -394,6 +397,11 @@ export interface AmfState {
    * @internal
    */
   lookups?: readonly NameLookup[]
+  /**
+   * The latest trial of changed programs (model/program-trials.ts).
+   * @internal
+   */
+  programTrial?: OpenTrial | EndedTrial
   /** The digests of the models that were replaced, oldest first. */
   replaced?: readonly string[]
   /** True once work is being assigned. Before that, units have the startup timeout in which to start. */

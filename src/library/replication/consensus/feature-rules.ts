@@ -186,6 +186,8 @@ export const RULE_LEVELS = {
   recoveredUnits: V0_5_LEVEL,
   /** The units of a lost node are released after its guard's stop notice, or each after its own wait. */
   earlyRelease: V0_5_LEVEL,
+  /** An agent runs changed programs in place of a standby, before a load applies them. */
+  programTrials: V0_6_LEVEL,
 } as const
 
 export type FeatureRule = keyof typeof RULE_LEVELS

@@ -41,6 +41,7 @@ import { Findings } from './findings.js'
 import { HeldComponents } from './held-components.js'
 import { LocalProgram } from './local-program.js'
 import { PolledProgram } from './polled-program.js'
+import { ProgramTrialRunner } from './program-trial-runner.js'
 import { ProxiedProgram } from './proxied-program.js'
 import { TrialRunner } from './trial-runner.js'
 import { UnstoppableCopies } from './unstoppable-copies.js'
@@ -95,6 +96,7 @@ export class NodeComponents {
   readonly probes: ComponentProbes
   readonly #unstoppable: UnstoppableCopies
   readonly #trials: TrialRunner
+  readonly #programTrials: ProgramTrialRunner
   readonly #cleanups: ComponentCleanups
   readonly #starts: ComponentStarts
   /** The cleanups in progress. Errors of these components are not reported as failures. */
@@ -134,6 +136,10 @@ export class NodeComponents {
     this.#trials = new TrialRunner(host, this.#nodeDn, access, dn =>
       this.#running.has(dn) ? this.#runnable.get(dn) : undefined,
     )
+    this.#programTrials = new ProgramTrialRunner(host, this.#nodeDn, access, async (dn, component) => {
+      await this.#sharing?.listen()
+      return this.#withVariables(dn, component)
+    })
     this.findings = new Findings(host, this.#nodeDn, access, this.#cleanups.states, this.#unstoppable)
     this.probes = new ComponentProbes(host, this.#nodeDn, {
       access,
@@ -201,7 +207,7 @@ export class NodeComponents {
     guardOf(this.#host).listeners.delete(this.#guardEnded)
     this.probes.close()
     this.#unstoppable.close()
-    await this.endAll()
+    await Promise.all([this.endAll(), this.#programTrials.close()])
     this.addresses.close()
     await Promise.all([this.#server.close(), this.#hostServer.close()])
     await this.#sharing?.close()
@@ -217,6 +223,7 @@ export class NodeComponents {
     this.probes.review()
     this.#unstoppable.review()
     this.#trials.review()
+    this.#programTrials.review()
     this.findings.report()
   }
 
@@ -308,6 +315,7 @@ export class NodeComponents {
     checkMonitor(this.#host, evidenceMonitorOf(this.#host, dn, this.#runnable.get(dn)!))
     // The stop of a copy must not hit the new processes.
     await this.#cleaning.get(dn)?.catch(() => {})
+    await this.#programTrials.stopped(unitDnOf(dn))
     // After a pause, this replica may have the order, but not yet the reports that followed it.
     // rule: start-follows-read-barrier
     while (!isCancelled() && !(await this.#access.sync().catch(() => undefined)))

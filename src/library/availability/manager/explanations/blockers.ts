@@ -20,6 +20,7 @@ import { Lifecycle } from '../lifecycle.js'
 import type { CatalogComponent, CatalogUnit } from '../model/catalog.js'
 import { hasStopped, stoppingComponents } from '../model/model-change.js'
 import type { AmfNames } from '../model/names.js'
+import { triedUnitOf } from '../model/program-trials.js'
 import { isRetried, mayRestart } from '../retries.js'
 import type { AdminState, AmfEvent } from '../state.js'
 import { readinessOf, unitsWith } from './overview.js'
@@ -204,6 +205,8 @@ export class Blockers {
   }
 
   #ofModel(unit: CatalogUnit): UnitBlocker | undefined {
+    if (triedUnitOf(this.#context, unit.dn) !== undefined)
+      return { cause: `a load is trying its changed programs in place of ${this.words(unit.dn)}` }
     const outdated = unit.components.find(({ dn }) => this.#context.isOutdated(dn))
     if (outdated === undefined && !this.#context.isEnding(unit)) return undefined
     const { catalog, stopping } = this.#context

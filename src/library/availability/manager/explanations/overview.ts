@@ -16,6 +16,7 @@ import {
 } from '../model/catalog.js'
 import { differingFiles } from '../model/model-copies.js'
 import { pendingReason } from '../model/model-preview.js'
+import { triedUnitOf } from '../model/program-trials.js'
 import type { AdminState, AmfEventKind, AmfOwner, AmfState, PartState, Presence } from '../state.js'
 import { amfEventLines } from './event-lines.js'
 
@@ -314,7 +315,7 @@ export function readinessOf(context: ManagerContext, unit: CatalogUnit): Readine
     return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
   })
   if (!runs || !context.isFit(unit) || admin === 'locked') return 'out_of_service'
-  if (fitnessProblemOf(context, unit) !== undefined) return 'out_of_service'
+  if (fitnessProblemOf(context, unit) !== undefined || triedUnitOf(context, unit.dn)) return 'out_of_service'
   return admin === 'shutting_down' ? 'stopping' : 'in_service'
 }
 

@@ -14,7 +14,7 @@ const LEVEL = String.raw`[\w.#?]*(?:[lL]evel|_LEVELS?(?:\.\w+)?)\b`
 const OPERATOR = ' (?:[<>]=?|[=!]==) '
 const COMPARISON = new RegExp(String.raw`${LEVEL}\)*${OPERATOR}(?!undefined|')|${OPERATOR}\(*${LEVEL}(?![.(])`)
 /** These files compare the instantiation levels of components. */
-const OTHER_LEVELS = /availability\/manager\/(dependencies|lifecycle|model\/model-diff)\.ts$/
+const OTHER_LEVELS = /availability\/.*\/(dependencies|lifecycle|model-diff|program-trial)\.ts$/
 
 const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
   .filter(name => /^(library|cli|sim|testing)\/.*(?<!feature-rules)\.ts$/.test(name))
