@@ -117,6 +117,7 @@ export type { CallOptions } from './library/core/validation/call-options.js'
 export { type ByteOptions, DELETE, type JsonOptions } from './library/core/validation/values.js'
 export type { WaitOptions } from './library/core/validation/wait-options.js'
 export type {
+  DeviceExtraInfo,
   ExpectedVotesChange,
   QuorumDevice,
   VoteDecision,

@@ -18,6 +18,8 @@ export interface Voter {
   readonly addresses: readonly string[]
   readonly votes: number
   readonly device: VoteInfo['device']
+  /** The extra information of the node's quorum device, in hexadecimal; absent if there is none. */
+  readonly extraInfo?: string
 }
 
 export interface QuorumReport {
@@ -56,6 +58,7 @@ const NO_DEVICE: VoteInfo['device'] = {
   alive: false,
   castsVote: false,
   masterWins: false,
+  hasExtraInfo: false,
 }
 
 export async function readReport(
@@ -72,12 +75,14 @@ export async function readReport(
   const voters: Omit<Voter, 'name' | 'names'>[] = []
   for (const nodeId of votes === undefined ? [] : membership.members) {
     const info = await votes?.info(nodeId)
+    const extraInfo = info?.device.hasExtraInfo ? await votes?.extraInfo(nodeId) : undefined
     voters.push({
       nodeId,
       local: nodeId === localNodeId,
       addresses: await daemon.cfg.addresses(nodeId).catch(() => []),
       votes: info?.votes ?? 0,
       device: info?.device ?? NO_DEVICE,
+      ...(extraInfo && { extraInfo: Buffer.from(extraInfo).toString('hex') }),
     })
   }
   const unnamed = ({ nodeId, addresses }: (typeof voters)[number]) =>

@@ -62,8 +62,9 @@ export function voterLines({ voters, votequorum }: QuorumReport, style: ReportSt
   for (const voter of ordered(voters, style)) {
     const state = column ? ` ${deviceState(voter).slice(0, DEVICE_COLUMN).padStart(10)}` : ''
     const name = nameText(voter, style)
+    const extra = voter.extraInfo === undefined ? '' : ` [${extraInfoText(Buffer.from(voter.extraInfo, 'hex'))}]`
     lines.push(
-      `${nodeIdText(voter.nodeId, style)} ${String(voter.votes).padStart(10)}${state} ${escapeControls(name)}${voter.local ? ' (local)' : ''}`,
+      `${nodeIdText(voter.nodeId, style)} ${String(voter.votes).padStart(10)}${state} ${escapeControls(name)}${extra}${voter.local ? ' (local)' : ''}`,
     )
   }
   // List the device even if it is registered only on other nodes, which have sent its name to this node.
@@ -76,6 +77,14 @@ export function voterLines({ voters, votequorum }: QuorumReport, style: ReportSt
     )
   }
   return lines
+}
+
+/** A printable C string is shown as text, and anything else as bytes. */
+export function extraInfoText(data: Uint8Array): string {
+  if (data.length === 0) return '<unset>'
+  const text = data.subarray(0, -1)
+  if (data.at(-1) === 0 && text.every(byte => byte >= 0x20 && byte < 0x7f)) return String.fromCharCode(...text)
+  return `${data.length} bytes: ${Array.from(data, byte => `${byte.toString(16).toUpperCase().padStart(2, '0')} `).join('')}`
 }
 
 function nodeIdText(nodeId: number, { hexadecimal: hex }: ReportStyle): string {

@@ -8,7 +8,7 @@ import { VoteQuorum } from '../library/core/votequorum.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { type NodeNames, readReport } from './quorum-report.js'
-import { reportLines, voterLines } from './quorum-text.js'
+import { extraInfoText, reportLines, voterLines } from './quorum-text.js'
 import { errorOf, Failure, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-quorumtool'
@@ -34,6 +34,9 @@ corosync-quorumtool <options>
   -i             show node IP addresses instead of the resolved name
   -o <a|n|i>     order by [a] IP address (default), [n] name, [i] nodeid
   -f             forcefully unregister a quorum device *DANGEROUS* (*)
+  -W <q|x|qx>    watch changes of [q] quorum, [x] the quorum device's extra info (*)
+  -X <string>    set the quorum device's extra info on this node (*)
+  -C             clear the quorum device's extra info on this node (*)
   -h             show this help text
   -V             show version and exit
 
@@ -50,6 +53,10 @@ interface Wishes {
   hexadecimal: boolean
   deviceColumn: boolean
   json: boolean
+  /** The letters of all -W options. */
+  watched: string
+  /** The argument of -X as a C string; empty for -C. */
+  extraInfo: Uint8Array
 }
 
 export async function quorumtool(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -63,8 +70,10 @@ export async function quorumtool(args: readonly string[], terminal: Terminal): P
     hexadecimal: false,
     deviceColumn: false,
     json: false,
+    watched: '',
+    extraInfo: new Uint8Array(0),
   }
-  for (const { name, value } of getopt(PROGRAM, args, { short: 'smlapHifhVv:n:e:o:', long: { json: 'json' } })
+  for (const { name, value } of getopt(PROGRAM, args, { short: 'smlapHifhVCv:n:e:o:W:X:', long: { json: 'json' } })
     .options) {
     const status = take(name, value, wishes, terminal)
     if (status !== undefined) return status
@@ -121,6 +130,15 @@ function take(name: string, value: string, wishes: Wishes, terminal: Terminal): 
       }
       wishes.order = value
       return undefined
+    case 'W':
+      wishes.watched += value
+      if (/[qx]/.test(wishes.watched)) break
+      terminal.err('Invalid watch option. valid watch options are q(quorum) or x(qdevice extra info)')
+      return 1
+    case 'X':
+    case 'C':
+      wishes.extraInfo = Buffer.from(name === 'X' ? `${value}\0` : '')
+      break
     case 'n': {
       const id = number(1, NODE_ID_MAX, 'The nodeid was not valid, try a positive number')
       if (id === undefined) return 1
@@ -153,6 +171,8 @@ async function act(wishes: Wishes, services: Services, terminal: Terminal): Prom
   const votes = provider === VOTEQUORUM ? services.votes : undefined
   const { action } = wishes
   if (action === 'v' || action === 'e' || action === 'f') return change(action, wishes, services, votes)
+  if (action === 'X' || action === 'C') return setExtraInfo(wishes.extraInfo, votes)
+  if (action === 'W') return watch(wishes, services.quorum, votes, terminal)
   // Without votequorum, the C tool prints no status and fails. With --json, the available data is still printed.
   if (action === 'm' && votes === undefined) terminal.out('\nQuorum is not configured - cannot monitor')
   if (action !== 'l' && votes === undefined && !wishes.json) {
@@ -222,6 +242,56 @@ async function change(
     if (action === 'e') throw new Failure(`Unable to set expected votes: ${name}`)
     throw new Failure(`Unable to unregister quorum device: ${name}`)
   }
+}
+
+async function setExtraInfo(data: Uint8Array, votes: VoteQuorum | undefined): Promise<number> {
+  if (votes === undefined)
+    throw new Failure('You cannot set quorum device extra info, corosync is not using votequorum')
+  try {
+    await votes.device.setExtraInfo(data)
+    return 0
+  } catch (error) {
+    throw new Failure(`Failed to set extra info ${errorOf(error).name}`)
+  }
+}
+
+/** Prints one line for the current state and for each change, until the daemon exits. */
+async function watch(
+  { watched, json }: Wishes,
+  quorum: Quorum,
+  votes: VoteQuorum | undefined,
+  terminal: Terminal,
+): Promise<number> {
+  if (votes === undefined) {
+    terminal.out('\nQuorum is not configured - cannot monitor')
+    return 1
+  }
+  const decisions = watched.includes('q') ? await quorum.track() : []
+  const extraInfos = watched.includes('x')
+    ? await votes.trackExtraInfo().catch((error: unknown) => {
+        throw new Failure(`Unable to start votequorum status tracking: ${errorOf(error).name}`)
+      })
+    : []
+  const print = (text: string, fields: object): void =>
+    terminal.out(json ? printableJson({ schema: 'corosync-quorumtool-watch/1', ...fields }) : text)
+  const printDecisions = async (): Promise<void> => {
+    for await (const event of decisions) {
+      if (event.type === 'quorum') print(event.quorate ? 'Quorate' : 'Not quorate', { quorate: event.quorate })
+    }
+  }
+  const printExtraInfos = async (): Promise<void> => {
+    for await (const { nodeId, data } of extraInfos) {
+      const extraInfo = Buffer.from(data).toString('hex')
+      print(`${String(nodeId).padStart(10)} ${extraInfoText(data)}`, { nodeId, extraInfo })
+    }
+  }
+  if (!json) terminal.out('Watching for updates:')
+  try {
+    await Promise.all([printDecisions(), printExtraInfos()])
+  } catch (error) {
+    throw new Failure(`Unable to dispatch quorum status: ${errorOf(error).name}`)
+  }
+  return 1
 }
 
 /** Prints the status at the start and after each change, until the daemon exits. */

@@ -6,7 +6,13 @@
 import { readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import { PROCESSOR_COUNT_MAX } from './generation.js'
 import { RESPONSE_HEADER_LENGTH, SERVICE_HEADER_LENGTH, writeResponseHeader, writeServiceHeader } from './service.js'
-import { QDEVICE_NAME_FIELD, readQdeviceName, writeQdeviceName } from './votequorum.js'
+import {
+  EXTRA_INFO_BYTES_MAX,
+  QDEVICE_NAME_FIELD,
+  readExtraData,
+  readQdeviceName,
+  writeQdeviceName,
+} from './votequorum.js'
 
 /** The byte order of this machine. */
 const LITTLE = true
@@ -23,13 +29,18 @@ export const VotequorumRequest = {
   qdeviceUpdate: 7,
   qdevicePoll: 8,
   qdeviceMasterWins: 9,
+  setExtraInfo: 10,
+  getExtraInfo: 11,
 } as const
 
-/** Response ids: one for GETINFO, one for all other requests. */
-export const VotequorumResponse = { status: 0, getInfo: 1 } as const
+/** Response ids: `status` is for all requests that return no data. */
+export const VotequorumResponse = { status: 0, getInfo: 1, extraInfo: 6 } as const
 
 /** The ids of the vote quorum service's events. */
-export const VotequorumEvent = { quorum: 3, expectedVotes: 4, nodeList: 5 } as const
+export const VotequorumEvent = { quorum: 3, expectedVotes: 4, nodeList: 5, extraInfo: 7 } as const
+
+/** A flag of TRACKSTART by which a client says that it knows the extraInfo event. C daemons ignore it. */
+export const TRACK_EXTRA_INFO = 0x1_0000
 
 /** The flag bits in a GETINFO response. */
 export const InfoFlag = {
@@ -43,6 +54,7 @@ export const InfoFlag = {
   QDEVICE_ALIVE: 128,
   QDEVICE_CAST_VOTE: 256,
   QDEVICE_MASTER_WINS: 512,
+  QDEVICE_HAS_EXTRA_INFO: 1024,
 } as const
 
 // getInfo:            0 header | 16 nodeid i32 | 20 pad | 24
@@ -56,6 +68,8 @@ export const InfoFlag = {
 // qdevicePoll:        0 header | 16 name[255] | 271 pad | 272 cast vote i32 | 276 pad | 280 ring nodeid u32 | 284 pad |
 //                     288 ring seq u64 | 296
 // qdeviceMasterWins:  0 header | 16 name[255] | 271 pad | 272 allow u32 | 276 pad | 280
+// setExtraInfo:       0 header | 16 size u32 | 20 data[size] | 4 bytes of padding
+// getExtraInfo:       0 header | 16 nodeid i32 | 20 pad | 24
 const REQ_FIRST = SERVICE_HEADER_LENGTH
 const SET_VOTES_NODE_ID = 20
 const TRACK_FLAGS = 24
@@ -64,9 +78,10 @@ const UPDATE_NEW_NAME = REQ_NAME + QDEVICE_NAME_FIELD
 const AFTER_NAME = 272
 const POLL_RING = 280
 const POLL_SEQ = 288
+const SET_EXTRA_DATA = 20
 
 /** The minimum length of each request in bytes, indexed by request id. */
-export const VOTEQUORUM_REQUEST_LENGTHS = [24, 24, 24, 32, 16, 272, 272, 528, 296, 280] as const
+export const VOTEQUORUM_REQUEST_LENGTHS = [24, 24, 24, 32, 16, 272, 272, 528, 296, 280, 24, 24] as const
 
 // getInfo's answer:  0 header | 24 nodeid | 28 state | 32 votes | 36 expected | 40 highest expected | 44 total |
 //                    48 quorum |
@@ -97,6 +112,17 @@ const LIST_COUNT = 48
 const LIST_IDS = 56
 const ID_LENGTH = 4
 
+// getExtraInfo's answer:  0 header | 24 size u32 | 28 data[size] | 4 bytes of padding
+const ANSWER_EXTRA_SIZE = RESPONSE_HEADER_LENGTH
+const ANSWER_EXTRA_DATA = 28
+const ANSWER_EXTRA_LENGTH = 32
+
+// extraInfo:      0 header | 24 context u64 | 32 nodeid u32 | 36 pad | 40 size u32 | 44 pad | 48 data[size]
+const EXTRA_CONTEXT = RESPONSE_HEADER_LENGTH
+const EXTRA_NODE_ID = 32
+const EXTRA_SIZE = 40
+const EXTRA_DATA = 48
+
 /** The maximum number of nodes that the service knows, including dead ones but excluding the quorum device's entry. */
 export const VOTEQUORUM_NODES_MAX = PROCESSOR_COUNT_MAX
 /**
@@ -105,7 +131,10 @@ export const VOTEQUORUM_NODES_MAX = PROCESSOR_COUNT_MAX
  */
 export const VOTES_MAX = 0x7fffffff
 /** Room for any message that the service writes. */
-export const VOTEQUORUM_IPC_MAX = QUORUM_NODES + (VOTEQUORUM_NODES_MAX + 1) * QUORUM_NODE_LENGTH
+export const VOTEQUORUM_IPC_MAX = Math.max(
+  QUORUM_NODES + (VOTEQUORUM_NODES_MAX + 1) * QUORUM_NODE_LENGTH,
+  EXTRA_DATA + EXTRA_INFO_BYTES_MAX,
+)
 
 /** A client's tracking context: 64 opaque bits, which are returned unchanged. */
 export interface TrackContext {
@@ -113,7 +142,7 @@ export interface TrackContext {
   readonly high: number
 }
 
-/** Reads a request's first u32: the node id of GETINFO, the expected votes of SETEXPECTED, or the votes of SETVOTES. */
+/** Reads a request's first u32: the node id of a query, the expected votes of SETEXPECTED, or the votes of SETVOTES. */
 export function readFirstField(buf: Uint8Array, off: number): number {
   return readU32(buf, off + REQ_FIRST, LITTLE)
 }
@@ -156,7 +185,39 @@ export function readMasterWinsAllow(buf: Uint8Array, off: number): boolean {
   return readU32(buf, off + AFTER_NAME, LITTLE) !== 0
 }
 
-/** Writes the response to any request except GETINFO. */
+/** Returns a copy of the data of SET_EXTRA_INFO; undefined if its size exceeds the limit or the request. */
+export function readSetExtraInfo(buf: Uint8Array, off: number, len: number): Uint8Array | undefined {
+  return readExtraData(buf, off, len, REQ_FIRST, SET_EXTRA_DATA, LITTLE)
+}
+
+/** Writes the response to GET_EXTRA_INFO. libvotequorum copies `size` bytes even after an error. */
+export function writeExtraInfoAnswer(error: number, data: Uint8Array, buf: Uint8Array): number {
+  const size = ANSWER_EXTRA_LENGTH + data.length
+  buf.fill(0, 0, size)
+  writeResponseHeader(buf, 0, VotequorumResponse.extraInfo, size, error, LITTLE)
+  writeU32(buf, ANSWER_EXTRA_SIZE, data.length, LITTLE)
+  buf.set(data, ANSWER_EXTRA_DATA)
+  return size
+}
+
+export function writeExtraInfoEvent(
+  nodeId: number,
+  data: Uint8Array,
+  context: TrackContext,
+  ok: number,
+  buf: Uint8Array,
+): number {
+  const size = EXTRA_DATA + data.length
+  buf.fill(0, 0, EXTRA_DATA)
+  writeResponseHeader(buf, 0, VotequorumEvent.extraInfo, size, ok, LITTLE)
+  writeContext(context, buf, EXTRA_CONTEXT)
+  writeU32(buf, EXTRA_NODE_ID, nodeId, LITTLE)
+  writeU32(buf, EXTRA_SIZE, data.length, LITTLE)
+  buf.set(data, EXTRA_DATA)
+  return size
+}
+
+/** Writes the response to a request that returns no data. */
 export function writeVotequorumStatus(error: number, buf: Uint8Array): number {
   writeResponseHeader(buf, 0, VotequorumResponse.status, RESPONSE_HEADER_LENGTH, error, LITTLE)
   return RESPONSE_HEADER_LENGTH
@@ -255,14 +316,16 @@ export interface VotequorumRequestFields {
   readonly ring?: { readonly nodeId: number; readonly seq: number }
   readonly context?: TrackContext
   readonly flags?: number
+  readonly data?: Uint8Array
 }
 
 /** Encodes a client's request. */
 export function writeVotequorumRequest(request: number, fields: VotequorumRequestFields): Uint8Array {
   const length = VOTEQUORUM_REQUEST_LENGTHS[request]
   if (length === undefined) throw new RangeError(`votequorum has no request ${request}`)
-  const buf = new Uint8Array(length)
-  writeServiceHeader(buf, 0, request, length, LITTLE)
+  const { data = new Uint8Array(0) } = fields
+  const buf = new Uint8Array(length + data.length)
+  writeServiceHeader(buf, 0, request, buf.length, LITTLE)
   if (fields.name !== undefined) {
     writeQdeviceName(fields.name, buf, REQ_NAME)
     if (fields.newName !== undefined) writeQdeviceName(fields.newName, buf, UPDATE_NEW_NAME)
@@ -274,6 +337,11 @@ export function writeVotequorumRequest(request: number, fields: VotequorumReques
     return buf
   }
   switch (request) {
+    case VotequorumRequest.setExtraInfo:
+      writeU32(buf, REQ_FIRST, data.length, LITTLE)
+      buf.set(data, SET_EXTRA_DATA)
+      break
+    case VotequorumRequest.getExtraInfo:
     case VotequorumRequest.getInfo:
       writeU32(buf, REQ_FIRST, fields.nodeId ?? 0, LITTLE)
       break
@@ -343,4 +411,19 @@ export function readVotequorumNodeList(buf: Uint8Array, off: number, len: number
   const members = Array.from({ length: count }, (_, i) => readU32(buf, off + LIST_IDS + i * ID_LENGTH, LITTLE))
   const ring = { nodeId: readU32(buf, off + LIST_RING, LITTLE), seq: readU64(buf, off + LIST_SEQ, LITTLE) }
   return { ring, members }
+}
+
+/** Decodes the response to GET_EXTRA_INFO; undefined if it is malformed. */
+export function readExtraInfoAnswer(buf: Uint8Array): Uint8Array | undefined {
+  return readExtraData(buf, 0, buf.length, ANSWER_EXTRA_SIZE, ANSWER_EXTRA_DATA, LITTLE)
+}
+
+/** Decodes an extraInfo event, without its context; undefined if it is malformed. */
+export function readExtraInfoEvent(
+  buf: Uint8Array,
+  off: number,
+  len: number,
+): { readonly nodeId: number; readonly data: Uint8Array } | undefined {
+  const data = readExtraData(buf, off, len, EXTRA_SIZE, EXTRA_DATA, LITTLE)
+  return data && { nodeId: readU32(buf, off + EXTRA_NODE_ID, LITTLE), data }
 }

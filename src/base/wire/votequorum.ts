@@ -11,6 +11,7 @@ export const VotequorumFunction = {
   reconfigure: 1,
   qdeviceReg: 2,
   qdeviceReconfigure: 3,
+  extraInfo: 4,
 } as const
 
 /** The flag bits of a node's state, as sent to other nodes. */
@@ -23,6 +24,7 @@ export const NodeFlag = {
   QDEVICE_ALIVE: 32,
   QDEVICE_CAST_VOTE: 64,
   QDEVICE_MASTER_WINS: 128,
+  QDEVICE_EXTRA_INFO: 256,
 } as const
 
 /** The parameters that a RECONFIGURE message can change. */
@@ -32,6 +34,8 @@ export const ReconfigureParam = { EXPECTED_VOTES: 1, NODE_VOTES: 2, CANCEL_WAIT_
 export const QDEVICE_NODE_ID = 0
 /** The size of a quorum device name field in bytes, including the NUL terminator. */
 export const QDEVICE_NAME_FIELD = 255
+/** The maximum size of the extra information that a quorum device publishes for its node. */
+export const EXTRA_INFO_BYTES_MAX = 4096
 
 // The byte layout of a nodeInfo message:
 //   0 header | 16 nodeid u32 | 20 votes u32 | 24 expected u32 | 28 flags u32 | 32
@@ -60,8 +64,14 @@ const RENAME_OLD = SERVICE_HEADER_LENGTH
 const RENAME_NEW = RENAME_OLD + QDEVICE_NAME_FIELD
 export const VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH = 528
 
+// The byte layout of an extraInfo message, which describes its sender:
+//   0 header | 16 nodeid u32 | 20 size u32 | 24 data[size]
+const EXTRA_NODE_ID = SERVICE_HEADER_LENGTH
+const EXTRA_SIZE = 20
+export const VOTEQUORUM_EXTRA_INFO_LENGTH = 24
+
 /** The length of the longest votequorum cluster message. */
-export const VOTEQUORUM_MESSAGE_MAX = VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH
+export const VOTEQUORUM_MESSAGE_MAX = VOTEQUORUM_EXTRA_INFO_LENGTH + EXTRA_INFO_BYTES_MAX
 
 export interface NodeInfo {
   nodeId: number
@@ -162,6 +172,44 @@ export function writeQdeviceReconfigure(
   writeQdeviceName(message.oldName, buf, off + RENAME_OLD)
   writeQdeviceName(message.newName, buf, off + RENAME_NEW)
   return VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH
+}
+
+/** Returns a copy of the message's data; undefined if it is malformed. */
+export function readExtraInfo(buf: Uint8Array, off: number, len: number, little: boolean): Uint8Array | undefined {
+  return readExtraData(buf, off, len, EXTRA_SIZE, VOTEQUORUM_EXTRA_INFO_LENGTH, little)
+}
+
+export function writeExtraInfo(
+  nodeId: number,
+  data: Uint8Array,
+  buf: Uint8Array,
+  off: number,
+  little: boolean,
+): number {
+  const length = VOTEQUORUM_EXTRA_INFO_LENGTH + data.length
+  writeServiceHeader(buf, off, messageId(ServiceId.votequorum, VotequorumFunction.extraInfo), length, little)
+  writeU32(buf, off + EXTRA_NODE_ID, nodeId, little)
+  writeU32(buf, off + EXTRA_SIZE, data.length, little)
+  buf.set(data, off + VOTEQUORUM_EXTRA_INFO_LENGTH)
+  return length
+}
+
+/**
+ * Copies the extra information at offset `dataAt` of a message, whose size is a u32 at `sizeAt`. Returns undefined if
+ * that size exceeds the limit or the message.
+ */
+export function readExtraData(
+  buf: Uint8Array,
+  off: number,
+  len: number,
+  sizeAt: number,
+  dataAt: number,
+  little: boolean,
+): Uint8Array | undefined {
+  if (len < dataAt) return undefined
+  const size = readU32(buf, off + sizeAt, little)
+  if (size > EXTRA_INFO_BYTES_MAX || size > len - dataAt) return undefined
+  return new Uint8Array(buf.subarray(off + dataAt, off + dataAt + size))
 }
 
 /**

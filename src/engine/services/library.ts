@@ -44,6 +44,11 @@ export interface Client {
    */
   share?(path: string, length: number): SharedBuffer | undefined
   /**
+   * The file names of the shared libraries in the client's process; none if the daemon cannot see that process.
+   * Transports that C corosync's libraries do not use omit this method.
+   */
+  libraries?(): readonly string[]
+  /**
    * Closes the connection. The client can still read what was already sent, and `disconnected` is called afterwards.
    */
   drop(reason: string): void

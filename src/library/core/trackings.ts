@@ -13,11 +13,11 @@ export class Trackings<Event> {
   readonly #service: 'quorum' | 'votequorum'
   readonly #access: ServiceAccess
   readonly #read: ReadEvent<Event>
-  readonly #withoutQuorum: Event
+  readonly #withoutQuorum: Event | undefined
   readonly #streams = new Set<EventStream<Event>>()
 
   /** `withoutQuorum` is the event at the start of an outage. The last decision must not stay in force meanwhile. */
-  constructor(service: 'quorum' | 'votequorum', access: ServiceAccess, read: ReadEvent<Event>, withoutQuorum: Event) {
+  constructor(service: 'quorum' | 'votequorum', access: ServiceAccess, read: ReadEvent<Event>, withoutQuorum?: Event) {
     this.#withoutQuorum = withoutQuorum
     this.#service = service
     this.#access = access
@@ -44,7 +44,9 @@ export class Trackings<Event> {
         kind: this.#service,
         name: '',
         start: begin,
-        interrupted: () => stream.push(structuredClone(this.#withoutQuorum)),
+        interrupted: () => {
+          if (this.#withoutQuorum !== undefined) stream.push(structuredClone(this.#withoutQuorum))
+        },
         failed: error => {
           stream.end(error)
           stream.stop()

@@ -5,13 +5,16 @@
 import { CsError } from '../../base/cs-errors.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { TrackFlag } from '../../base/wire/quorum-ipc.js'
-import { QDEVICE_NAME_FIELD } from '../../base/wire/votequorum.js'
+import { EXTRA_INFO_BYTES_MAX, QDEVICE_NAME_FIELD } from '../../base/wire/votequorum.js'
 import {
   InfoFlag,
+  readExtraInfoAnswer,
+  readExtraInfoEvent,
   readVotequorumExpected,
   readVotequorumInfo,
   readVotequorumNodeList,
   readVotequorumQuorum,
+  TRACK_EXTRA_INFO,
   VotequorumEvent,
   VotequorumRequest,
   type VotequorumRequestFields,
@@ -20,9 +23,17 @@ import {
 import { type ClusterError, callError } from './errors.js'
 import type { DisposableTracking } from './event-stream.js'
 import type { RingId } from './quorum.js'
-import { type ServiceAccess, ServiceClient } from './service-client.js'
+import { type CallLimits, type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
-import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './validation/arguments.js'
+import {
+  argumentBytes,
+  type Bytes,
+  checkBoolean,
+  checkObject,
+  checkText,
+  checkWhole,
+  U32_MAX,
+} from './validation/arguments.js'
 import { LENIENT, type Strictness } from './validation/ignored-input.js'
 import { checkOptions, unchecked } from './validation/options.js'
 
@@ -57,6 +68,8 @@ export interface VoteInfo {
     readonly alive: boolean
     readonly castsVote: boolean
     readonly masterWins: boolean
+    /** True if the device has published extra information for this node; see `votequorum.extraInfo()`. */
+    readonly hasExtraInfo: boolean
   }
 }
 
@@ -83,6 +96,19 @@ export interface VoterMembership {
 /** An event of `cluster.votequorum.track()`. Switch on its `type`: `quorum`, `expected` or `nodes`. */
 export type VoteTrackEvent = VoteDecision | ExpectedVotesChange | VoterMembership
 
+/** An event of `cluster.votequorum.trackExtraInfo()`: what the quorum device of a node has published. */
+export interface DeviceExtraInfo {
+  readonly nodeId: number
+  /** Empty if the information was cleared. */
+  readonly data: Uint8Array
+}
+
+/** Older daemons reject the requests for extra information as invalid. */
+const EXTRA_INFO_LIMITS: CallLimits = {
+  [CsError.INVALID_PARAM]: 'extra information needs a daemon of corosync 3.2.0 or corosync-ts 0.6.0',
+  [CsError.NOT_SUPPORTED]: 'the protocols of corosync 1.x and 2.x have no extra information',
+}
+
 /** The maximum number of votes, the same as in corosync-quorumtool. */
 const VOTES_MAX = 0x7fffffff
 
@@ -98,13 +124,15 @@ export class VoteQuorum {
   readonly #client: ServiceClient
   readonly #strictness: Strictness
   readonly #trackings: Trackings<VoteTrackEvent>
+  readonly #extraInfoTrackings: Trackings<DeviceExtraInfo>
 
   /** Created by `connect`. */
   constructor(access: ServiceAccess, strictness = LENIENT) {
     this.#strictness = strictness
     this.#client = new ServiceClient('votequorum', access)
     this.#trackings = new Trackings('votequorum', access, readEvent, { type: 'quorum', quorate: false, nodes: [] })
-    this.device = new QuorumDevice((what, request, fields) => this.#call(what, request, fields))
+    this.#extraInfoTrackings = new Trackings('votequorum', access, readExtraEvent)
+    this.device = new QuorumDevice((...args) => this.#call(...args))
   }
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
@@ -136,6 +164,7 @@ export class VoteQuorum {
         alive: has(InfoFlag.QDEVICE_ALIVE),
         castsVote: has(InfoFlag.QDEVICE_CAST_VOTE),
         masterWins: has(InfoFlag.QDEVICE_MASTER_WINS),
+        hasExtraInfo: has(InfoFlag.QDEVICE_HAS_EXTRA_INFO),
       },
     }
   }
@@ -173,21 +202,50 @@ export class VoteQuorum {
   }
 
   /**
+   * The extra information that the quorum device of a node has published; by default of this node. It is empty if there
+   * is none. Rejects with NOT_EXIST for a node that was never a member.
+   */
+  async extraInfo(nodeId = 0): Promise<Uint8Array> {
+    checkWhole('nodeId', nodeId, 0, U32_MAX)
+    // In this request, the daemon would take 0 for the quorum device.
+    const fields = { nodeId: nodeId === 0 ? (await this.info()).nodeId : nodeId }
+    const what = `reading the extra information of node ${fields.nodeId}`
+    const data = readExtraInfoAnswer(await this.#call(what, VotequorumRequest.getExtraInfo, fields, EXTRA_INFO_LIMITS))
+    if (data === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+    return data
+  }
+
+  /**
+   * Follows the extra information of all nodes, starting with those that have some. It is repeated after each change of
+   * the membership.
+   */
+  async trackExtraInfo(): Promise<DisposableTracking<DeviceExtraInfo>> {
+    const what = 'tracking extra information'
+    return this.#extraInfoTrackings.start(what, async call => {
+      // An older daemon would accept the tracking and never send an event, but it rejects this request.
+      await call(what, writeVotequorumRequest(VotequorumRequest.getExtraInfo, {}), EXTRA_INFO_LIMITS)
+      const flags = TrackFlag.CHANGES | TRACK_EXTRA_INFO
+      await call(what, writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))
+    })
+  }
+
+  /**
    * Closes this client for all users of the cluster handle.
    * @internal
    * @deprecated Use `close` of the cluster.
    */
   close(error?: ClusterError): void {
     this.#trackings.close(error)
+    this.#extraInfoTrackings.close(error)
     this.#client.close(error)
   }
 
-  #call(what: string, request: number, fields: VotequorumRequestFields): Promise<Uint8Array> {
-    return this.#client.call(what, writeVotequorumRequest(request, fields))
+  #call(what: string, request: number, fields: VotequorumRequestFields, limits?: CallLimits): Promise<Uint8Array> {
+    return this.#client.call(what, writeVotequorumRequest(request, fields), limits)
   }
 }
 
-type Call = (what: string, request: number, fields: VotequorumRequestFields) => Promise<Uint8Array>
+type Call = (what: string, request: number, fields: VotequorumRequestFields, limits?: CallLimits) => Promise<Uint8Array>
 
 /**
  * A quorum device: a program that adds a vote to this node. After registering it must poll within the configured
@@ -240,6 +298,20 @@ export class QuorumDevice {
     const fields = { name: checked(name), value: allow ? 1 : 0 }
     await this.#call(`setting master_wins for the device '${name}'`, VotequorumRequest.qdeviceMasterWins, fields)
   }
+
+  // Figures: EXTRA_INFO_BYTES_MAX
+  /**
+   * Publishes up to 4096 bytes about this node's device to all nodes, such as its state. Empty data clears them, and so
+   * does `unregister`. They have no effect on votes.
+   */
+  async setExtraInfo(data: Bytes): Promise<void> {
+    const bytes = argumentBytes('data', data)
+    const what = 'setting the extra information'
+    if (bytes.length > EXTRA_INFO_BYTES_MAX) {
+      throw callError(CsError.INVALID_PARAM, what, `it may have at most ${EXTRA_INFO_BYTES_MAX} bytes`)
+    }
+    await this.#call(what, VotequorumRequest.setExtraInfo, { data: bytes }, EXTRA_INFO_LIMITS)
+  }
 }
 
 /** Validates a device name, which must fit a fixed-length field with a terminating NUL. */
@@ -272,4 +344,9 @@ function readEvent(buf: Uint8Array, off: number, len: number): VoteTrackEvent | 
     default:
       return undefined
   }
+}
+
+function readExtraEvent(buf: Uint8Array, off: number, len: number): DeviceExtraInfo | undefined {
+  const isExtraInfo = readS32(buf, off, HOST_LITTLE_ENDIAN) === VotequorumEvent.extraInfo
+  return isExtraInfo ? readExtraInfoEvent(buf, off, len) : undefined
 }

@@ -1,6 +1,7 @@
 // A connection of libqb IPC: watches its descriptors, and exchanges notification bytes on the setup socket (spec: ipc 9
 // and 10.2). In: descriptor readiness. Out: those bytes. The messages themselves pass through the endpoint.
 
+import { readFileSync } from 'node:fs'
 import { Epoll } from '../../base/sys/layout.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import {
@@ -22,6 +23,8 @@ import type { IpcLoop } from './types.js'
  * events.
  */
 const CALLS_WHILE_WAITING = 4
+/** The last part of a path in /proc/PID/maps. The kernel appends ` (deleted)` after a package upgrade. */
+const MAPPED_LIBRARY = /(?<=\/)lib[^/\s]+(?=(?: \(deleted\))?$)/gm
 
 export class LibqbConnection extends Connection {
   readonly #host: ConnectionOwner
@@ -62,6 +65,15 @@ export class LibqbConnection extends Connection {
     } catch (error) {
       this.#host.refusedFile(this, (error as Error).message)
       return undefined
+    }
+  }
+
+  libraries(): readonly string[] {
+    try {
+      return readFileSync(`/proc/${this.pid}/maps`, 'latin1').match(MAPPED_LIBRARY) ?? []
+    } catch {
+      // The process has exited, is in another pid namespace, or belongs to a user that this daemon may not inspect.
+      return []
     }
   }
 

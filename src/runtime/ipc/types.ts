@@ -31,6 +31,8 @@ export interface IpcConnection extends Credentials {
    * failure. Only libqb IPC has it.
    */
   share?(path: string, length: number): SharedFile | undefined
+  /** The file names of the shared libraries in the client's process. Only libqb IPC has it. */
+  libraries?(): readonly string[]
   drop(reason: string): void
   readonly statistics: IpcStatistics
 }

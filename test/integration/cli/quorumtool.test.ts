@@ -6,16 +6,26 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, beforeEach, describe, it } from 'node:test'
+import { DaemonClient } from '../../../src/cli/daemon-client.js'
 import { hostNames } from '../../../src/cli/host-names.js'
 import type { QuorumReport, Voter } from '../../../src/cli/quorum-report.js'
-import { type ReportStyle, reportLines, voterLines } from '../../../src/cli/quorum-text.js'
+import { extraInfoText, type ReportStyle, reportLines, voterLines } from '../../../src/cli/quorum-text.js'
 import { quorumtool } from '../../../src/cli/quorumtool.js'
-import type { VoteInfo } from '../../../src/library/core/votequorum.js'
+import { type VoteInfo, VoteQuorum } from '../../../src/library/core/votequorum.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
-const DEVICE = { name: 'Device', votes: 0, registered: false, alive: false, castsVote: false, masterWins: false }
+const DEVICE = {
+  name: 'Device',
+  votes: 0,
+  registered: false,
+  alive: false,
+  castsVote: false,
+  masterWins: false,
+  hasExtraInfo: false,
+}
 const STYLE: ReportStyle = {
   order: 'a',
   names: 'names',
@@ -155,5 +165,52 @@ describe('reverse name lookups in corosync-quorumtool', { skip: unless('binding'
     getent('exec sleep 60')
     assert.deepEqual(await hostNames(['10.0.0.1', '10.0.0.2', '10.0.0.3'], 2000), new Map())
     assert.equal(readFileSync(asked, 'utf8').split('\n').length, 4)
+  })
+})
+
+describe("the quorum device's extra information in corosync-quorumtool", () => {
+  it('is shown as text if it is a printable C string, and otherwise as bytes', () => {
+    const shown = ['', 'up\0', 'up', '\x1b[\0'].map(text => extraInfoText(Buffer.from(text)))
+    assert.deepEqual(shown, ['<unset>', 'up', '2 bytes: 75 70 ', '3 bytes: 1B 5B 00 '])
+  })
+
+  it('is set with -X, listed, watched with -W, and cleared with -C', { skip: unless('binding') }, async t => {
+    const prefix = `corosync-extra-info-${process.pid}-`
+    const given = process.env.COROSYNC_IPC_PREFIX
+    process.env.COROSYNC_IPC_PREFIX = prefix
+    const more = 'quorum {\nprovider: corosync_votequorum\n}'
+    const daemon = await SingleDaemon.start(prefix, { node: 'name: one', more })
+    const client = new DaemonClient()
+    const votes = new VoteQuorum(client.access)
+    t.after(async () => {
+      votes.close()
+      client.close()
+      await daemon.end()
+      if (given === undefined) delete process.env.COROSYNC_IPC_PREFIX
+      else process.env.COROSYNC_IPC_PREFIX = given
+    })
+    await daemon.child.until(READY)
+    const run = (...args: string[]) => runTool(quorumtool, args)
+    assert.deepEqual(await run('-X', 'up'), {
+      exit: '1',
+      stdout: '',
+      stderr: 'Failed to set extra info CS_ERR_NOT_EXIST\n',
+    })
+    assert.match((await run('-W', 'z')).stderr, /^Invalid watch option/)
+    await votes.device.register('Device')
+    const lines: string[] = []
+    const watching = quorumtool(['-W', 'qx'], { out: line => lines.push(line), err: line => lines.push(line) })
+    await eventually('the quorum is printed', () => lines.length === 2)
+    assert.equal((await run('-X', 'up')).exit, '0')
+    assert.match((await run('-l')).stdout, / one \[up\] \(local\)\n/)
+    assert.equal((JSON.parse((await run('--json')).stdout) as QuorumReport).voters[0]!.extraInfo, '757000')
+    await assert.rejects(votes.device.setExtraInfo('x'.repeat(4097)), /at most 4096 bytes/)
+    assert.deepEqual(await votes.extraInfo(), Uint8Array.of(0x75, 0x70, 0))
+    assert.equal((await run('-C')).exit, '0')
+    assert.match((await run('-l')).stdout, / one \(local\)\n/)
+    await eventually('both changes are printed', () => lines.length === 4)
+    assert.deepEqual(lines, ['Watching for updates:', 'Quorate', '         7 up', '         7 <unset>'])
+    await daemon.end()
+    assert.equal(await watching, 1)
   })
 })

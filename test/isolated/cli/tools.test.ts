@@ -56,7 +56,10 @@ for (const file of ['01-usage', '02-no-daemon']) {
         const [name, ...args] = commandWords(command)
         // Ignore the C library's own debug messages.
         const said = stderr.replaceAll(/^\[debug\] .*\n/gm, '')
-        assert.deepEqual(await runTool(TOOLS[name!]!, args), { exit, stdout, stderr: said })
+        const result = await runTool(TOOLS[name!]!, args)
+        // The records are of corosync 3.1.7, which lacks the options for extra information.
+        result.stdout = result.stdout.replaceAll(/^ {2}-[WXC] .* extra info .*\n/gm, '')
+        assert.deepEqual(result, { exit, stdout, stderr: said })
       })
     }
   })

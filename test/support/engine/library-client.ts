@@ -19,6 +19,8 @@ export class LibraryClient implements Client {
   readonly files = new Map<string, Uint8Array>()
   /** Shared memory that the service has not released. */
   shared = 0
+  /** The shared libraries of the client's process. */
+  loaded: readonly string[] = []
   readonly #library: LibraryInterface
   readonly #gate: LibraryGate
 
@@ -53,6 +55,10 @@ export class LibraryClient implements Client {
       this.shared--
     }
     return { bytes, length, release }
+  }
+
+  libraries(): readonly string[] {
+    return this.loaded
   }
 
   drop(reason: string): void {

@@ -360,6 +360,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
       alive: false,
       castsVote: false,
       masterWins: false,
+      hasExtraInfo: false,
     })
     assert.equal((await votequorum.info(2)).votes, 1)
     await rejects(votequorum.info(99), 'CS_ERR_NOT_EXIST')
@@ -408,6 +409,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
       alive: true,
       castsVote: true,
       masterWins: false,
+      hasExtraInfo: false,
     })
     await device.setMasterWins('test', true)
     assert.equal((await cluster.votequorum.info()).device.masterWins, true)

@@ -8,7 +8,7 @@ import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogLevel } from '../../../base/log-types.js'
 import { NodeFlag, type QdeviceReconfigure, type QdeviceReg } from '../../../base/wire/votequorum.js'
 import type { DeviceSettings } from './settings.js'
-import { NodeState, type VoteState } from './state.js'
+import { NO_EXTRA_INFO, NodeState, type VoteState } from './state.js'
 
 /** The operations that the device needs from the votequorum service. */
 export interface DeviceHost {
@@ -18,6 +18,9 @@ export interface DeviceHost {
   sendDeviceInfo(): void
   sendRegistration(register: boolean, name: string): void
   sendRename(oldName: string, newName: string): void
+  /** False if the ring's protocol has no message for extra information. */
+  readonly carriesExtraInfo: boolean
+  sendExtraInfo(): void
   setMasterWins(allow: boolean): void
   /** Called when a synchronisation no longer has to wait for the device. */
   deviceHeard(): void
@@ -65,14 +68,14 @@ export class Device {
     return this.#host.state.has(NodeFlag.QDEVICE_REGISTERED)
   }
 
-  get #canOperate(): boolean {
+  get canOperate(): boolean {
     return this.settings?.canOperate ?? true
   }
 
   /** Registers a device. Returns the result, or undefined if it will be passed to `pending.answer` later. */
   register(pending: PendingRegistration): CsErrorCode | undefined {
     const { now } = this.#host
-    if (!this.#canOperate) {
+    if (!this.canOperate) {
       if (this.#disabled.ready(now))
         this.#disabled.write(
           now,
@@ -105,6 +108,8 @@ export class Device {
     if (name !== this.name) return CsError.INVALID_PARAM
     this.deadline = Number.POSITIVE_INFINITY
     this.#stopWaiting()
+    // Daemons before corosync 3.2.0 log a warning for this message, so it is sent only if there is something to clear.
+    if (this.#host.state.us.extraInfo.length > 0) this.setExtraInfo(NO_EXTRA_INFO)
     this.#host.state.setFlag(ALL_FLAGS, false)
     this.#host.sendNodeInfo()
     this.#host.sendRegistration(false, name)
@@ -120,7 +125,7 @@ export class Device {
 
   /** Handles a poll from the device. `current` is true if the poll refers to the most recently synchronised ring. */
   poll(name: string, castVote: boolean, current: boolean): CsErrorCode {
-    if (!this.#canOperate) return CsError.ACCESS
+    if (!this.canOperate) return CsError.ACCESS
     if (!this.registered) return CsError.NOT_EXIST
     if (!current) return CsError.MESSAGE_ERROR
     if (name !== this.name) return CsError.INVALID_PARAM
@@ -136,7 +141,7 @@ export class Device {
   }
 
   masterWins(name: string, allow: boolean): CsErrorCode {
-    if (!this.#canOperate) return CsError.ACCESS
+    if (!this.canOperate) return CsError.ACCESS
     if (!this.registered) return CsError.NOT_EXIST
     if (name !== this.name) return CsError.INVALID_PARAM
     const { state } = this.#host
@@ -144,6 +149,15 @@ export class Device {
     state.setFlag(NodeFlag.QDEVICE_MASTER_WINS, allow)
     if (state.us.flags !== before) this.#host.sendNodeInfo()
     this.#host.setMasterWins(allow)
+    return CsError.OK
+  }
+
+  /** Publishes this node's extra information, and keeps `data`. Empty data clears it. */
+  setExtraInfo(data: Uint8Array): CsErrorCode {
+    if (!this.#host.carriesExtraInfo) return CsError.NOT_SUPPORTED
+    if (!this.registered) return this.canOperate ? CsError.NOT_EXIST : CsError.ACCESS
+    this.#host.state.us.extraInfo = data
+    this.#host.sendExtraInfo()
     return CsError.OK
   }
 

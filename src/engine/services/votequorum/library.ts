@@ -12,15 +12,19 @@ import {
   readFirstField,
   readMasterWinsAllow,
   readPollCastVote,
+  readSetExtraInfo,
   readSetVotesNodeId,
   readTrackContext,
   readTrackFlags,
   readUpdateNewName,
+  TRACK_EXTRA_INFO,
   type TrackContext,
   VOTEQUORUM_IPC_MAX,
   VOTEQUORUM_REQUEST_LENGTHS,
   type VotequorumInfo,
   VotequorumRequest,
+  writeExtraInfoAnswer,
+  writeExtraInfoEvent,
   writeVotequorumExpected,
   writeVotequorumInfo,
   writeVotequorumNodeList,
@@ -35,6 +39,8 @@ import type { VoteState } from './state.js'
 const NOTHING = new Uint8Array(0)
 /** The state of the quorum device's entry in the node list. The C daemon never sets one, so it is 0. */
 const DEVICE_STATE = 0
+/** The files of libvotequorum since corosync 3.2.0, which has version 8.1.0. */
+const LIBRARY_WITH_EXTRA_INFO = /^libvotequorum\.so\.8\.[1-9]/
 
 /** The state and operations of the votequorum service that client requests use. */
 export interface VotequorumHost {
@@ -52,9 +58,11 @@ interface Program {
   /** The client's tracking context, or undefined if it is not tracking. */
   context: TrackContext | undefined
   registration: PendingRegistration | undefined
+  /** Whether the client can decode events of extra information; undefined until that matters. */
+  knowsExtraInfo: boolean | undefined
 }
 
-type Handle = (client: Client, buf: Uint8Array, off: number) => CsErrorCode
+type Handle = (client: Client, buf: Uint8Array, off: number, len: number) => CsErrorCode
 
 export class VotequorumLibrary implements LibraryInterface {
   readonly name = 'votequorum'
@@ -101,11 +109,18 @@ export class VotequorumLibrary implements LibraryInterface {
       this.#simple('qdevice_master_wins', VotequorumRequest.qdeviceMasterWins, (_, buf, off) =>
         device.masterWins(readDeviceRequestName(buf, off), readMasterWinsAllow(buf, off)),
       ),
+      this.#simple('qdevice_set_extra_info', VotequorumRequest.setExtraInfo, (_, buf, off, len) => {
+        const data = readSetExtraInfo(buf, off, len)
+        return data === undefined ? CsError.INVALID_PARAM : device.setExtraInfo(data)
+      }),
+      this.#request('qdevice_get_extra_info', VotequorumRequest.getExtraInfo, (client, buf, off) =>
+        this.#getExtraInfo(client, readFirstField(buf, off)),
+      ),
     ]
   }
 
   connected(client: Client): void {
-    this.#programs.set(client, { client, context: undefined, registration: undefined })
+    this.#programs.set(client, { client, context: undefined, registration: undefined, knowsExtraInfo: undefined })
   }
 
   disconnected(client: Client): void {
@@ -129,6 +144,20 @@ export class VotequorumLibrary implements LibraryInterface {
       if (context === undefined) continue
       this.#notify(client, writeVotequorumExpected(expected, context, CsError.OK, this.#bytes))
     }
+  }
+
+  extraInfoChanged(nodeId: number, data: Uint8Array): void {
+    for (const program of this.#trackers) {
+      if (program.context !== undefined) this.#tellExtraInfo(program, program.context, nodeId, data)
+    }
+  }
+
+  #getExtraInfo(client: Client, nodeId: number): void {
+    const { state, device } = this.#host
+    // Node 0 is the quorum device's own record, which has no extra information.
+    const data = nodeId === 0 ? NOTHING : state.find(nodeId)?.extraInfo
+    const error = !device.canOperate ? CsError.ACCESS : data === undefined ? CsError.NOT_EXIST : CsError.OK
+    client.respond(this.#bytes, 0, writeExtraInfoAnswer(error, error === CsError.OK ? data! : NOTHING, this.#bytes))
   }
 
   #getInfo(client: Client, buf: Uint8Array, off: number): void {
@@ -156,6 +185,7 @@ export class VotequorumLibrary implements LibraryInterface {
     if ((node.flags & NodeFlag.QDEVICE_ALIVE) !== 0) flags |= InfoFlag.QDEVICE_ALIVE
     if ((node.flags & NodeFlag.QDEVICE_CAST_VOTE) !== 0) flags |= InfoFlag.QDEVICE_CAST_VOTE
     if ((node.flags & NodeFlag.QDEVICE_MASTER_WINS) !== 0) flags |= InfoFlag.QDEVICE_MASTER_WINS
+    if (node.extraInfo.length > 0) flags |= InfoFlag.QDEVICE_HAS_EXTRA_INFO
     return {
       nodeId,
       state: node.state,
@@ -177,9 +207,13 @@ export class VotequorumLibrary implements LibraryInterface {
   #trackStart(client: Client, flags: number, context: TrackContext): CsErrorCode {
     const program = this.#programs.get(client)
     if (program === undefined) return CsError.BAD_HANDLE
+    if ((flags & TRACK_EXTRA_INFO) !== 0) program.knowsExtraInfo = true
     if ((flags & (TrackFlag.CURRENT | TrackFlag.CHANGES)) !== 0) {
       this.#tellNodeList(client, context)
       this.#tellQuorum(client, context)
+      for (const { nodeId, extraInfo } of this.#host.state.nodes) {
+        if (extraInfo.length > 0) this.#tellExtraInfo(program, context, nodeId, extraInfo)
+      }
     }
     if (program.context !== undefined) return CsError.EXIST
     if ((flags & (TrackFlag.CHANGES | TrackFlag.CHANGES_ONLY)) !== 0) {
@@ -228,6 +262,19 @@ export class VotequorumLibrary implements LibraryInterface {
     this.#notify(client, writeVotequorumQuorum(state.quorate, context, nodes, CsError.OK, this.#bytes))
   }
 
+  /**
+   * In libvotequorum before corosync 3.2.0, an unknown event makes votequorum_dispatch fail, so corosync-qdevice would
+   * exit and its node would lose the vote. Both versions send the same requests; only the library's file name differs.
+   */
+  #tellExtraInfo(program: Program, context: TrackContext, nodeId: number, data: Uint8Array): void {
+    if (program.knowsExtraInfo === undefined) {
+      const files = program.client.libraries?.().filter(name => name.startsWith('libvotequorum.')) ?? []
+      program.knowsExtraInfo = files.length > 0 && files.every(name => LIBRARY_WITH_EXTRA_INFO.test(name))
+    }
+    if (!program.knowsExtraInfo) return
+    this.#notify(program.client, writeExtraInfoEvent(nodeId, data, context, CsError.OK, this.#bytes))
+  }
+
   #notify(client: Client, length: number): void {
     client.notify(this.#bytes, 0, length, NOTHING, 0, 0)
   }
@@ -237,14 +284,10 @@ export class VotequorumLibrary implements LibraryInterface {
   }
 
   #simple(name: string, number: number, handle: Handle): LibraryRequest {
-    return this.#request(name, number, (client, buf, off) => this.#respond(client, handle(client, buf, off)))
+    return this.#request(name, number, (client, buf, off, len) => this.#respond(client, handle(client, buf, off, len)))
   }
 
-  #request(
-    name: string,
-    number: number,
-    handle: (client: Client, buf: Uint8Array, off: number) => void,
-  ): LibraryRequest {
+  #request(name: string, number: number, handle: LibraryRequest['handle']): LibraryRequest {
     return { name, minLength: VOTEQUORUM_REQUEST_LENGTHS[number] ?? 0, flowControl: false, handle }
   }
 }

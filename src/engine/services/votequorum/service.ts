@@ -7,22 +7,26 @@ import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { earlier } from '../../../base/deadlines.js'
 import type { LogLevel, LogSink } from '../../../base/log-types.js'
 import type { QuorumView } from '../../../base/wire/quorum-ipc.js'
-import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
+import { messageId, SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
 import {
   createNodeInfo,
   NodeFlag,
   type NodeInfo,
   QDEVICE_NODE_ID,
   ReconfigureParam,
+  readExtraInfo,
   readNodeInfo,
   readQdeviceReconfigure,
   readQdeviceReg,
   readReconfigure,
+  VOTEQUORUM_EXTRA_INFO_LENGTH,
   VOTEQUORUM_MESSAGE_MAX,
   VOTEQUORUM_NODE_INFO_LENGTH,
   VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH,
   VOTEQUORUM_QDEVICE_REG_LENGTH,
   VOTEQUORUM_RECONFIGURE_LENGTH,
+  VotequorumFunction,
+  writeExtraInfo,
   writeNodeInfo,
   writeQdeviceReconfigure,
   writeQdeviceReg,
@@ -46,7 +50,7 @@ import {
   START_KEYS,
   type VoteSettings,
 } from './settings.js'
-import { NodeState, VoteState } from './state.js'
+import { NO_EXTRA_INFO, NodeState, VoteState } from './state.js'
 
 /** The cmap keys in which a configuration reload publishes its progress and result. */
 const RELOAD_KEY = 'config.totemconfig_reload_in_progress'
@@ -92,6 +96,8 @@ export class VotequorumService implements Service {
   #windowDeadline = Number.POSITIVE_INFINITY
   /** The number of messages that this node has sent in the current synchronisation. */
   #sharesSent = 0
+  /** True until this node has sent its extra information in the current synchronisation, for the nodes that join. */
+  #owesExtraInfo = false
   /** True once all of this node's synchronisation messages are queued, ahead of its barrier. */
   #shareComplete = true
   #readingMap = false
@@ -133,6 +139,10 @@ export class VotequorumService implements Service {
         const message = readQdeviceReconfigure(buf, off, len)
         if (message !== undefined) this.device.renamed(message)
       }),
+      handler('qdevice_extra_info', VOTEQUORUM_EXTRA_INFO_LENGTH, (buf, off, len, origin, little) => {
+        const data = readExtraInfo(buf, off, len, little)
+        if (data !== undefined) this.#extraInfo(origin, data)
+      }),
     ]
     this.sync = {
       init: (_, members, ring) => this.#syncBegins(members, ring),
@@ -159,6 +169,10 @@ export class VotequorumService implements Service {
 
   get now(): number {
     return this.#options.now()
+  }
+
+  get carriesExtraInfo(): boolean {
+    return this.#options.port.wire.speaks(messageId(ServiceId.votequorum, VotequorumFunction.extraInfo))
   }
 
   /** Returns a node's votes as it last reported them, or as configured if it has never been a member. */
@@ -268,14 +282,24 @@ export class VotequorumService implements Service {
     this.#send(writeQdeviceReconfigure({ oldName, newName }, this.#bytes, 0, this.#options.port.littleEndian))
   }
 
+  /** A change is never sent within a synchronisation, where it would overtake an older one that is still queued. */
+  sendExtraInfo(): void {
+    if (!this.#isExiting) this.#options.port.sendSurely(this.#bytes, 0, this.#writeExtraInfo())
+  }
+
   #sendReconfigure(nodeId: number, value: number, param: number): void {
     this.#send(writeReconfigure({ nodeId, value, param }, this.#bytes, 0, this.#options.port.littleEndian))
   }
 
   #writeNodeInfo(): number {
-    const { nodeId, votes, expected, flags } = this.state.us
-    const info = { nodeId, votes, expected, flags }
+    const { nodeId, votes, expected, flags, extraInfo } = this.state.us
+    const info = { nodeId, votes, expected, flags: extraInfo.length > 0 ? flags | NodeFlag.QDEVICE_EXTRA_INFO : flags }
     return writeNodeInfo(info, this.#bytes, 0, this.#options.port.littleEndian)
+  }
+
+  #writeExtraInfo(): number {
+    const { nodeId, extraInfo } = this.state.us
+    return writeExtraInfo(nodeId, extraInfo, this.#bytes, 0, this.#options.port.littleEndian)
   }
 
   #writeDeviceInfo(): number {
@@ -300,6 +324,7 @@ export class VotequorumService implements Service {
     const { state } = this
     state.synchronising = true
     this.#sharesSent = 0
+    this.#owesExtraInfo = state.us.extraInfo.length > 0
     this.#shareComplete = false
     if (members.length > 1) state.setFlag(NodeFlag.FIRST, false)
     const gone = state.members.filter(nodeId => !members.includes(nodeId))
@@ -358,6 +383,8 @@ export class VotequorumService implements Service {
       this.#sharesSent++
       if (this.#sharesSent === 1) this.library.membershipChanged()
     }
+    if (this.#owesExtraInfo && !port.sendInSync(this.#bytes, 0, this.#writeExtraInfo())) return false
+    this.#owesExtraInfo = false
     if (this.device.awaited) return false
     this.#shareComplete = true
     return true
@@ -421,7 +448,13 @@ export class VotequorumService implements Service {
     let allowDecrease = leaving
     node.votes = info.votes
     // This node's own message arrives with a delay, so keep its local flags, which are always current.
-    if (node !== us) node.flags = info.flags
+    if (node !== us) {
+      node.flags = info.flags & ~NodeFlag.QDEVICE_EXTRA_INFO
+      // The node has restarted, or cleared its extra information in another partition.
+      if (node.extraInfo.length > 0 && (info.flags & NodeFlag.QDEVICE_EXTRA_INFO) === 0) {
+        this.#extraInfo(node.nodeId, NO_EXTRA_INFO)
+      }
+    }
     node.state = leaving ? NodeState.LEAVING : NodeState.MEMBER
     if (!state.quorate && memberQuorate) {
       allowDecrease = true
@@ -448,6 +481,14 @@ export class VotequorumService implements Service {
       if (node === us && isDecided) return
     }
     if (state.waitForAll && memberQuorate && (info.flags & NodeFlag.WFA_STATUS) === 0) state.setWaiting(false)
+  }
+
+  #extraInfo(nodeId: number, data: Uint8Array): void {
+    const node = this.state.find(nodeId)
+    if (node === undefined) return
+    // This node's own record is always current.
+    if (node !== this.state.us) node.extraInfo = data
+    this.library.extraInfoChanged(nodeId, data)
   }
 
   /** With expected_votes_tracking, raises the expected votes to the highest value ever seen. */

@@ -16,9 +16,13 @@ export interface NodeRecord {
   state: NodeStateCode
   votes: number
   expected: number
-  /** A mask of NodeFlag bits. */
+  /** A mask of NodeFlag bits, except QDEVICE_EXTRA_INFO. */
   flags: number
+  /** What the node's quorum device has published. It has no effect on votes. */
+  extraInfo: Uint8Array
 }
+
+export const NO_EXTRA_INFO: Uint8Array = new Uint8Array(0)
 
 export interface VoteStateOutput {
   log(level: LogLevel, message: string): void
@@ -65,7 +69,14 @@ export class VoteState {
   #highest = 0
 
   constructor(nodeId: number, output: VoteStateOutput) {
-    this.us = { nodeId, state: NodeState.MEMBER, votes: 0, expected: 0, flags: NodeFlag.FIRST }
+    this.us = {
+      nodeId,
+      state: NodeState.MEMBER,
+      votes: 0,
+      expected: 0,
+      flags: NodeFlag.FIRST,
+      extraInfo: NO_EXTRA_INFO,
+    }
     this.nodes = [this.us]
     this.#output = output
   }
@@ -91,7 +102,14 @@ export class VoteState {
    * reports nodes to clients in this order.
    */
   add(nodeId: number): NodeRecord {
-    const node: NodeRecord = { nodeId, state: NodeState.MEMBER, votes: 0, expected: 0, flags: 0 }
+    const node: NodeRecord = {
+      nodeId,
+      state: NodeState.MEMBER,
+      votes: 0,
+      expected: 0,
+      flags: 0,
+      extraInfo: NO_EXTRA_INFO,
+    }
     const higher = this.nodes.findIndex(other => other.nodeId > nodeId)
     this.nodes.splice(higher < 0 ? this.nodes.length - 1 : higher, 0, node)
     return node

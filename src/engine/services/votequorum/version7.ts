@@ -269,6 +269,8 @@ const NO_DEVICE = {
   sendDeviceInfo() {},
   sendRegistration() {},
   sendRename() {},
+  carriesExtraInfo: false,
+  sendExtraInfo() {},
   setMasterWins() {},
   deviceHeard() {},
 }

@@ -131,7 +131,7 @@ describe('votequorum client requests', () => {
     const context = { low: 0xfffffffe, high: 7 }
     const track = ipc.writeVotequorumRequest(ipc.VotequorumRequest.trackStart, { context, flags: 2 })
     assert.deepEqual([ipc.readTrackContext(track, 0), ipc.readTrackFlags(track, 0)], [context, 2])
-    assert.throws(() => ipc.writeVotequorumRequest(10, {}), RangeError)
+    assert.throws(() => ipc.writeVotequorumRequest(12, {}), RangeError)
   })
 
   it('have the same lengths as the C structures', () => {
@@ -174,6 +174,6 @@ describe('IPC notifications with node lists', () => {
     assert.equal(quorumIpc.writeQuorumV1NodeList(list, 1, buf), buf.length)
     const known = [...all, 0].map(nodeId => ({ nodeId, state: 1 }))
     const room = new Uint8Array(ipc.VOTEQUORUM_IPC_MAX)
-    assert.equal(ipc.writeVotequorumQuorum(true, { low: 0, high: 0 }, known, 1, room), room.length)
+    assert.equal(ipc.writeVotequorumQuorum(true, { low: 0, high: 0 }, known, 1, room), 48 + 385 * 8)
   })
 })

@@ -18,7 +18,15 @@ const INFO: VoteInfo = {
   lastManStanding: false,
   autoTieBreaker: true,
   allowDownscale: false,
-  device: { name: '', votes: 1, registered: false, alive: false, castsVote: false, masterWins: false },
+  device: {
+    name: '',
+    votes: 1,
+    registered: false,
+    alive: false,
+    castsVote: false,
+    masterWins: false,
+    hasExtraInfo: false,
+  },
 }
 
 function facts(values: Readonly<Record<string, string | number>>, info = INFO) {
