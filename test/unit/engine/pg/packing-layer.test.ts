@@ -292,6 +292,25 @@ describe('message reassembly, given malformed packets,', () => {
     assert.equal(reassembly.stats.oversizedMessages, 1)
   })
 
+  it('accepts a message that just fills the reassembly buffer, and drops a longer one (CVE-2026-81665)', () => {
+    for (const little of [true, false]) {
+      for (const excess of [0, 1]) {
+        const { receiver, reassembly } = layer()
+        const message = grouped(GROUP_SERVICES, new Uint8Array(ASSEMBLY_SIZE_MAX), little)
+        const length = ASSEMBLY_SIZE_MAX + excess
+        for (let at = 0, continuation = 0; at < length; at += 60_000, continuation++) {
+          const end = Math.min(at + 60_000, length)
+          const shape = { continuation, fragmented: end < length ? continuation + 1 : 0, little }
+          receive(reassembly, packetOf([message.subarray(at, end)], shape), ORIGIN, !little)
+        }
+        assert.deepEqual([receiver.messages.length, reassembly.stats.oversizedMessages], [1 - excess, excess])
+        assert.ok(reassembly.heldBytes <= ASSEMBLY_SIZE_MAX)
+        receive(reassembly, packetOf([grouped(GROUP_SERVICES, text('next'))]))
+        assert.equal(receiver.texts.at(-1), 'next')
+      }
+    }
+  })
+
   it('keeps state for no more senders than a ring can have members', () => {
     const { reassembly } = layer()
     for (let origin = 1; origin <= 1000; origin++) {
