@@ -34,6 +34,8 @@ export class ClusterContext {
   serverSocket: string | undefined
   /** True for the result of `connect`, which can find the marker in the daemon's state directory. */
   sharesHostWithDaemon = false
+  /** True beside a daemon, and for a node from a corosync.conf, unless its program has passed `encryption: false`. */
+  mayHaveOpenRing = false
   /** Set with the `reconnect` option of `connect`. */
   reconnector: Reconnector | undefined
   /** True once a reconnecting client has used the coordination server. It then waits for a server that has exited. */

@@ -187,6 +187,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   if (typeof options.log !== 'function') context.logger = undefined
   context.isStrict = options.strict !== false
   context.isMemoryOnly = options.memoryOnly === true || stateDirOf(configuration, options) === ''
+  context.mayHaveOpenRing = typeof options.config === 'string' && options.encryption !== false
   context.unlistedGroups = () => unusedGroups(cluster)
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   cluster.once(

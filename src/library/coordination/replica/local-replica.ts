@@ -73,6 +73,8 @@ export interface LocalReplicaOptions
   readonly mayBeOfOtherCluster: () => boolean
   /** Reports whether the start now waits for the daemon, or for the directory. */
   readonly awaitsDaemon: (isWaiting: boolean) => void
+  /** Called before the replica receives anything, with its directory, which is locked by then. */
+  readonly beforeJoin?: ((directory: string | undefined) => Promise<void>) | undefined
 }
 
 export class LocalReplica<Result> implements ServiceBackend<Result> {
@@ -107,6 +109,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       isActive,
       mayBeOfOtherCluster,
       awaitsDaemon,
+      beforeJoin,
       onChange,
       onEnd,
       ...callbacks
@@ -165,6 +168,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     } as const
     let unfollow = (): void => {}
     try {
+      if (beforeJoin !== undefined) await beforeJoin(directory?.path)
       const driver: ReplicaDriver<unknown> = new ReplicaDriver(cluster, group, {
         ...callbacks,
         create: output => createAlgorithm(cluster, setup, output),
