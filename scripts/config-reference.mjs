@@ -17,7 +17,7 @@ const SECTIONS = [
   ],
   [
     'totem: security',
-    'Corosync 3 encrypts and authenticates packets only with knet; see [networking](network.md). 1.x and 2.x do so with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if configured to: set `secauth: on` on every node before you upgrade C nodes, or they cannot form a ring with it. `corosync -t` warns if a key file exists but is not used.',
+    'Corosync 3 encrypts and authenticates packets only with knet; see [networking](network.md). 1.x and 2.x do so with udp and udpu, by default. Knet encrypts by default, as in corosync 3.2.0; corosync 3.0 and 3.1 do not, so a ring with them needs `secauth` in the file. A missing key is an error, unless all addresses are loopback addresses and the file has none of the keys secauth, crypto_cipher, crypto_hash, key and keyfile.',
     /^totem\.(secauth|crypto_|key)/,
   ],
   ['totem', 'The number 0 selects the default, unless the key gives 0 another meaning.', /^totem\./],

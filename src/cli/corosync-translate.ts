@@ -52,7 +52,7 @@ const INTRODUCTION = [
   'Old and new nodes cannot talk to each other. Stop the cluster on all nodes, give all nodes the same new file, then start all nodes.',
 ]
 const IF_FROM_2 = [
-  'If this file was used with corosync 2: that version encrypted packets by default. Corosync 3 does so only with "secauth: on".',
+  'If this file was used with corosync 2: that version encrypted packets by default. Corosync 3 encrypts only with knet, and 3.0 and 3.1 only with "secauth: on".',
 ]
 
 function notesOf(title: string, notes: readonly TranslationNote[], kind: TranslationNote['kind']): string[] {

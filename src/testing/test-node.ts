@@ -172,6 +172,7 @@ export function testSetup(description: TestDescription): ExecutiveSetup {
       groupId: () => undefined,
     },
     environment: {},
+    withoutDefaultEncryption: true,
   })
   if (!result.ok) throw new EngineError(result.problems.flatMap(problemLines).join('\n'))
   return executiveSetup(result.configuration, { otherwise: -1, ranks: {} }, { stateDir: undefined })

@@ -41,7 +41,7 @@ describe('the commands in the how-to guides', { skip: interopSkip(), timeout: 30
       .slice(0, count)
       .map(host => `node {\nname: host${host.index}\nnodeid: ${host.index}\nring0_addr: ${host.address()}\n}`)
     return readFileSync(EXAMPLE, 'utf8')
-      .replace(/cluster_name: .*/, `cluster_name: shop\n${inlineCode(INSTALL, 'secauth')}\n${totem}`)
+      .replace(/cluster_name: .*/, `cluster_name: shop\n${totem}`)
       .replace(/node \{.*?\}/s, nodes.join('\n'))
   }
 
@@ -68,7 +68,6 @@ describe('the commands in the how-to guides', { skip: interopSkip(), timeout: 30
     await onAll([SYSTEMCTL, ...codeBySection(INSTALL, 'sh').get('Form a cluster')!].join('\n'))
     await shows(first, inlineCode(INSTALL, 'corosync-quorumtool'), /Nodes: +3\n.*Quorate: +Yes/s)
     assert.match(await first.run(inlineCode(INSTALL, 'corosync -t -v')), new RegExp(inlineCode(INSTALL, 'cipher')))
-    assert.match(await first.run(inlineCode(INSTALL, 'corosync-cmapctl')), /= on\n/)
     assert.match(await first.run(sample('migrate', 'verify')), /Quorate: +Yes.*connected/s)
   })
 

@@ -69,7 +69,7 @@ describe('a daemon with bindnetaddr', { skip: interopSkip(), concurrency: 2 }, (
     t.after(() => testbed.down())
     const host = testbed.host(1)
     const nodelist = 'nodelist {\nnode {\nnodeid: 1\nring0_addr: n1.invalid\n}\n}\n'
-    writeFileSync(host.configFile, `totem {\nversion: 2\nname_lookup: live\n}\n${nodelist}`)
+    writeFileSync(host.configFile, `totem {\nversion: 2\nsecauth: off\nname_lookup: live\n}\n${nodelist}`)
     const daemon = host.spawn(DAEMON, ['-f', '-c', host.configFile])
     const reason = /waiting for the host names .*\n.*Waiting up to 60 s for the name of this node/s
     await until('the explanation', 30_000, async () => reason.test(await explained(host, 'timers')) || undefined)

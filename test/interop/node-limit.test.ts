@@ -48,7 +48,7 @@ async function site(t: TestContext, transport: string, links: number) {
   const list = (ids: readonly number[]) =>
     writeFileSync(
       file,
-      `totem {\nversion: 2\ntransport: ${transport}\nmerge: 100000\n` +
+      `totem {\nversion: 2\nsecauth: off\ntransport: ${transport}\nmerge: 100000\n` +
         `${perLink(link => `interface {\nlinknumber: ${link}\nmcastport: ${port}\n${pings}}\n`)}}\n` +
         `nodelist {\n${ids.map(node).join('')}}\nquorum {\nprovider: corosync_votequorum\n}\n` +
         `uidgid {\nuid: ${process.getuid?.()}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}\n` +

@@ -2,7 +2,7 @@
 // even if the transport cannot use it, because the C engine reports a bad key first.
 
 import { textBytes } from '../../base/wire/text.js'
-import { whyClearText } from './clear-text.js'
+import { type Algorithms, algorithmsOf, ineffectiveSecauth, isKnet, isSilent, type TotemValues } from './clear-text.js'
 import { defaultFile } from './default-files.js'
 import { asSystemError, errorText } from './errors.js'
 import { weaknessOfKey } from './key-strength.js'
@@ -19,6 +19,7 @@ export const KEY_BYTES_MAX = 4096
 const OTHERS_READ = 0o004
 
 type KeyFiles = Pick<LoadOptions, 'read' | 'modeOf' | 'environment'>
+type CryptoOptions = KeyFiles & Pick<LoadOptions, 'withoutDefaultEncryption'>
 
 export interface CryptoRequest extends CryptoConfiguration {
   /** The configuration key that enabled encryption. */
@@ -27,19 +28,21 @@ export interface CryptoRequest extends CryptoConfiguration {
 
 /** Up to corosync 2.x, any secauth value except `off` means on. Since 3.x, any value except `on` means off. */
 function isSecauthOn(settings: Settings): boolean {
-  const word = settings.text('totem.secauth')
+  const word = settings.given('totem.secauth')
   return settings.legacy ? word !== 'off' : word === 'on'
 }
 
-/** Reads the encryption settings. Returns undefined if packets are neither encrypted nor authenticated. */
-export function readCrypto(settings: Settings, files: KeyFiles): CryptoRequest | undefined {
-  const secauth = isSecauthOn(settings)
-  const cipher = givenCipher(settings) ?? (secauth ? 'aes256' : 'none')
-  const hash = settings.given('totem.crypto_hash') ?? (secauth ? 'sha256' : impliedHash(settings, cipher))
-  const clear = settings.legacy ? undefined : whyClearText(name => settings.given(`totem.${name}`))
-  if (clear !== undefined) settings.warn(clear, 'totem.secauth')
+function totemValues(settings: Settings): TotemValues {
+  return name => settings.given(`totem.${name}`)
+}
+
+/** Reads the encryption that the file requests. Returns undefined if it requests none; see `defaultCrypto`. */
+export function readCrypto(settings: Settings, options: CryptoOptions): CryptoRequest | undefined {
+  if (!settings.legacy && isSilent(totemValues(settings))) return undefined
+  const { cipher, hash } = settings.legacy ? legacyAlgorithms(settings) : chosenAlgorithms(settings, options)
   if (cipher === 'none' && hash === 'none') return undefined
-  const because = secauth ? 'totem.secauth' : cipher === 'none' ? 'totem.crypto_hash' : 'totem.crypto_cipher'
+  const hasCipher = cipher !== 'none' && settings.given('totem.crypto_cipher') !== undefined
+  const because = isSecauthOn(settings) ? 'totem.secauth' : hasCipher ? 'totem.crypto_cipher' : 'totem.crypto_hash'
   if (hash === 'none') {
     settings.fail(
       settings.origins.has('totem.crypto_hash') ? 'totem.crypto_hash' : 'totem.crypto_cipher',
@@ -47,29 +50,67 @@ export function readCrypto(settings: Settings, files: KeyFiles): CryptoRequest |
       'add "crypto_hash: sha256"',
     )
   }
+  return withKey(settings, { cipher, hash }, because, options)
+}
+
+/**
+ * The encryption of a knet file that is silent on it. A ring that `isConfined` to loopback runs without, if the file
+ * names no key and this user has none in the default place.
+ */
+export function defaultCrypto(
+  settings: Settings,
+  options: CryptoOptions,
+  isConfined: boolean,
+): CryptoRequest | undefined {
+  const given = totemValues(settings)
+  if (settings.legacy || !isKnet(given) || !isSilent(given) || options.withoutDefaultEncryption) return undefined
+  const isNamed = (given('keyfile') ?? given('key') ?? options.environment.COROSYNC_TOTEM_AUTHKEY_FILE) !== undefined
+  if (isConfined && !isNamed && lacksDefaultKey(options)) return undefined
+  return withKey(settings, algorithmsOf(given), 'totem.secauth', options)
+}
+
+function lacksDefaultKey(files: KeyFiles): boolean {
+  try {
+    files.read(keyFilePath(undefined, files))
+    return false
+  } catch (error) {
+    return ['ENOENT', 'EACCES'].includes(asSystemError(error).code)
+  }
+}
+
+function withKey(settings: Settings, algorithms: Algorithms, because: string, files: KeyFiles): CryptoRequest {
   const key = readKey(settings, because, files, { help: missingKeyHelp(settings, because) })
-  return { model: settings.text('totem.crypto_model'), cipher, hash, key, because }
+  return { model: settings.text('totem.crypto_model'), ...algorithms, key, because }
 }
 
-/** Returns the configured cipher, translating an alias to the name that every release accepts. */
-function givenCipher(settings: Settings): string | undefined {
+function legacyAlgorithms(settings: Settings): Algorithms {
+  const isOn = isSecauthOn(settings)
+  return {
+    cipher: settings.given('totem.crypto_cipher') ?? (isOn ? 'aes256' : 'none'),
+    hash: settings.given('totem.crypto_hash') ?? (isOn ? 'sha256' : 'none'),
+  }
+}
+
+/** The algorithms of a file with a nodelist. Fails rather than send clear text if the file seems to ask otherwise. */
+function chosenAlgorithms(settings: Settings, { withoutDefaultEncryption }: CryptoOptions): Algorithms {
+  const given = totemValues(settings)
+  const mistake = ineffectiveSecauth(given)
+  if (mistake !== undefined)
+    settings.fail('totem.secauth', `${mistake.why}: packets would be unencrypted`, mistake.help)
+  const algorithms = algorithmsOf(given, !withoutDefaultEncryption)
   const key = 'totem.crypto_cipher'
-  const name = settings.given(key)
-  const usual = schemaOf(key).words?.aliases?.get(name ?? '')
-  if (usual === undefined) return name
-  settings.warn(`${key}: C nodes up to corosync 3.1.10 refuse the name ${name}. Write ${usual} for them.`, key)
-  return usual
-}
-
-/** Corosync releases after 3.1.10 default the hash to sha256 when a cipher is set and secauth is not. */
-function impliedHash(settings: Settings, cipher: string): string {
-  const isKnet = settings.text('totem.transport') === 'knet'
-  if (cipher === 'none' || !isKnet || settings.given('totem.secauth') !== undefined) return 'none'
-  settings.warn(
-    'totem.crypto_hash is not set, so sha256 is used. C nodes up to corosync 3.1.10 refuse such a file: add "crypto_hash: sha256" for them.',
-    'totem.crypto_cipher',
-  )
-  return 'sha256'
+  if ((given('secauth') ?? given('crypto_hash')) === undefined && algorithms.hash !== 'none') {
+    const older = 'C nodes up to corosync 3.1.10 refuse such a file: add "crypto_hash: sha256" for them.'
+    settings.warn(`totem.crypto_hash is not set, so sha256 is used. ${older}`, key)
+  }
+  if (!schemaOf(key).words?.ignoredWords?.includes(algorithms.cipher)) return algorithms
+  // Corosync 3.2.0 accepts these names from libknet, and then uses its default. A node must do the same to join it.
+  const { cipher } = algorithmsOf(name => (name === 'crypto_cipher' ? undefined : given(name)))
+  const ignored = `${key}: corosync 3.2.0 ignores the name ${algorithms.cipher}`
+  const help = 'write aes256, aes192 or aes128'
+  if (cipher === 'none') settings.fail(key, `${ignored}, so packets would be unencrypted`, help)
+  settings.warn(`${ignored} and uses ${cipher}, as does this node. To choose a cipher, ${help} on every node.`, key)
+  return { ...algorithms, cipher }
 }
 
 /** For `-t`: a key file on a node that sends clear text suggests that encryption was intended. */
@@ -79,7 +120,7 @@ export function unusedKeyWarnings(configuration: Configuration, files: KeyFiles)
   const path = keyFilePath(map.getString('totem.keyfile'), files)
   if (!isVisible(path, files)) return []
   const next =
-    wire === '3' ? ' C nodes newer than corosync 3.1.10 encrypt by default, and form no ring with this node.' : ''
+    wire === '3' ? ' The default build of corosync 3.2.0 always encrypts, and forms no ring with this node.' : ''
   const message = `The key file ${path} exists but is not used: packets are not encrypted. To encrypt, ${stepsToEncrypt(map, configuration)} on every node.${next}`
   return [{ message, key: 'totem.secauth' }]
 }
@@ -108,22 +149,33 @@ export function keyFilePath(keyfile: string | undefined, { environment, read }: 
   return keyfile ?? environment.COROSYNC_TOTEM_AUTHKEY_FILE ?? defaultFile('authkey', read)
 }
 
+/** The changes to the totem section that turn encryption off. */
+function stepsToClearText(settings: Settings): string {
+  const chosen = ['crypto_cipher', 'crypto_hash'].filter(name => (settings.given(`totem.${name}`) ?? 'none') !== 'none')
+  const steps = chosen.length === 0 ? [] : [`remove ${chosen.join(' and ')}`]
+  if (isSecauthOn(settings) || settings.text('totem.transport') === 'knet') steps.push('set "secauth: off"')
+  return steps.join(' and ')
+}
+
 /** Returns advice for a file that requests encryption with udp or udpu. */
 export function withoutEncryption(settings: Settings): string {
-  const chosen = ['totem.crypto_cipher', 'totem.crypto_hash'].filter(key => (settings.given(key) ?? 'none') !== 'none')
-  const off = chosen.length === 0 ? [] : [`remove ${chosen.map(key => key.slice('totem.'.length)).join(' and ')}`]
-  if (isSecauthOn(settings)) off.push('set "secauth: off"')
   const knet = settings.legacy
     ? 'a nodelist and "transport: knet", which encrypts ("corosync --translate" writes such a file)'
     : '"transport: knet", which encrypts'
-  return `${off.join(' and ')}, or use ${knet}`
+  return `${stepsToClearText(settings)}, or use ${knet}`
 }
 
 function missingKeyHelp(settings: Settings, because: string): string {
-  const asked = settings.origins.has(because) ? 'needs a key file' : 'is on by default in files without a nodelist'
-  return settings.text('totem.transport') === 'knet'
-    ? `${because} ${asked}: copy the key of another node. For a new cluster, create one with corosync-keygen`
-    : `${because} ${asked}, but udp and udpu are not encrypted here: ${withoutEncryption(settings)}`
+  const isAsked = settings.origins.has(because)
+  if (settings.text('totem.transport') !== 'knet') {
+    const asked = isAsked ? 'needs a key file' : 'is on by default in files without a nodelist'
+    return `${because} ${asked}, but udp and udpu are not encrypted here: ${withoutEncryption(settings)}`
+  }
+  return (
+    `${isAsked ? `${because} needs a key file` : 'knet encrypts by default, and needs a key file'}: copy the key of ` +
+    'another node. For a new cluster, create one with corosync-keygen. If the cluster runs without encryption, ' +
+    `${stepsToClearText(settings)} in the totem section`
+  )
 }
 
 interface KeyRule {

@@ -172,7 +172,7 @@ export function convert(schema: KeySchema | undefined, path: string, text: strin
   if (schema === undefined) return { ok: true, value: { type: 'str', value: text } }
   const rule = schema.words
   const isOldWord = rule?.oldWords?.includes(text) ?? false
-  const isAccepted = rule?.aliases?.has(text) || (isOldWord && wire === '2.4')
+  const isAccepted = rule?.ignoredWords?.includes(text) || (isOldWord && wire === '2.4')
   if (rule?.check === 'parser' && !rule.words.includes(text) && !isAccepted) {
     // `knet_compression_model: none` is the default, but the C daemon refuses it in a file.
     const isDefault = text === schema.defaults[2]
@@ -206,9 +206,9 @@ export function convert(schema: KeySchema | undefined, path: string, text: strin
 
 /** Explains the rejection of a value that other corosync releases accept. Returns '' for any other value. */
 function whyRefused(text: string, isOldWord: boolean): string {
-  if (isOldWord)
-    return `only corosync 2 has ${text}: for a ring with it, set "wire: 2.4" in the totem section; otherwise `
-  return /^aes-?\d+-ctr$/.test(text) ? 'AES in counter mode is not supported; ' : ''
+  return isOldWord
+    ? `only corosync 2 has ${text}: for a ring with it, set "wire: 2.4" in the totem section; otherwise `
+    : ''
 }
 
 /** Returns a warning if an unrecognized value is ignored in favour of the default. */

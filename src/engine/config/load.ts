@@ -55,6 +55,8 @@ export interface LoadOptions {
   readonly withoutWireAdvice?: boolean
   /** Makes `live` the default of totem.name_lookup, as it is for embedded nodes. */
   readonly prefersLiveNames?: boolean
+  /** Knet encrypts only if the file asks for it. For embedded nodes, whose `encryption` option decides instead. */
+  readonly withoutDefaultEncryption?: boolean
 }
 
 /**

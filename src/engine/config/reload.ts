@@ -3,6 +3,7 @@
 // the derived values, or the reason why the file is unusable. The caller applies the result.
 
 import { isDeepStrictEqual } from 'node:util'
+import { isSilent } from './clear-text.js'
 import { unchangeableKeys } from './keys.js'
 import { type LoadOptions, loadConfiguration } from './load.js'
 import { ConfigMap, type MapValue, sameValue } from './map.js'
@@ -71,6 +72,10 @@ function blockerTo(configuration: Configuration, start: Configuration): string |
   if (!isDeepStrictEqual(configuration.legacyWire?.security, start.legacyWire?.security)) {
     return `on a ring of corosync ${start.wire}, the encryption settings and the key cannot change at run time: restart the daemon`
   }
+  const isDefault = isSilent(name => configuration.map.getString(`totem.${name}`))
+  if (isDefault && start.crypto !== undefined && configuration.crypto === undefined) {
+    return 'the key file is missing: restore it, or set "secauth: off" to stop encrypting'
+  }
   return configuration.refusals[0]?.message
 }
 
@@ -95,6 +100,7 @@ function problemText(problem: ConfigProblem): string {
 
 /** A file has many node and interface sections, so the C daemon's message alone does not locate a mistake in one. */
 function validationText(problem: ConfigProblem): string {
+  if (CRYPTO_KEY.test(problem.key ?? '')) return `${problem.message} (${problem.help})`
   const isInList = problem.line > 0 && /^(nodelist|totem\.interface)\./.test(problem.key ?? '')
   return isInList ? `${problem.message} (${place(problem)}: ${problem.help})` : problem.message
 }

@@ -29,8 +29,8 @@ export interface WordRule {
   readonly words: readonly string[]
   /** Additional values that are allowed with `totem.wire: 2.4`. */
   readonly oldWords?: readonly string[]
-  /** Maps alternative spellings to their canonical value. */
-  readonly aliases?: ReadonlyMap<string, string>
+  /** Additional values that the parser accepts, and that select the default. */
+  readonly ignoredWords?: readonly string[]
   readonly check: WordCheck
   /** The C daemon's error message for an invalid value; empty if it silently uses the default. */
   readonly reason: string
@@ -129,8 +129,8 @@ const ZERO: Extra = { zero: 'default' }
 const LINK = 'totem.interface.<link>.'
 const NODE = 'nodelist.node.<node>.'
 
-/** OpenSSL's cipher names, which corosync accepts after 3.1.10. */
-const CIPHER_ALIASES = new Map([256, 192, 128].map(bits => [`aes-${bits}-cbc`, `aes${bits}`]))
+/** The other ciphers that libknet lists. */
+const KNET_CIPHERS = [256, 192, 128].flatMap(bits => [`aes-${bits}-cbc`, `aes-${bits}-ctr`, `aes${bits}-ctr`])
 
 const FACILITIES =
   'daemon local0 local1 local2 local3 local4 local5 local6 local7 auth authpriv cron ftp kern lpr mail news syslog user uucp'.split(
@@ -164,9 +164,9 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.link_mode', 'str', '3', 'passive', 'start', 'honour', 'How data is spread over several links: passive uses the working link with the highest priority, active uses all links at once, rr uses them in turn.', { words: validatedWords('The Knet link mode "<value>" specified is invalid.  It must be active, passive or rr.', 'active', 'passive', 'rr') }),
   key('totem.rrp_mode', 'str', '1 2 3', 'none|none|', 'refused', 'honour', 'How data is spread over two rings: active uses both at once, passive uses them in turn.', { ro: true, words: validatedWords('The RRP mode "<value>" specified is invalid.  It must be none, active, or passive.', 'none', 'active', 'passive') }),
   // --- totem: security
-  key('totem.secauth', 'str', '1 2 3', 'on|on|off', 'crypto', 'honour', '`on` encrypts and authenticates packets, with aes256 and sha256 unless crypto_cipher and crypto_hash are set. Any other word means off; those that seem to mean on, such as `yes`, cause a warning. With 1.x and 2.x it is on by default, any word but `off` means on, and different ciphers are used.', RO),
-  key('totem.crypto_cipher', 'str', '2 3', '-|aes256|none', 'crypto', 'honour', 'Cipher that encrypts packets. Only with knet, and with 2.4, which also has 3des. With knet, `aes-256-cbc`, `aes-192-cbc` and `aes-128-cbc` are aliases; C nodes up to 3.1.10 refuse them. The counter modes (`aes256-ctr`) are not supported.', { ro: true, words: { ...parserWords('Invalid cipher type. Should be none, aes256, aes192 or aes128', 'none', 'aes256', 'aes192', 'aes128'), oldWords: ['3des'], aliases: CIPHER_ALIASES } }),
-  key('totem.crypto_hash', 'str', '2 3', '-|sha1|none', 'crypto', 'honour', 'Hash that authenticates packets; a cipher needs one. Only with knet and 2.4. With knet, a cipher without this key and without secauth gets sha256; C nodes up to 3.1.10 refuse such a file.', { ro: true, words: parserWords('Invalid hash type. Should be none, md5, sha1, sha256, sha384 or sha512', 'none', 'md5', 'sha1', 'sha256', 'sha384', 'sha512') }),
+  key('totem.secauth', 'str', '1 2 3', 'on|on|on', 'crypto', 'honour', '`on` encrypts and authenticates packets, with aes256 and sha256 unless crypto_cipher and crypto_hash are set. In 3.x it is the default only with knet, and only if neither of these keys is none. `off`, `no`, `false` and `0` turn it off. A value that seems to mean on, such as `yes`, is an error if packets would be unencrypted; so is `on` with both keys none. With 1.x and 2.x, any word but `off` means on, and different ciphers are used.', RO),
+  key('totem.crypto_cipher', 'str', '2 3', '-|aes256|aes256', 'crypto', 'honour', 'Cipher that encrypts packets; none by default if secauth is off. Only with knet, and with 2.4, which also has 3des. As in corosync 3.2.0, the other names of libknet, such as `aes-128-cbc` and `aes256-ctr`, select aes256. They cause a warning, or an error if secauth is off.', { ro: true, words: { ...parserWords('Invalid cipher type. Should be none, aes256, aes192 or aes128', 'none', 'aes256', 'aes192', 'aes128'), oldWords: ['3des'], ignoredWords: KNET_CIPHERS } }),
+  key('totem.crypto_hash', 'str', '2 3', '-|sha1|sha256', 'crypto', 'honour', 'Hash that authenticates packets; none by default if secauth is off. A cipher needs one. Only with knet and 2.4. To authenticate without encrypting, also set `crypto_cipher: none`.', { ro: true, words: parserWords('Invalid hash type. Should be none, md5, sha1, sha256, sha384 or sha512', 'none', 'md5', 'sha1', 'sha256', 'sha384', 'sha512') }),
   key('totem.crypto_model', 'str', '3', 'nss', 'crypto', 'honour', '`openssl` encrypts with the OpenSSL library of the host, under its policy, including FIPS mode; `nss` with the one in Node.js. Both produce the same packets.', { ro: true, words: parserWords('Invalid crypto model. Should be nss or openssl', 'nss', 'openssl') }),
   key('totem.crypto_type', 'str', '1 2', 'sober|aes256|-', 'none', 'honour', 'Cipher of sent packets in 1.4: sober, or nss if crypto_accept is new. In 2.4, an older name of crypto_cipher. Ignored with a warning in 3.x.'),
   key('totem.crypto_accept', 'str', '1', 'old', 'none', 'honour', 'Received packets in 1.4: old rejects those encrypted with nss, new accepts all. Ignored with a warning in 3.x.'),

@@ -24,7 +24,14 @@ interface ReadableMap {
 /** The sections in which a client's write to the map takes effect. */
 const WRITABLE_PREFIXES = ['totem.', 'quorum.', 'nodelist.', 'logging.']
 /** Writing the default of these keys differs from omitting them. */
-const WITHOUT_PLAIN_DEFAULT = ['quorum.wait_for_all', 'totem.window_size', 'totem.max_messages']
+const WITHOUT_PLAIN_DEFAULT = [
+  'quorum.wait_for_all',
+  'totem.window_size',
+  'totem.max_messages',
+  'totem.secauth',
+  'totem.crypto_cipher',
+  'totem.crypto_hash',
+]
 /** A command that a client writes to the map, and no setting. */
 const COMMAND_KEY = 'quorum.cancel_wait_for_all'
 

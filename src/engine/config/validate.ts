@@ -2,7 +2,7 @@
 // result. Validation stops at the first failure. Each step is in its own file.
 
 import { readAvailability } from './availability.js'
-import { type CryptoRequest, keyFilePath, readCrypto, withoutEncryption } from './crypto.js'
+import { type CryptoRequest, defaultCrypto, keyFilePath, readCrypto, withoutEncryption } from './crypto.js'
 import {
   checkTimers,
   deriveTimers,
@@ -17,7 +17,7 @@ import { noteKnet, noteLegacyWire, noteNetwork, noteOthers, noteSystem } from '.
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
 import { checkIba } from './iba.js'
-import { isLoopback, parseIp } from './ip.js'
+import { isLoopback, isLoopbackAddress, parseIp } from './ip.js'
 import { integer, schemaOf } from './keys.js'
 import { membersOn, readKnet, runnableLinks } from './knet.js'
 import { readLegacy } from './legacy.js'
@@ -58,7 +58,7 @@ export function validate(
   const ipcPrefix = readIpcPrefix(settings, environment)
   const transport = readTransport(settings)
   const wire = chooseWire(settings, options, stateDir)
-  const crypto = wire === '3' ? readCrypto(settings, options) : undefined
+  const requested = wire === '3' ? readCrypto(settings, options) : undefined
   const security = wire === '3' ? undefined : readSecurityOf(settings, wire, transport, options)
   checkLinkModeLength(settings)
   const hasLiveNames = readLiveNames(settings, transport, wire, options.prefersLiveNames === true)
@@ -81,7 +81,10 @@ export function validate(
   const timers = deriveTimers(settings, network.nodesOnLinkZero)
   checkTimers(settings, timers)
   finishNodes()
-  checkTransport(settings, network, crypto)
+  checkTransport(settings, network, requested)
+  const crypto =
+    requested ??
+    (wire === '3' ? defaultCrypto(settings, options, isConfined(settings, network, hasLiveNames)) : undefined)
   if (transport === 'iba') checkIba(settings, network)
   warnAboutHeartbeat(settings, timers)
   warnAboutSlowNodes(settings, timers)
@@ -292,4 +295,12 @@ function isWithinHost({ links, members }: ConfiguredNetwork): boolean {
     const address = parseIp(text)
     return address !== undefined && isLoopback(address)
   })
+}
+
+/** Whether no link of any node can leave this host. A live name may lead elsewhere later. */
+function isConfined(settings: Settings, { links, memberAddresses }: ConfiguredNetwork, hasLiveNames: boolean): boolean {
+  if (!hasLiveNames)
+    return [...links.map(link => link.localAddress), ...memberAddresses.flat()].every(isLoopbackAddress)
+  const keys = settings.map.keys('nodelist.node.').filter(key => /\.ring\d+_addr$/.test(key))
+  return keys.map(key => settings.given(key) ?? '').every(text => text === 'localhost' || isLoopbackAddress(text))
 }

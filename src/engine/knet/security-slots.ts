@@ -151,7 +151,8 @@ export class SecuritySlots {
     const line = this.#unsealed.of(now, from)
     if (!line.ready(now)) return
     const why = `packets from ${from} are not encrypted, but those of this node are`
-    line.write(now, `Digest does not match: ${why}. Compare totem.secauth and totem.crypto_* on both nodes.`)
+    const advice = 'To join an unencrypted ring, set "secauth: off" on this node; otherwise encrypt on that one.'
+    line.write(now, `Digest does not match: ${why}. ${advice}`)
   }
 
   #openWith(security: PacketSecurity, buf: Uint8Array, off: number, len: number): OpenFailure | undefined {

@@ -180,7 +180,7 @@ function isAboutRing(setting: Setting, value: unknown, scope: Scope): boolean {
 
 function isWordOf(setting: Setting, value: unknown): boolean {
   const rule = schemaOf(`totem.${setting}`).words
-  const words = [...(rule?.words ?? []), ...(rule?.oldWords ?? []), ...(rule?.aliases?.keys() ?? [])]
+  const words = [...(rule?.words ?? []), ...(rule?.oldWords ?? []), ...(rule?.ignoredWords ?? [])]
   return words.includes(textOf(value).toLowerCase())
 }
 
@@ -243,7 +243,7 @@ function isInForce(setting: Setting, value: unknown, configuration: Configuratio
 }
 
 /**
- * True if a key is set but unused, as with a description's default of udpu. With knet, the configuration warns itself.
+ * True if a key is set but unused, as with a description's default of udpu. With knet, a key turns encryption on.
  */
 function hasUnusedKey({ map, transport }: Configuration): boolean {
   const has = (name: Setting): boolean => map.getString(`totem.${name}`) !== undefined

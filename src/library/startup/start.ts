@@ -6,7 +6,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
 import { native } from '../../base/sys/native.js'
-import { asksForEncryption, whyClearText } from '../../engine/config/clear-text.js'
+import { whyClearText } from '../../engine/config/clear-text.js'
 import {
   type ConfigProblem,
   type Configuration,
@@ -433,7 +433,7 @@ function checkClearText(configuration: Configuration, options: StartOptions, log
     return
   }
   // Loading the file has already logged this warning.
-  const mistake = whyClearText(name => configuration.map.getString(`totem.${name}`))
+  const mistake = whyClearText(key => configuration.map.getString(key))
   if (mistake !== undefined && typeof options.log !== 'function') process.emitWarning(mistake)
   const message = isClear && mistake === undefined ? clearTextWarning(configuration, config) : undefined
   if (message !== undefined) alert(options, log, message)
@@ -443,16 +443,6 @@ function checkClearText(configuration: Configuration, options: StartOptions, log
 function alert(options: StartOptions, log: (record: LogRecord) => void, message: string): void {
   if (typeof options.log === 'function') log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   else process.emitWarning(printable(message))
-}
-
-/** Rejects a `secauth` value that asks for encryption but is not 'on'. In a description, that is always a mistake. */
-function checkSecurity({ map, origins }: Configuration): void {
-  const key = 'totem.secauth'
-  const secauth = map.getString(key) ?? 'off'
-  const message = whyClearText(name => map.getString(`totem.${name}`))
-  if (message === undefined || secauth === 'on' || !asksForEncryption(secauth)) return
-  const place = origins.get(key) ?? { file: DESCRIPTION_FILE, line: 0, column: 0 }
-  throw new ConfigurationError([{ stage: 'validation', ...place, key, message, help: "use 'on' or 'off'" }])
 }
 
 function recordingOf({ setup, log, record: path }: Start): EngineRecording | undefined {
@@ -506,6 +496,9 @@ export async function startConfiguration(
       environment: process.env,
       withoutWireAdvice: described,
       prefersLiveNames: true,
+      // A description never takes the key of this host's daemon by default.
+      withoutDefaultEncryption:
+        options.encryption === false || (described && (config.totem?.key ?? config.totem?.keyfile) === undefined),
       afterReading: map => {
         if (options.withoutFastPath) map.set(FAST_PATH_KEY, { type: 'str', value: 'no' })
         else if (!map.has(FAST_PATH_KEY)) map.set(FAST_PATH_KEY, { type: 'str', value: 'yes' })
@@ -523,7 +516,6 @@ export async function startConfiguration(
     ...(result.ok ? result.configuration.refusals : result.problems),
   ]
   if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
-  if (described) checkSecurity(result.configuration)
   const hasLog = typeof options.log === 'function'
   const encryptionFields = { paths: misplaced.paths, areReported: !hasLog && !strictness.isStrict }
   reportUnknownFields(options, Object.keys(START_CHECKS), strictness, encryptionFields)

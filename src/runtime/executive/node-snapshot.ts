@@ -49,7 +49,7 @@ export function takeSnapshot({
     time: Math.round(time),
     nodeId: node.nodeId,
     clusterName: map.getString('totem.cluster_name') ?? '',
-    clearText: whyClearText(name => map.getString(`totem.${name}`)),
+    clearText: whyClearText(key => map.getString(key)),
     ring: { nodeId: membership.ring.nodeId, seq: membership.ring.seq },
     state: ring.state,
     synchronised: ring.state === 'operational' && membership.synchronised,

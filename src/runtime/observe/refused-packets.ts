@@ -19,8 +19,8 @@ export function refusalsOf(nodeId: number, refusals: readonly Refusal[]): Refusa
 const REASONS: readonly (readonly [RefusalCause, string, string])[] = [
   [
     'unsealed',
-    'does not encrypt its packets, but this node does: compare totem.secauth and crypto_* on both nodes',
-    'do not encrypt their packets, but this node does: compare totem.secauth and crypto_* on all nodes',
+    'does not encrypt its packets, but this node does: set "secauth: off" on this node, or encrypt on both nodes',
+    'do not encrypt their packets, but this node does: set "secauth: off" on this node, or encrypt on all nodes',
   ],
   [
     'key',

@@ -14,7 +14,6 @@ import { cpgbench } from '../../../src/cli/cpgbench.js'
 import { cpgtool } from '../../../src/cli/cpgtool.js'
 import { cpgverify } from '../../../src/cli/cpgverify.js'
 import { evsbench } from '../../../src/cli/evsbench.js'
-import { explain } from '../../../src/cli/explain.js'
 import { roundLine } from '../../../src/cli/load-rounds.js'
 import { objctl } from '../../../src/cli/objctl.js'
 import { testcpg } from '../../../src/cli/testcpg.js'
@@ -140,7 +139,7 @@ describe('with a running daemon,', { skip: unless('binding') }, () => {
   before(async () => {
     statusPort = await freePort()
     const more = `system {\nstatus_listen: 127.0.0.1:${statusPort}\n}`
-    daemon = await SingleDaemon.start(prefix, { totem: 'secauth: yes', more })
+    daemon = await SingleDaemon.start(prefix, { more })
     await daemon.child.until(READY)
   })
   after(() => daemon?.end())
@@ -205,16 +204,6 @@ describe('with a running daemon,', { skip: unless('binding') }, () => {
     }
     assert.match((await runTool(cmapctl, ['-s', 'saved.wait', 'u32', '5s'])).stderr, warning)
     assert.equal((await runTool(cmapctl, ['-D', 'saved.'])).exit, '0')
-  })
-
-  it('corosync-explain, the log and the status page report that secauth: yes does not encrypt', async () => {
-    const reason = /Packets are sent unencrypted: totem\.secauth is "yes"/
-    assert.match((await runTool(explain, [])).stdout, reason)
-    const { security } = JSON.parse((await runTool(explain, ['--json'])).stdout)
-    assert.match(security.summary, reason)
-    assert.match(daemon.child.stderr, reason)
-    const status = await fetch(`http://127.0.0.1:${statusPort}/status.json`)
-    assert.match(((await status.json()) as { clearText: string }).clearText, reason)
   })
 
   it('objctl reports operations that fail', async () => {

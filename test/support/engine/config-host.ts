@@ -36,7 +36,7 @@ export function optionsFor(path: string, host: HostInfo = fakeHost()): LoadOptio
   return { path, read: file => readFileSync(file), list: listDirectory, host, environment: {} }
 }
 
-/** Loads a text as the file `corosync.conf`. */
+/** Loads a text as the file `corosync.conf`. The host has no key, so knet encrypts only if the text asks for it. */
 export function loadText(text: string, host: HostInfo = fakeHost(), more: Partial<LoadOptions> = {}): LoadResult {
   return loadConfiguration({
     path: 'corosync.conf',
@@ -47,6 +47,7 @@ export function loadText(text: string, host: HostInfo = fakeHost(), more: Partia
     list: () => [],
     host,
     environment: {},
+    withoutDefaultEncryption: true,
     ...more,
   })
 }

@@ -7,6 +7,7 @@ const CURRENT_RING = `totem {
   version: 2
   cluster_name: campaign
   token: 10000
+  secauth: off
 }
 nodelist {
   node {

@@ -49,6 +49,11 @@ export interface RingConfig {
   readonly ip?: 4 | 6
   /** Further lines of the totem section, indented or not; where nodes differ, by node. */
   readonly totem?: string | ((node: number) => string)
+  /**
+   * Leaves encryption to the daemon. Otherwise a knet file without secauth or a cipher gets `secauth: off`, because
+   * corosync 3.1 and 3.2 have different defaults.
+   */
+  readonly defaultCrypto?: boolean
   /** Further lines of the quorum section. */
   readonly quorum?: string
   /** Further sections. */
@@ -403,11 +408,13 @@ export class Testbed {
       return `  node {\n    nodeid: ${host.index}\n    name: n${host.index}\n${rings}  }\n`
     })
     for (const host of this.hosts) {
-      const totem = typeof config.totem === 'function' ? config.totem(host.index) : config.totem
+      const totem = (typeof config.totem === 'function' ? config.totem(host.index) : config.totem) ?? ''
+      const isKnet = config.transport === 'knet' || config.transport === 'default'
+      const isClear = isKnet && !config.defaultCrypto && !/secauth|crypto_cipher/.test(totem)
       const text =
-        'totem {\n  version: 2\n  cluster_name: testbed\n' +
+        `totem {\n${isClear ? '  secauth: off\n' : ''}  version: 2\n  cluster_name: testbed\n` +
         `${config.transport === 'default' ? '' : `  transport: ${config.transport}\n`}` +
-        `${ip === 6 ? '  ip_version: ipv6\n' : ''}${totem ?? ''}\n}\n` +
+        `${ip === 6 ? '  ip_version: ipv6\n' : ''}${totem}\n}\n` +
         `nodelist {\n${nodes.join('')}}\n` +
         `quorum {\n  provider: corosync_votequorum\n${config.quorum ?? ''}\n}\n` +
         'system {\n  allow_knet_handle_fallback: yes\n  sched_rr: no\n}\n' +

@@ -46,7 +46,7 @@ function configText(config: ToolsConfig, logFile: string): string {
   })
   return (
     `totem {\n  version: 2\n  cluster_name: ${config.cluster}\n` +
-    `  token: ${config.token}\n${config.totem}}\nnodelist {\n${nodes.join('')}}\nquorum {\n${config.quorum}}\n` +
+    `  token: ${config.token}\n  secauth: off\n${config.totem}}\nnodelist {\n${nodes.join('')}}\nquorum {\n${config.quorum}}\n` +
     'system {\n  allow_knet_handle_fallback: yes\n  sched_rr: no\n}\n' +
     `logging {\n  to_syslog: no\n  to_stderr: no\n  to_logfile: yes\n  logfile: ${logFile}\n  timestamp: hires\n${config.logging}}\n`
   )

@@ -78,7 +78,7 @@ function translateSecurity(totem: SectionKeys, oldStyle: boolean, isIba: boolean
     const why =
       isGiven || chosen !== undefined
         ? ''
-        : `${oldStyle ? 'Corosync 1.x' : 'Corosync 2.x'} encrypted by default, corosync 3 does not. `
+        : `${oldStyle ? 'Corosync 1.x' : 'Corosync 2.x'} encrypted by default, corosync 3.0 and 3.1 do not. `
     if (cipher === 'none') totem.set('secauth', 'off')
     else totem.set('secauth', 'on', isIba ? undefined : `${why}The key file can stay as it is.`)
     return

@@ -28,7 +28,8 @@ type Translation =
   | { readonly kind: 'unreadable'; readonly result: LoadResult & { ok: false } }
 
 export function translateConfiguration(options: LoadOptions): Translation {
-  const loaded = loadConfiguration(options)
+  // A file is no older because this host lacks the default key.
+  const loaded = loadConfiguration({ ...options, withoutDefaultEncryption: true })
   let text = ''
   try {
     text = withPlainBlanks(textFileText(options.read(options.path))).replaceAll('\r\n', '\n')

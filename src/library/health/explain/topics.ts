@@ -55,6 +55,8 @@ async function explainClearText({ cmap }: ExplainSession): Promise<Explained[]> 
 
 export async function readClearText(cmap: ExplainSession['cmap']): Promise<string | undefined> {
   const texts = new Map<string, string>()
-  for await (const [key, value] of cmap.entries('totem.')) if (value.type === 'str') texts.set(key, value.value)
-  return whyClearText(name => texts.get(`totem.${name}`))
+  for (const prefix of ['totem.', 'runtime.totem.wire']) {
+    for await (const [key, value] of cmap.entries(prefix)) if (value.type === 'str') texts.set(key, value.value)
+  }
+  return whyClearText(key => texts.get(key))
 }

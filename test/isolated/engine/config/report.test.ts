@@ -115,7 +115,7 @@ describe('the table of effective configuration values', () => {
   })
 
   it('shows the knet links and the packet security', () => {
-    const text = GOOD.replace('transport: udpu', 'crypto_hash: sha256')
+    const text = GOOD.replace('transport: udpu', 'crypto_cipher: none\ncrypto_hash: sha256')
       .replace('name: alpha', 'nodeid: 1')
       .replace('name: beta', 'nodeid: 2')
     const knet = configured(text.replace('totem {', `totem {\nkey: ${'k'.repeat(127)}`))

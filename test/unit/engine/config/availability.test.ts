@@ -94,10 +94,10 @@ describe("loading the availability manager's configuration", () => {
       const { warnings } = load(text.replace(/secauth: on\nkey: .*/, totem), files)
       return /not authenticated: .* start programs as root .*, then (.*) on every node/.exec(warnings.join('\n'))?.[1]
     }
-    assert.equal(advice(''), 'set "secauth: on"')
+    assert.equal(advice('secauth: off'), 'set "secauth: on"')
     assert.equal(advice('transport: udpu'), 'set "transport: knet" and "secauth: on"')
     assert.equal(
-      advice('secauth: on\ncrypto_cipher: none\ncrypto_hash: none'),
+      advice('crypto_cipher: none\ncrypto_hash: none'),
       'set "secauth: on" and remove crypto_cipher and crypto_hash',
     )
     assert.equal(advice('transport: udpu\nwire: 2.4\nsecauth: off'), 'set "secauth: on"')

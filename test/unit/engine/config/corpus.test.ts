@@ -38,6 +38,8 @@ function readJson<T>(name: string): readonly T[] {
 function load(path: string, environment: Record<string, string> = {}): LoadResult {
   return loadConfiguration({
     ...optionsFor(path),
+    // As in 3.1.7. security.test.ts has the default of 3.2.0.
+    withoutDefaultEncryption: true,
     environment: { STATE_DIRECTORY: tmpdir(), ...environment },
     openLogFile: file => closeSync(openSync(file, 'a')),
     enterDirectory: directory => accessSync(directory),

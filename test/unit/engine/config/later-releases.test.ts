@@ -1,4 +1,4 @@
-// What corosync 3.1.8 to 3.1.10 and the development branch added to the configuration.
+// What corosync 3.1.8 to 3.2.0 added to the configuration.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -11,7 +11,10 @@ const file = (totem: string, more = '') =>
   `totem {\nversion: 2\n${totem}\n}\nnodelist {\nnode {\nname: a\nnodeid: 1\nring0_addr: 127.0.0.1\n${more}}\n}\n`
 
 function load(text: string): Configuration {
-  const result = loadText(text, fakeHost(), { read: path => (path === 'corosync.conf' ? Buffer.from(text) : KEY) })
+  const result = loadText(text, fakeHost(), {
+    read: path => (path === 'corosync.conf' ? Buffer.from(text) : KEY),
+    withoutDefaultEncryption: false,
+  })
   assert.ok(result.ok, result.ok ? '' : result.problems[0]?.message)
   return result.configuration
 }
@@ -19,17 +22,30 @@ function load(text: string): Configuration {
 const messages = ({ warnings }: Configuration) => warnings.map(({ message }) => message).join('\n')
 
 describe('the cipher settings of corosync releases after 3.1.7', () => {
-  it('accept OpenSSL cipher names, with a warning that older C nodes refuse them', () => {
-    for (const bits of [128, 192, 256]) {
-      const configuration = load(file(`crypto_cipher: aes-${bits}-cbc\ncrypto_hash: sha1`))
-      assert.equal(configuration.crypto?.cipher, `aes${bits}`)
-      assert.match(messages(configuration), new RegExp(`up to corosync 3.1.10 refuse .* Write aes${bits} `))
+  const OTHER_NAMES = [128, 192, 256].flatMap(bits => [`aes-${bits}-cbc`, `aes-${bits}-ctr`, `aes${bits}-ctr`])
+
+  it('take the other names of libknet for aes256, as 3.2.0 does, with a warning', () => {
+    for (const name of OTHER_NAMES) {
+      for (const secauth of ['', 'secauth: on']) {
+        const configuration = load(file(`${secauth}\ncrypto_cipher: ${name}\ncrypto_hash: sha1`))
+        assert.deepEqual([configuration.crypto?.cipher, configuration.crypto?.hash], ['aes256', 'sha1'])
+        assert.match(messages(configuration), new RegExp(`ignores the name ${name} and uses aes256`))
+      }
     }
   })
 
-  it('refuse ciphers in counter mode', () => {
-    for (const name of ['aes192-ctr', 'aes-256-ctr']) {
-      assert.match(firstProblem(file(`crypto_cipher: ${name}`)).help, /counter mode is not supported/)
+  it('refuse those names where ignoring them would leave packets unencrypted', () => {
+    for (const name of OTHER_NAMES) {
+      for (const more of ['secauth: off', 'secauth: yes', 'crypto_hash: none', 'transport: udpu']) {
+        assert.match(firstProblem(file(`crypto_cipher: ${name}\n${more}`)).message, /would be unencrypted/, more)
+      }
+    }
+  })
+
+  it('refuse any other cipher or hash', () => {
+    for (const name of ['aes512', 'aes-256-gcm', 'off', '']) {
+      assert.match(firstProblem(file(`crypto_cipher: ${name}`)).message, /^Invalid cipher type/)
+      assert.match(firstProblem(file(`crypto_hash: ${name}`)).message, /^Invalid hash type/)
     }
   })
 
@@ -54,21 +70,21 @@ describe('an encryption key file', () => {
   it('causes a warning with the steps to enable encryption if it exists but is unused', () => {
     const path = '/etc/corosync/authkey'
     assert.match(
-      warning('', path) ?? '',
-      /authkey exists but is not used.* set "secauth: on" on every node.*by default/,
+      warning('secauth: off', path) ?? '',
+      /authkey exists but is not used.* set "secauth: on" on every node.*3\.2\.0 always encrypts/,
     )
     assert.match(warning('crypto_cipher: none\ncrypto_hash: none', path) ?? '', /remove crypto_cipher and crypto_hash/)
     assert.match(warning('transport: udpu', path) ?? '', /"transport: knet"/)
     assert.match(warning('wire: 2.4\ncluster_name: a\nsecauth: off', path) ?? '', /"secauth: on" on every node\.$/)
-    assert.match(warning('keyfile: /k', '/k') ?? '', /file \/k exists/)
-    assert.match(warning('', '/e', { COROSYNC_TOTEM_AUTHKEY_FILE: '/e' }) ?? '', /file \/e exists/)
+    assert.match(warning('secauth: off\nkeyfile: /k', '/k') ?? '', /file \/k exists/)
+    assert.match(warning('secauth: off', '/e', { COROSYNC_TOTEM_AUTHKEY_FILE: '/e' }) ?? '', /file \/e exists/)
   })
 
   it('causes no warning if it is in use or does not exist', () => {
-    for (const totem of ['secauth: on', 'crypto_hash: sha1', 'wire: 2.4\ncluster_name: a']) {
+    for (const totem of ['', 'secauth: on', 'crypto_hash: sha1', 'wire: 2.4\ncluster_name: a']) {
       assert.equal(warning(totem, '/etc/corosync/authkey'), undefined)
     }
-    assert.equal(warning('', '/elsewhere'), undefined)
+    assert.equal(warning('secauth: off', '/elsewhere'), undefined)
   })
 })
 

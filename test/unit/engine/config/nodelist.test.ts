@@ -352,7 +352,7 @@ describe('the encryption settings of a file with a nodelist', () => {
   it('come with the advice to copy the key of another node if the key file is missing', () => {
     assert.match(
       firstProblem(text('secauth: on')).help,
-      /needs a key file: copy the key of another node\. For a new cluster, create one with corosync-keygen$/,
+      /needs a key file: copy the key of another node\. For a new cluster, create one with corosync-keygen\./,
     )
   })
 
@@ -391,13 +391,6 @@ describe('the encryption settings of a file with a nodelist', () => {
     const [weak, open] = result.configuration.warnings
     assert.match(weak?.message ?? '', /^The encryption key in corosync\.conf is weak: all its bytes/)
     assert.match(open?.message ?? '', /^The encryption key in corosync\.conf is readable/)
-  })
-
-  it('are off unless secauth is exactly "on", or a cipher or hash is set', () => {
-    assert.equal(configured(text('secauth: yes')).crypto, undefined)
-    assert.equal(configured(text('secauth: on\ncrypto_cipher: none\ncrypto_hash: none')).crypto, undefined)
-    const hash = configured(text(`crypto_hash: md5\nkey: ${'k'.repeat(128)}`))
-    assert.deepEqual([hash.crypto?.cipher, hash.crypto?.hash], ['none', 'md5'])
   })
 })
 

@@ -176,7 +176,10 @@ describe('a reloaded knet configuration', () => {
 
   it('is rejected with an error about the encryption key if that key is unusable', () => {
     const result = again(text('crypto_hash: sha256\nkey: short\n'), text(''))
-    assert.equal(result.ok ? '' : result.problem, 'Crypto configuration is not valid: key is too short')
+    assert.match(
+      result.ok ? '' : result.problem,
+      /^Crypto configuration is not valid: key is too short \(the key needs/,
+    )
   })
 })
 

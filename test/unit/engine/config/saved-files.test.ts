@@ -31,6 +31,7 @@ function load(bytes: Uint8Array, ids?: Uint8Array, more: Partial<LoadOptions> = 
     list: directory => (ids !== undefined && directory === '/etc/corosync/uidgid.d' ? ['program'] : []),
     host: fakeHost(NAMES),
     environment: {},
+    withoutDefaultEncryption: true,
     ...more,
   })
 }

@@ -1,66 +1,151 @@
-// A file or program that requests encryption in an ineffective way gets a warning.
+// Which files encrypt, and the errors of those that request encryption in an ineffective way.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { whyClearText } from '../../../../src/engine/config/clear-text.js'
-import { startNode } from '../../../../src/library/startup/start.js'
+import type { LoadOptions } from '../../../../src/engine/config/index.js'
+import { rereadConfiguration } from '../../../../src/engine/config/reload.js'
+import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
 import { configured, fakeHost, firstProblem, loadText } from '../../../support/engine/config-host.js'
 
 const KEY = `key: ${'k'.repeat(128)}`
 const file = (...totem: string[]) =>
   `totem {\nversion: 2\n${totem.join('\n')}\n}\nnodelist {\nnode {\nring0_addr: 127.0.0.1\nnodeid: 1\n}\n}\n`
 
-/** Cipher and hash, and the warning. */
-function security(...totem: string[]) {
-  const { crypto, warnings } = configured(file(...totem))
-  const said = warnings.map(({ message }) => message).find(message => message.startsWith('Packets '))
-  return { crypto: crypto === undefined ? 'none' : `${crypto.cipher}/${crypto.hash}`, said }
+const HOST = fakeHost({
+  interfaces: ['127.0.0.1/8', '192.0.2.1/24'],
+  names: { localhost: ['127.0.0.1'], own: ['127.0.1.1'] },
+})
+const onNetwork = (...totem: string[]) => file(...totem).replace('127.0.0.1', '192.0.2.1')
+
+/** `key` is the code of the error from reading any key file, or `present`. */
+function optionsOf(text: string, key: string, more: Partial<LoadOptions> = {}): LoadOptions {
+  const read = (path: string) => {
+    if (path === 'corosync.conf') return Buffer.from(text)
+    if (key === 'present') return Buffer.alloc(256, 'key')
+    throw Object.assign(new Error(key), { code: key })
+  }
+  return {
+    path: 'corosync.conf',
+    read,
+    list: () => [],
+    host: HOST,
+    environment: {},
+    withoutDefaultEncryption: false,
+    ...more,
+  }
 }
 
-describe('secauth in a file with a nodelist', () => {
-  it('enables encryption only with the exact value "on", and warns about values such as "yes"', () => {
-    for (const word of ['yes', 'On', 'ON', 'true', '1', '"on"', 'on;', 'on   # comment', 'on\u00a0', 'enabled']) {
-      const { crypto, said } = security(`secauth: ${word}`)
-      assert.equal(crypto, 'none', word)
-      assert.match(said ?? '', /^Packets are sent unencrypted: totem\.secauth is .*only the value "on" enables/, word)
+/** The cipher and the hash, or the error with its help. */
+function security(text: string, key = 'present', more: Partial<LoadOptions> = {}): string {
+  const result = loadText(text, HOST, optionsOf(text, key, more))
+  if (!result.ok) return `${result.problems[0]?.message}; ${result.problems[0]?.help}`
+  const { crypto } = result.configuration
+  return crypto === undefined ? 'none' : `${crypto.cipher}/${crypto.hash}`
+}
+
+describe('knet', () => {
+  it('encrypts with aes256 and sha256, unless the file turns that off or chooses others', () => {
+    for (const [lines, expected] of [
+      ['', 'aes256/sha256'],
+      ['transport: knet\nwire: 3', 'aes256/sha256'],
+      ['keyfile: /k', 'aes256/sha256'],
+      [KEY, 'aes256/sha256'],
+      ['crypto_model: openssl', 'aes256/sha256'],
+      ['secauht: off', 'aes256/sha256'],
+      ['crypto_hash: sha1', 'aes256/sha1'],
+      ['crypto_cipher: aes128', 'aes128/sha256'],
+      ['crypto_cipher: none\ncrypto_hash: sha1', 'none/sha1'],
+      ['secauth: off\ncrypto_hash: sha1', 'none/sha1'],
+      ['secauth: on\ncrypto_cipher: none', 'none/sha256'],
+    ] as const) {
+      assert.equal(security(onNetwork(lines)), expected, lines)
     }
-    assert.match(security('secauth: on # all').said ?? '', /comment is part of the value/)
-    assert.deepEqual(security('secauth: on', KEY), { crypto: 'aes256/sha256', said: undefined })
   })
 
-  it('causes no warning if it is absent, or has a value such as "off" or "no"', () => {
-    for (const word of ['off', 'no', 'OFF', 'false', '0', '']) {
-      assert.deepEqual(security(`secauth: ${word}`), { crypto: 'none', said: undefined }, word)
+  it('needs no key if the file turns encryption off, and neither do udp and udpu', () => {
+    const none = ['crypto_cipher: none', 'crypto_hash: none']
+    for (const lines of [
+      'secauth: off',
+      ...none,
+      none.join('\n'),
+      'transport: udpu',
+      'transport: udp\ncluster_name: a',
+    ]) {
+      for (const key of ['present', 'ENOENT']) assert.equal(security(onNetwork(lines), key), 'none', lines)
     }
-    assert.deepEqual(security(), { crypto: 'none', said: undefined })
+  })
+
+  it('refuses to start without its key, and names both remedies', () => {
+    for (const key of ['ENOENT', 'EACCES', 'EIO']) {
+      for (const lines of ['', 'secauth: on', 'crypto_hash: sha1']) {
+        assert.match(security(onNetwork(lines), key), /^Could not open .*authkey.*corosync-keygen.*"secauth: off"/)
+      }
+    }
+    assert.match(security(onNetwork('crypto_cipher: aes128'), 'ENOENT'), /remove crypto_cipher and set "secauth: off"/)
+  })
+
+  it('runs on loopback without a key, but uses one that is there', () => {
+    assert.equal(security(file(), 'ENOENT'), 'none')
+    assert.equal(security(file(), 'EACCES'), 'none')
+    assert.equal(security(file('name_lookup: live').replace('127.0.0.1', 'localhost'), 'ENOENT'), 'none')
+    assert.equal(security(file()), 'aes256/sha256')
+  })
+
+  it('needs a key on loopback if the file names one, or the ring can leave the host', () => {
+    const peer = 'nodeid: 1\n}\nnode {\nnodeid: 2\nring0_addr: 192.0.2.2\n'
+    for (const text of [
+      file('keyfile: /k'),
+      file('secauth: on'),
+      file().replace('nodeid: 1\n', peer),
+      file().replace('nodeid: 1\n', 'nodeid: 1\nname: a\nring1_addr: 192.0.2.1\n'),
+      file('name_lookup: live').replace('127.0.0.1', 'own\nname: testhost'),
+    ]) {
+      assert.match(security(text, 'ENOENT'), /^Could not open/, text)
+    }
+    assert.match(security(file(), 'ENOENT', { environment: { COROSYNC_TOTEM_AUTHKEY_FILE: '/k' } }), /^Could not open/)
+    assert.match(security(file(), 'EIO'), /^Could not open/)
+  })
+
+  it('does not stop encrypting at a reload because the key has vanished', () => {
+    for (const write of [file, onNetwork]) {
+      const start = loadText('', HOST, optionsOf(write(), 'present'))
+      assert.ok(start.ok)
+      const refused = rereadConfiguration(optionsOf(write(), 'ENOENT'), start.configuration)
+      assert.match(refused.ok ? '' : refused.problem, /key file.*"secauth: off"/)
+      assert.ok(rereadConfiguration(optionsOf(write('secauth: off'), 'ENOENT'), start.configuration).ok)
+    }
+  })
+})
+
+describe('secauth in a file with a nodelist', () => {
+  const SEEM_ON = ['yes', 'On', 'ON', 'true', '1', '"on"', "'on'", 'on;', 'on   # comment', 'enabled', 'aes256', 'of']
+
+  it('is refused if it seems to mean on, but packets would be unencrypted', () => {
+    for (const word of SEEM_ON) {
+      for (const more of ['', 'transport: udpu', 'crypto_hash: sha1', 'crypto_cipher: none']) {
+        const said = security(file(`secauth: ${word}`, more))
+        assert.match(said, /^totem\.secauth is .*only the value "on" enables.*"secauth: on".*"secauth: off"/, word)
+      }
+    }
+    assert.match(security(file('secauth: on # all')), /comment is part of the value/)
+    assert.match(security(file('secauth:')), /^totem\.secauth is ""/)
+    const none = ['crypto_cipher: none', 'crypto_hash: none']
+    assert.match(security(file('secauth: on', ...none)), /secauth is on, but crypto_cipher and crypto_hash are none/)
+  })
+
+  it('turns encryption off with a value such as "off" or "no"', () => {
+    for (const word of ['off', 'no', 'OFF', 'false', '0', '"off"', 'off;', 'off # for now']) {
+      assert.equal(security(onNetwork(`secauth: ${word}`)), 'none', word)
+    }
   })
 
   it('is irrelevant if crypto_cipher and crypto_hash are set', () => {
-    const chosen = ['crypto_cipher: aes128', 'crypto_hash: sha1', KEY]
-    assert.deepEqual(security('secauth: yes', ...chosen), { crypto: 'aes128/sha1', said: undefined })
-  })
-
-  it('causes a specific warning if it is "yes" and packets are authenticated but not encrypted', () => {
-    assert.match(security('secauth: yes', 'crypto_hash: sha1', KEY).said ?? '', /authenticated, but not encrypted/)
-    assert.equal(security('crypto_hash: sha1', KEY).said, undefined)
-  })
-
-  it('is overridden, with a warning, if the cipher and the hash are both none', () => {
-    const { crypto, said } = security('secauth: on', 'crypto_cipher: none', 'crypto_hash: none')
-    assert.equal(crypto, 'none')
-    assert.match(said ?? '', /secauth is on, but crypto_cipher and crypto_hash are none/)
+    assert.equal(security(file('secauth: yes', 'crypto_cipher: aes128', 'crypto_hash: sha1')), 'aes128/sha1')
   })
 })
 
 describe('encryption settings other than secauth', () => {
-  it('cause a warning if only a key, keyfile or crypto_model is set', () => {
-    for (const line of [KEY, 'keyfile: /etc/corosync/authkey', 'crypto_model: openssl']) {
-      assert.match(security(line).said ?? '', /is set, but secauth is not/, line)
-      assert.equal(security(line, 'secauth: off').said, undefined)
-      assert.equal(security(line, 'transport: udpu').said, undefined)
-    }
-  })
-
   it('get a suggested correction if they are misspelt or in the wrong section', () => {
     const warned = (text: string) => configured(text).warnings.map(({ message }) => message)
     for (const [line, meant] of [
@@ -129,6 +214,17 @@ describe('secauth in a file without a nodelist', () => {
 })
 
 describe('a node embedded in an application', () => {
+  it('encrypts with knet if its description has a key, unless encryption is false', async () => {
+    const cipher = async (totem: Record<string, string>, more = {}) => {
+      const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], totem: { transport: 'knet', ...totem } }
+      return (await startConfiguration({ config, log: () => {}, ...more }, () => {})).crypto?.cipher
+    }
+    const key = 'k'.repeat(128)
+    assert.equal(await cipher({ key }), 'aes256')
+    assert.equal(await cipher({ key }, { encryption: false }), undefined)
+    assert.equal(await cipher({}), undefined)
+  })
+
   it('refuses to start if secauth is "true", "yes" or "On" instead of "on"', async () => {
     for (const secauth of ['true', 'yes', 'On']) {
       const config = {
@@ -142,13 +238,11 @@ describe('a node embedded in an application', () => {
 })
 
 describe('the explanation of why packets are unencrypted', () => {
-  it('can also be derived from the cmap of a running daemon', () => {
-    const map = new Map([['secauth', 'yes']])
-    assert.match(whyClearText(name => map.get(name)) ?? '', /sent unencrypted/)
-    map.set('secauth', 'on')
-    assert.equal(
-      whyClearText(name => map.get(name)),
-      undefined,
-    )
+  it('is derived from the cmap of a running daemon, where only the protocol of corosync 3 needs the word "on"', () => {
+    const why = (map: Record<string, string>) => whyClearText(key => map[key])
+    assert.match(why({ 'totem.secauth': 'yes' }) ?? '', /sent unencrypted/)
+    assert.equal(why({ 'totem.secauth': 'on' }), undefined)
+    assert.equal(why({ 'totem.keyfile': '/k' }), undefined)
+    assert.equal(why({ 'totem.secauth': 'yes', 'runtime.totem.wire': '1.4' }), undefined)
   })
 })
