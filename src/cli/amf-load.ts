@@ -29,6 +29,7 @@ import { quorumFailureOf } from '../library/core/errors.js'
 import { readNodeKeys } from '../library/core/nodelist/node-keys.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
 import { killLines } from './amf-kills.js'
+import { warnOfHotStandbysOnPair } from './amf-pair.js'
 import { tryMonitors } from './amf-trials.js'
 import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
@@ -59,6 +60,7 @@ export async function loadModelFile(
   const model = loadAmfModel(path, warn)
   const service = amfServiceOf(cluster)
   await service.checkLevel(model)
+  await warnOfHotStandbysOnPair(cluster, terminal, model)
   const names = await service.lookUpNames(model, line => warn(`${path}: ${line}`))
   const current = (await service.sync()).state?.model
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])

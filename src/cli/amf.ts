@@ -8,6 +8,7 @@ import type { AmfOperation } from '../library/availability/manager/administratio
 import { possibleCopiesOf } from '../library/availability/manager/copies/run-state.js'
 import { unstoppableCopiesOf } from '../library/availability/manager/copies/unstoppable.js'
 import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
+import type { AvailabilityCheck } from '../library/availability/manager/explanations/problems.js'
 import { AmfManager } from '../library/availability/manager/manager.js'
 import { awaitsAbsentNode, groupsOf } from '../library/availability/manager/progress.js'
 import { isNamedBy } from '../library/availability/manager/swap-target.js'
@@ -135,13 +136,19 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   if (extra !== undefined) throw wrongUse(`unexpected argument: '${extra}'`)
   checkRequest(request)
   if (command === 'check')
-    return runCheck(() => withManager(async cluster => (await cluster.availability()).check(name)), request, terminal)
+    return runCheck(() => withManager(cluster => check(cluster, name, terminal)), request, terminal)
   const running = connectAndPerform(request, terminal)
   if (command === undefined || command === 'explain' || command === 'watch') return running
   const limitS = (timeoutS || TIMEOUT_S) + OVERRUN_S
   const status = await resultUnlessLate(limitS * MS_PER_S, running)
   if (status !== undefined) return status
   throw new Failure(`${PROGRAM}: the result of ${command} is unknown: the cluster has not replied within ${limitS} s`)
+}
+
+async function check(cluster: Cluster, name: string | undefined, terminal: Terminal): Promise<AvailabilityCheck> {
+  const result = await (await cluster.availability()).check(name)
+  await (await import('./amf-pair.js')).warnOfHotStandbysOnPair(cluster, terminal)
+  return result
 }
 
 async function connectAndPerform(request: Request, terminal: Terminal): Promise<number> {

@@ -139,7 +139,7 @@ describe('the SA Forum and EVS C libraries', { skip: interopSkip(), concurrency:
     const cluster = await ServiceCluster.create(['ours', 'ours'])
     t.after(() => cluster.down())
     writeOldFiles(cluster, () => MULTICAST)
-    // This file has no quorum, so a token that is lost on a busy machine would make both processes active.
+    // A token that is lost on a busy machine would cost node 2 its lock.
     for (const { configFile } of cluster.testbed.hosts) {
       writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(SERVICE_TIMERS, '  token: 5000\n'))
     }

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import { AMF_TOOL, TickingSite } from '../support/availability/ticking-site.js'
 import { CheckpointSite, writeOldFiles } from '../support/testbed/checkpoint-site.js'
-import { ServiceCluster } from '../support/testbed/service-cluster.js'
+import { SERVICE_TIMERS, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const MULTICAST =
@@ -28,7 +28,7 @@ const DEVICE = `
 
 async function manualsSite(): Promise<CheckpointSite> {
   const cluster = await ServiceCluster.create(['ours', 'ours'])
-  writeOldFiles(cluster, () => MULTICAST)
+  writeOldFiles(cluster, () => `vsftype: none\n${MULTICAST}`)
   return new CheckpointSite(cluster)
 }
 
@@ -41,7 +41,7 @@ async function deviceSite(): Promise<CheckpointSite> {
 
 describe('SA Forum checkpoints', { skip: interopSkip(), concurrency: true }, () => {
   for (const [title, create, hasDevice] of [
-    ['on two nodes with the configuration of corosync 1.x', manualsSite, false],
+    ['on two nodes with the configuration of corosync 1.x and "vsftype: none"', manualsSite, false],
     ['on two nodes with a quorum device', deviceSite, true],
   ] as const) {
     describe(title, { concurrency: false }, () => {
@@ -100,8 +100,29 @@ describe('SA Forum checkpoints', { skip: interopSkip(), concurrency: true }, () 
   }
 
   describe('on two nodes with two_node set', () => {
-    it('stay writable on both sides of a partition, and writes discarded at the merge are reported', async t => {
-      const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], { quorum: 'two_node: 1' }))
+    it('wait on both sides of a partition if a reload has added that key', async t => {
+      const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], { quorum: 'two_node: 0' }))
+      const { cluster } = site
+      t.after(() => cluster.down())
+      await site.boot(1, 2)
+      await site.write(1, 'both')
+      await Promise.all([site.ready(1), site.ready(2)])
+      for (const { configFile } of cluster.testbed.hosts)
+        writeFileSync(configFile, readFileSync(configFile, 'utf8').replace('two_node: 0', 'two_node: 1'))
+      assert.equal((await cluster.host(1).run('corosync-cfgtool', ['-R'])).code, 0)
+      for (const node of [1, 2]) await site.logs(node, /Both sides of a partition can now be quorate/)
+      cluster.partition([1], [2])
+      for (const node of [1, 2]) {
+        await site.hasVotes(node, 1)
+        assert.match(await site.ask(node, 'write lost'), /^error [56]$/)
+      }
+      cluster.heal()
+      await site.reads(2, 'both')
+    })
+
+    it('stay writable on both sides with "vsftype: none", and writes discarded at the merge are reported', async t => {
+      const config = { quorum: 'two_node: 1', totem: `${SERVICE_TIMERS}vsftype: none\n` }
+      const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], config))
       t.after(() => site.cluster.down())
       // The replicas merge after the daemons. Until then, a side does not wait for a slow server of the other.
       const merge = async () => {

@@ -2,16 +2,17 @@
 // configuration map, the environment, the command line. Out: the folder of this node, and the host's marker.
 
 import { dirname } from 'node:path'
-import { VSFTYPE_KEY } from '../../engine/config/shared-state.js'
+import { hasPrimaryComponent } from '../../engine/config/shared-state.js'
 import { folderProblem } from '../../library/coordination/replica/disk/folder-check.js'
 import { mayHoldState } from '../../library/coordination/replica/disk/host-marker.js'
 import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
 import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/disk/host-storage.js'
-import { formerFolderProblem } from '../../library/coordination/replica/disk/other-folders.js'
+import { findOtherFolders, formerFolderProblem } from '../../library/coordination/replica/disk/other-folders.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
 import { storageOf } from '../../library/coordination/replica/disk/service-storage.js'
 import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
 import type { ClusterHandle } from '../../library/core/handle.js'
+import { readSetup } from '../../library/core/nodelist/shared-state-setup.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */
 export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'
@@ -69,11 +70,16 @@ async function checkAndUse(
   if (problem !== undefined && mayHaveState && !isMarked) await storage.host?.mark(folder)
   await storage.useFolder(folder, { except, isOptional })
   // With a primary component, the server keeps running to tell the other nodes that a state exists.
-  const hasPrimary = (await cluster.cmap.get(VSFTYPE_KEY))?.value === 'ykd'
-  const former = hasPrimary ? undefined : await formerFolderProblem(folder, cluster.nodeId)
+  const misplaced = await formerFolderProblem(folder, cluster.nodeId)
+  const former = misplaced && !(await hasStoredPrimary(cluster, folder)) ? misplaced : undefined
   // The daemon then reports a stored state, so that its clients do not start an empty one in memory.
   if (former !== undefined) await storage.host?.mark(folder)
   return former ?? (isOptional ? undefined : problem)
+}
+
+async function hasStoredPrimary(cluster: ClusterHandle, folder: string): Promise<boolean> {
+  const setup = await readSetup(cluster)
+  return setup !== undefined && hasPrimaryComponent(setup, 'sa data') && (await findOtherFolders(folder)).length > 0
 }
 
 /** A user who may not look into the state directory relies on the daemon's report. */

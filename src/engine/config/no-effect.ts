@@ -70,7 +70,8 @@ function transportRules(settings: Settings, { wire, transport, usesKey, parksTok
     ],
     [
       /^totem\.vsftype$/,
-      !allowsPrimaryComponent({ list: listsNodes ? 'members' : 'none', voters: 0, map: settings.map }),
+      settings.given('totem.vsftype') !== 'none' &&
+        !allowsPrimaryComponent({ list: listsNodes ? 'members' : 'none', voters: 0, map: settings.map }),
       'needs a file without listed nodes or a provider',
     ],
     [/^totem\.block_unlisted_ips$/, isMulticast, 'needs transport knet or udpu'],

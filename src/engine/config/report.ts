@@ -5,7 +5,13 @@ import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import { findStoredKey } from './keys.js'
 import type { MapValue } from './map.js'
 import { problemLines } from './problem-lines.js'
-import { followingNotice, ignoredFilterNotice, sharedStateAdvice, sharedStateSetup } from './shared-state.js'
+import {
+  followingNotice,
+  ignoredFilterNotice,
+  protectionNotice,
+  sharedStateAdvice,
+  sharedStateSetup,
+} from './shared-state.js'
 import type {
   AvailabilityConfiguration,
   Configuration,
@@ -35,9 +41,12 @@ export function successLines(configuration: Configuration): ReportLine[] {
   if (problems.length > 0) return [...warningLines(warnings), ...problems]
   const end = { level: 'notice' as const, text: 'Corosync Cluster Engine exiting normally' }
   const setup = sharedStateSetup(configuration)
-  const notices = [ignoredFilterNotice(setup), followingNotice(setup), sharedStateAdvice(setup)].flatMap(text =>
-    text === undefined ? [] : [{ level: 'notice' as const, text }],
-  )
+  const notices = [
+    ignoredFilterNotice(setup),
+    followingNotice(setup),
+    protectionNotice(setup),
+    sharedStateAdvice(setup),
+  ].flatMap(text => (text === undefined ? [] : [{ level: 'notice' as const, text }]))
   return [...warningLines(warnings), ...notices, ...(reachesStderr(logging, end.level) ? [end] : [])]
 }
 

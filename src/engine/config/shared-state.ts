@@ -4,6 +4,7 @@
 
 import type { ServiceKind } from '../../base/service-traits.js'
 import type { MapValue } from './map.js'
+import { quorumSplitCause } from './quorum-split.js'
 import type { Configuration } from './types.js'
 
 export const SHARED_STATE_KEY = 'quorum.shared_state'
@@ -19,6 +20,7 @@ const FAULT_TOLERANT_VOTERS = 3
 const PRIMARY_TEXT =
   'It survives a partition, clean stops down to one node, and the failure of fewer than half of its nodes at a time. ' +
   'Exactly half continues only with the lowest node id, so use at least three nodes.'
+const ALLOW_SPLIT = 'set "vsftype: none" in the totem section of all nodes'
 export const PRIMARY_ADVICE = 'To let only one side continue, set "vsftype: ykd" in the totem section of all nodes.'
 
 export interface SharedStateSetup {
@@ -28,7 +30,7 @@ export interface SharedStateSetup {
   readonly list: 'nodelist' | 'members' | 'none'
   /** The number of listed nodes that do not have `shared_state: no`. */
   readonly voters: number
-  /** A map that contains the keys of the quorum section, and VSFTYPE_KEY. */
+  /** A map that contains the keys of the quorum section and the nodelist, VSFTYPE_KEY and WIRE_KEY. */
   readonly map: { get(key: string): MapValue | undefined }
 }
 
@@ -40,6 +42,32 @@ function setting({ map }: SharedStateSetup, key: string): MapValue['value'] | un
 
 /** Returns a service's commit rule, or undefined if it cannot run with this file; `refusalText` gives the reason. */
 export function commitRule(setup: SharedStateSetup, kind: ServiceKind): CommitRule | undefined {
+  switch (splitProtection(setup, kind)) {
+    case 'majority':
+      return 'majority'
+    case 'refusal':
+      return undefined
+    default:
+      return unprotectedRule(setup, kind)
+  }
+}
+
+/**
+ * What keeps an SA Forum data service on one side of a partition, if it would otherwise follow a quorum that both sides
+ * can have. Undefined if it needs nothing, or if the file allows the split.
+ */
+export function splitProtection(
+  setup: SharedStateSetup,
+  kind: ServiceKind,
+): 'primary' | 'majority' | 'refusal' | undefined {
+  if (kind !== 'sa data' && kind !== 'sa locks') return undefined
+  if (setting(setup, VSFTYPE_KEY) === 'none' || setting(setup, SHARED_STATE_KEY) === 'follow') return undefined
+  if (unprotectedRule(setup, kind) !== 'quorum' || quorumSplitCause(setup) === undefined) return undefined
+  if (setup.list === 'none') return hasProvider(setup) ? 'refusal' : 'primary'
+  return setup.voters > 1 ? 'majority' : undefined
+}
+
+function unprotectedRule(setup: SharedStateSetup, kind: ServiceKind): CommitRule | undefined {
   const { list, voters } = setup
   const majority = list === 'none' ? undefined : 'majority'
   const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
@@ -64,7 +92,11 @@ export function listsVoters({ list, voters }: SharedStateSetup): boolean {
   return list === 'nodelist' || voters >= FAULT_TOLERANT_VOTERS
 }
 
-export function refusalText(setup: SharedStateSetup): string {
+export function refusalText(setup: SharedStateSetup, kind: ServiceKind): string {
+  if (splitProtection(setup, kind) === 'refusal') {
+    const cause = `${quorumSplitCause(setup)}, both sides of a partition can be quorate, and the file names no voters.`
+    return `it needs a nodelist or a member list. ${cause} To let both sides continue, as with fencing, ${ALLOW_SPLIT}`
+  }
   const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
   // The value can be invalid, because a C daemon does not validate this key.
   if (mode !== 'auto' && mode !== 'majority') return `${SHARED_STATE_KEY} is "${mode}": use auto, majority or follow`
@@ -80,11 +112,28 @@ export function allowsPrimaryComponent(setup: SharedStateSetup): boolean {
   return setup.list === 'none' && !hasProvider(setup)
 }
 
-export function hasPrimaryComponent(setup: SharedStateSetup): boolean {
+/** Whether a service of this kind uses a primary component. Without a kind: whether all services do. */
+export function hasPrimaryComponent(setup: SharedStateSetup, kind?: ServiceKind): boolean {
+  if (kind !== undefined && splitProtection(setup, kind) === 'primary') return true
   return allowsPrimaryComponent(setup) && setting(setup, VSFTYPE_KEY) === 'ykd'
 }
 
-/** The setting that lets both sides of a partition be quorate, if there is one. A primary component does not count. */
+/** Why one of two nodes does not serve alone, and the remedies. Undefined unless `vsftype: none` would change that. */
+export function loneNodeAdvice(setup: SharedStateSetup, kind: ServiceKind): string | undefined {
+  const protection = splitProtection(setup, kind)
+  if (protection !== 'majority' && protection !== 'primary') return undefined
+  const waits = `lone node of two waits${protection === 'primary' ? ' unless it has the lower id, or the other has stopped cleanly' : ''}`
+  const arbiter = `${setup.list === 'nodelist' ? 'use' : 'write a nodelist with'} a quorum device or auto_tie_breaker`
+  return (
+    `A ${waits}, because both sides of a partition would otherwise continue, and lose writes. ` +
+    `Add a third node, or ${arbiter}. If the nodes fence each other, ${ALLOW_SPLIT}`
+  )
+}
+
+/**
+ * The setting with which services that follow the quorum expect a split: they prepare for a merge, and the availability
+ * manager asks for fencing. All nodes must agree on it. `quorumSplitCause` also counts the votes.
+ */
 export function splitCause(setup: SharedStateSetup): string | undefined {
   if (!hasProvider(setup)) return 'Without a quorum provider'
   if (setting(setup, 'quorum.provider') !== 'corosync_votequorum') return 'With YKD'
@@ -101,7 +150,7 @@ function letsOneContinue(setup: SharedStateSetup): boolean {
 
 /** Describes the risks for services of these kinds when they follow the cluster's quorum. */
 export function lossText(setup: SharedStateSetup, kinds: readonly ServiceKind[]): string {
-  const cause = splitCause(setup)
+  const cause = kinds.includes('availability') ? splitCause(setup) : quorumSplitCause(setup)
   if (cause === undefined) {
     return 'Only one side of a partition is quorate. Writes that a node acknowledges while it is alone have no second copy.'
   }
@@ -135,9 +184,26 @@ export function followingNotice(setup: SharedStateSetup): string | undefined {
     'sa locks': 'SA Forum checkpoints, events, messages and locks',
     'sa data': 'SA Forum checkpoints, events and messages',
   }[widest]
-  if (hasPrimaryComponent(setup)) return `${subject}, if used, serve only in the primary component. ${PRIMARY_TEXT}`
+  if (hasPrimaryComponent(setup, widest))
+    return `${subject}, if used, serve only in the primary component. ${PRIMARY_TEXT}`
   const advice = allowsPrimaryComponent(setup) ? ` Any surviving node serves. ${PRIMARY_ADVICE}` : ''
   return `${subject}, if used, follow the cluster's quorum. ${lossText(setup, kinds)}${advice}`
+}
+
+/** Returns a notice of the SA Forum services that wait or are refused, so that they cannot split. */
+export function protectionNotice(setup: SharedStateSetup): string | undefined {
+  const services = splitProtection(setup, 'sa locks') ? 'events, messages and locks' : 'events and messages'
+  const subject = `SA Forum checkpoints, ${services}`
+  switch (splitProtection(setup, 'sa data')) {
+    case 'refusal':
+      return `${subject} are refused. To use one, ${refusalText(setup, 'sa data')}.`
+    case 'majority':
+      return `${subject}, if used, need both nodes. ${loneNodeAdvice(setup, 'sa data')}.`
+    case 'primary':
+      return `${loneNodeAdvice(setup, 'sa data')}.`
+    case undefined:
+      return undefined
+  }
 }
 
 export function ignoredFilterNotice(setup: SharedStateSetup): string | undefined {
@@ -153,7 +219,7 @@ export function sharedStateAdvice(setup: SharedStateSetup): string | undefined {
   const subject = 'Locks, elections, maps and queues of the Node.js library'
   const key = '"shared_state: follow" in the quorum section'
   const risk =
-    splitCause(setup) === undefined || hasPrimaryComponent(setup) ? '' : ` ${lossText(setup, ['coordination'])}`
+    quorumSplitCause(setup) === undefined || hasPrimaryComponent(setup) ? '' : ` ${lossText(setup, ['coordination'])}`
   return list === 'none'
     ? `${subject} need a nodelist, or ${key}.${risk}`
     : `${subject} stop while one of the two nodes is down. With ${key}, a node that has quorum continues.${risk}`

@@ -42,6 +42,8 @@ export interface AlgorithmOptions<Result> {
   readonly directory?: ReplicaDirectory | undefined
   /** How an administrator forces a recovery, for error messages. The default names `forceRecovery()`. */
   readonly recoveryHint?: string
+  /** Added to the blocking reason while the other of two voters is not in the ring. */
+  readonly loneNodeAdvice?: string | undefined
 }
 
 /** A snapshot that older releases reject: it has no connections, and its format version is the feature level. */
@@ -62,6 +64,7 @@ export function createAlgorithm<Result>(
     ...common,
     configured: cluster.nodes,
     recoveryHint,
+    loneNodeAdvice: options.loneNodeAdvice,
     reword: inProgramWording,
     keptOut: KeptOutWatch.of(cluster),
     configuration: () => configured?.lists,

@@ -168,7 +168,7 @@ describe('a periodic reading of the host that fails', () => {
     const { cluster } = node(t)
     const lines: string[] = []
     cluster.context.logger = ({ message }) => lines.push(message)
-    const component = PrimaryComponent.of(cluster)
+    const component = PrimaryComponent.of(cluster, true)
     await component.follow({ name: 'maps', algorithm: {} } as ReplicaDriver<unknown>)
     const setHardware = t.mock.method(component.voting, 'setHardware')
     const list = t.mock.method(os, 'networkInterfaces', fail)

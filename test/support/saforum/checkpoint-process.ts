@@ -1,5 +1,6 @@
 // A client of the daemon that keeps one text in a checkpoint. Each line of its input is a request, and gets one line
-// in reply: "write TEXT" and "read" get "ok TEXT", or "error CODE". Both open the checkpoint first.
+// in reply: "write TEXT" and "read" get "ok TEXT", or "error CODE". Both open the checkpoint first. "lock" tries an
+// exclusive lock, and gets "ok granted" or "ok busy". "dispatch" gets "ok" until that lock is lost.
 
 import { createInterface } from 'node:readline'
 import * as sa from 'corosync-ts/sa'
@@ -34,4 +35,22 @@ async function serve(text: string | undefined): Promise<string> {
   }
 }
 
-for await (const line of createInterface({ input: process.stdin })) console.log(await serve(line.split(' ')[1]))
+let lckHandle: bigint | undefined
+
+async function lock(): Promise<string> {
+  lckHandle ??= (await sa.saLckInitialize({}, { releaseCode: 'B', majorVersion: 3, minorVersion: 1 })).lckHandle
+  const opened = await sa.saLckResourceOpen(lckHandle ?? 0n, 'printer', sa.SA_LCK_RESOURCE_CREATE, OPEN_TIMEOUT)
+  const handle = opened.lockResourceHandle
+  if (handle === undefined) return `error ${opened.rc}`
+  const flags = sa.SA_LCK_LOCK_NO_QUEUE
+  const { rc, lockStatus } = await sa.saLckResourceLock(handle, sa.SA_LCK_EX_LOCK_MODE, flags, 0n, OPEN_TIMEOUT)
+  return rc !== sa.SA_AIS_OK ? `error ${rc}` : lockStatus === sa.SA_LCK_LOCK_GRANTED ? 'ok granted' : 'ok busy'
+}
+
+async function dispatch(): Promise<string> {
+  const { rc } = await sa.saLckDispatch(lckHandle ?? 0n, sa.SA_DISPATCH_ALL)
+  return rc === sa.SA_AIS_OK ? 'ok' : `error ${rc}`
+}
+
+for await (const line of createInterface({ input: process.stdin }))
+  console.log(await (line === 'lock' ? lock() : line === 'dispatch' ? dispatch() : serve(line.split(' ')[1])))

@@ -1,12 +1,13 @@
 // Hosts that each run a daemon, a coordination server and a client that keeps a checkpoint, and that can lose power.
 
 import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { THIS_BUILD } from '../releases/release.js'
 import { SERVICE_TIMERS, type ServiceCluster } from './service-cluster.js'
 import { type HostProcess, until } from './testbed.js'
 
 const CLIENT = fileURLToPath(new URL('../saforum/checkpoint-process.js', import.meta.url))
-const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const CHANGE_MS = 40_000
 /** For polls that start a tool. */
 const TOOL_POLL_MS = 200
@@ -32,6 +33,8 @@ export function writeOldFiles(cluster: ServiceCluster, lines: (node: number) => 
 
 export class CheckpointSite {
   readonly cluster: ServiceCluster
+  /** The build that a node boots next, if not this one. */
+  readonly builds = new Map<number, string>()
   readonly #hasDevice: boolean
   readonly #running = new Map<number, Running>()
 
@@ -49,10 +52,10 @@ export class CheckpointSite {
     const { cluster } = this
     const host = cluster.host(node)
     host.heal()
-    cluster.start(node)
+    cluster.start(node, this.builds.has(node) ? [process.execPath, this.#program(node, 'corosync')] : undefined)
     await this.#until(`daemon ${node}`, () => cluster.log(node).includes('ready to provide service'))
     const device = this.#hasDevice ? [host.spawn('corosync-qdevice', ['-f'])] : []
-    const server = host.spawn(process.execPath, [SERVICES, 'serve'])
+    const server = host.spawn(process.execPath, [this.#program(node, 'corosync-services'), 'serve'])
     await until(
       `server ${node}`,
       CHANGE_MS,
@@ -61,6 +64,10 @@ export class CheckpointSite {
     )
     const client = host.spawn(process.execPath, [CLIENT])
     this.#running.set(node, { server, client, all: [client, server, ...device, cluster.daemon(node)] })
+  }
+
+  #program(node: number, name: string): string {
+    return join(this.builds.get(node) ?? THIS_BUILD, 'bin', name)
   }
 
   /** Cuts the link before killing the processes, so that the other nodes get no notice. */
@@ -81,6 +88,10 @@ export class CheckpointSite {
     return stdout + stderr
   }
 
+  clientLog(node: number): string {
+    return this.#running.get(node)!.client.stderr
+  }
+
   /** One attempt; see checkpoint-process.ts. */
   async ask(node: number, request: string): Promise<string> {
     const { client } = this.#running.get(node)!
@@ -93,6 +104,17 @@ export class CheckpointSite {
   /** Retries until the write is acknowledged. */
   async write(node: number, text: string): Promise<void> {
     await this.#until(`node ${node} to write`, async () => (await this.ask(node, `write ${text}`)).startsWith('ok'))
+  }
+
+  /** Retries until the lock is granted. */
+  async lock(node: number): Promise<void> {
+    await this.#until(`node ${node} to get the lock`, async () => (await this.tryLock(node)) === 'granted')
+  }
+
+  /** The result of the first request that is decided: `granted` or `busy`. */
+  tryLock(node: number): Promise<string> {
+    const request = async () => /^ok (.*)/.exec(await this.ask(node, 'lock'))?.[1]
+    return until(`node ${node} to decide on the lock`, CHANGE_MS, request, () => this.#logs())
   }
 
   /** The result of the first read that succeeds. */
@@ -108,7 +130,8 @@ export class CheckpointSite {
 
   /** Waits until the node holds the state and votes, so that the other one may fail. */
   async ready(node: number): Promise<void> {
-    const { code, stderr } = await this.cluster.host(node).run(process.execPath, [SERVICES, '--ready'], CHANGE_MS)
+    const args = [this.#program(node, 'corosync-services'), '--ready', '--timeout', `${CHANGE_MS / 1000}`]
+    const { code, stderr } = await this.cluster.host(node).run(process.execPath, args, 2 * CHANGE_MS)
     if (code !== 0) throw new Error(`node ${node} is not ready: ${stderr}${this.#logs()}`)
   }
 

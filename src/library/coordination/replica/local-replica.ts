@@ -123,7 +123,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const storage = storageOf(cluster)
     await storage.findHost()
     awaitsDaemon(false)
-    const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0, voters.primary)
+    const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0, voters.folderGuard)
     const primaryLabel = directory && (await voters.primary?.labelOf(service))
     const readFacts = (): Promise<StoredStateFacts> => storage.factsOf(service, directory !== undefined)
     const hosts = new HostReports(cluster, await readFacts(), async () => {
@@ -165,6 +165,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         mayBeOfOtherCluster,
       },
       recoveryHint: RECOVERY_HINT,
+      loneNodeAdvice: voters.loneNodeAdvice,
     } as const
     let unfollow = (): void => {}
     try {

@@ -28,7 +28,7 @@ import { formerFolderOf, moveFolder } from './disk/moved-folder.js'
 import { findOtherFolders, otherFoldersText } from './disk/other-folders.js'
 import { newRecord, PrimaryFile, prepareFolder } from './disk/primary-file.js'
 import { holdsApplicationData, type NodeProfile } from './disk/profile-file.js'
-import { storageOf } from './disk/service-storage.js'
+import { type FolderGuard, storageOf } from './disk/service-storage.js'
 import { awaitFolder } from './disk/storage-wait.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
@@ -46,7 +46,15 @@ const DAMAGED_TEXT =
 
 export class PrimaryComponent implements Leaver {
   readonly groupNames = [PRIMARY_GROUP]
+  readonly allowsMoves = true
   readonly voting: PrimaryVoting
+  /** For an availability manager outside the primary component. It must not create the folder that is being renamed. */
+  readonly managerGuard: FolderGuard = {
+    allowsMoves: false,
+    hasOtherFolder: false,
+    checkFolder: folder => awaitFolder(this.#cluster, folder, this.#findFolders(folder)),
+  }
+  readonly #includesManager: boolean
   readonly #cluster: ClusterHandle
   readonly #drivers = new Set<ReplicaDriver<unknown>>()
   /** The last line about each subject. */
@@ -68,11 +76,12 @@ export class PrimaryComponent implements Leaver {
   #ticks = 0
   #isClosed = false
 
-  static of(cluster: ClusterHandle): PrimaryComponent {
-    return cluster.context.feature(PRIMARY_COMPONENT, () => new PrimaryComponent(cluster))
+  static of(cluster: ClusterHandle, includesManager: boolean): PrimaryComponent {
+    return cluster.context.feature(PRIMARY_COMPONENT, () => new PrimaryComponent(cluster, includesManager))
   }
 
-  private constructor(cluster: ClusterHandle) {
+  private constructor(cluster: ClusterHandle, includesManager: boolean) {
+    this.#includesManager = includesManager
     this.#cluster = cluster
     this.voting = new PrimaryVoting({ nodeId: cluster.nodeId, pid: process.pid }, this.#inMemory(true), {
       send: message => this.#send(message),
@@ -108,8 +117,12 @@ export class PrimaryComponent implements Leaver {
     throw new ReplicaFilesError(CsError.EXIST, otherFoldersText(folder, this.#otherFolders!, this.#cluster.nodeId))
   }
 
-  async #claimFolder(folder: string): Promise<void> {
+  async #findFolders(folder: string): Promise<void> {
     this.#otherFolders ??= await this.#moveOrFindFolders(folder)
+  }
+
+  async #claimFolder(folder: string): Promise<void> {
+    await this.#findFolders(folder)
     if (this.hasOtherFolder) return this.voting.adopt(this.#inMemory(true))
     this.#profile = await prepareFolder(folder, this.#cluster.nodeId, this.#formerId)
     this.#labels = new LogLabels(folder, this.#profile, ({ message }) =>
@@ -126,7 +139,7 @@ export class PrimaryComponent implements Leaver {
     this.#formerId = Number(former.slice(former.lastIndexOf('-') + 1))
     const cause = `This node has a new address, and with it the id ${nodeId}.`
     try {
-      if (await moveFolder(former, folder)) {
+      if (await moveFolder(former, folder, this.#includesManager)) {
         const rule = 'It votes once the primary component has admitted it, or all its members are present.'
         context.log('notice', `${cause} Its folder ${former} is now ${folder}. ${rule}`)
         await storageOf(this.#cluster).host?.forgetFormerFolder(former)

@@ -12,7 +12,7 @@ import type { QuorumDecision, QuorumTrackEvent } from '../../core/quorum.js'
 const QUORUM_DECISIONS = new FeatureKey<QuorumDecisions>()
 
 /** Receives a quorum decision. Ring sequence number 0 means that it applies to every ring. */
-type DecisionListener = (ringSeq: number, isQuorate: boolean) => void
+export type DecisionListener = (ringSeq: number, isQuorate: boolean, members: readonly number[]) => void
 
 const EVERY_RING = 0
 
@@ -69,17 +69,17 @@ export class QuorumDecisions {
     this.#started = undefined
   }
 
-  #reported({ ring: { seq }, quorate }: QuorumDecision, isYkd: boolean): void {
+  #reported({ ring: { seq }, quorate, members }: QuorumDecision, isYkd: boolean): void {
     // A provider may report before the first ring.
     if (seq === EVERY_RING) return
     // YKD reports "not quorate" when its vote begins, and nothing if it fails. Only the next ring shows a failure.
     if (this.#undecidedSeq !== undefined && this.#undecidedSeq !== seq) this.#decide(this.#undecidedSeq, false)
     this.#undecidedSeq = isYkd && !quorate ? seq : undefined
-    if (this.#undecidedSeq === undefined) this.#decide(seq, quorate)
+    if (this.#undecidedSeq === undefined) this.#decide(seq, quorate, members)
   }
 
-  #decide(ringSeq: number, isQuorate: boolean): void {
-    this.#last = [ringSeq, isQuorate]
-    for (const listener of this.#listeners) listener(ringSeq, isQuorate)
+  #decide(ringSeq: number, isQuorate: boolean, members: readonly number[] = []): void {
+    this.#last = [ringSeq, isQuorate, members]
+    for (const listener of this.#listeners) listener(ringSeq, isQuorate, members)
   }
 }

@@ -4,26 +4,29 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { traitsOf } from '../../../base/service-traits.js'
-import type { MapValue } from '../../../engine/config/map.js'
+import { quorumSplitCause } from '../../../engine/config/quorum-split.js'
 import {
   commitRule,
   hasPrimaryComponent,
   listsVoters,
+  loneNodeAdvice,
   lossText,
   refusalText,
-  type SharedStateSetup,
   splitCause,
-  VSFTYPE_KEY,
 } from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { ConfiguredNodes, type NodeLists } from '../../core/nodelist/configured-nodes.js'
+import { readSetup } from '../../core/nodelist/shared-state-setup.js'
 import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
+import { countVoters, majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
+import type { FolderGuard } from './disk/service-storage.js'
 import { PrimaryComponent } from './primary-component.js'
-import { QuorumDecisions } from './quorum-decisions.js'
+import { type DecisionListener, QuorumDecisions } from './quorum-decisions.js'
 import { RingPauses } from './ring-pauses.js'
+import { SplitWatch } from './split-watch.js'
 
 const SERVICE_VOTERS_LOG = new FeatureKey<Set<string>>()
 
@@ -34,12 +37,17 @@ export interface ServiceVoters {
   readonly canSplit?: boolean
   /** From feature level 6 on, it replaces the cluster's quorum. */
   readonly primary?: PrimaryComponent | undefined
+  /** Set if any service of this node has a primary component, because all share one folder. */
+  readonly folderGuard?: FolderGuard | undefined
+  readonly loneNodeAdvice?: string | undefined
+  /** True if the service follows the quorum only as long as no two sides can have it. */
+  readonly needsSingleQuorum?: boolean
 }
 
 /** Rejects with INVALID_PARAM if the configuration does not allow the service. */
 export async function serviceVoters(cluster: ClusterHandle, service: string): Promise<ServiceVoters> {
   const configured = await configuredVoters(cluster, true)
-  const setup = await readSetup(cluster, configured)
+  const setup = await readSetup(cluster)
   if (setup === undefined) {
     checkNodelist(cluster, `the service '${service}' needs`)
     return { configured, followsQuorum: false }
@@ -47,12 +55,16 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
   const { kind } = traitsOf(service)
   const rule = commitRule(setup, kind)
   if (rule === undefined) {
-    const message = `the service '${service}' cannot start: ${refusalText(setup)}`
+    const message = `the service '${service}' cannot start: ${refusalText(setup, kind)}`
     logOnce(cluster, 'error', `Configuration error: ${message}.`)
     throw new ClusterError(CsError.INVALID_PARAM, message)
   }
-  if (rule === 'majority') return { configured, followsQuorum: false }
-  const primary = hasPrimaryComponent(setup) ? PrimaryComponent.of(cluster) : undefined
+  const advice = loneNodeAdvice(setup, kind)
+  if (rule === 'majority') return { configured, followsQuorum: false, loneNodeAdvice: advice }
+  const component = hasPrimaryComponent(setup, 'sa data')
+    ? PrimaryComponent.of(cluster, hasPrimaryComponent(setup))
+    : undefined
+  const primary = hasPrimaryComponent(setup, kind) ? component : undefined
   if (primary === undefined)
     logOnce(cluster, 'notice', `The service '${service}' follows the cluster's quorum. ${lossText(setup, [kind])}`)
   return {
@@ -60,6 +72,9 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
     followsQuorum: true,
     canSplit: splitCause(setup) !== undefined,
     primary,
+    folderGuard: primary ?? component?.managerGuard,
+    loneNodeAdvice: advice,
+    needsSingleQuorum: (kind === 'sa data' || kind === 'sa locks') && quorumSplitCause(setup) === undefined,
   }
 }
 
@@ -67,7 +82,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
 export async function isServiceConfigured(cluster: ClusterHandle, service: string): Promise<boolean> {
   const configured = await ConfiguredNodes.of(cluster)
   if ((await configured.source()) !== 'none') return true
-  const setup = await readSetup(cluster, configured)
+  const setup = await readSetup(cluster)
   return setup?.list !== 'none' || commitRule(setup, traitsOf(service).kind) !== undefined
 }
 
@@ -78,31 +93,28 @@ export async function isServiceConfigured(cluster: ClusterHandle, service: strin
 export async function followQuorum(
   cluster: ClusterHandle,
   driver: ReplicaDriver<unknown>,
-  { configured, followsQuorum, primary }: ServiceVoters,
+  { configured, followsQuorum, primary, needsSingleQuorum }: ServiceVoters,
 ): Promise<() => void> {
   if (!followsQuorum) return () => {}
   if (configured instanceof ReplicaNodes) configured.driver = driver
-  const unlisten = await QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) =>
-    driver.quorumChanged(ringSeq, isQuorate),
-  )
+  const watch = needsSingleQuorum ? SplitWatch.of(cluster) : undefined
+  let last: Parameters<DecisionListener> | undefined
+  const decide: DecisionListener = (ringSeq, isQuorate, members) => {
+    last = [ringSeq, isQuorate, members]
+    const { voters = [] } = driver.algorithm
+    const isMinority = voters.length > 0 && countVoters(voters, new Set(members)) < majorityOf(voters)
+    driver.quorumChanged(ringSeq, isQuorate && !(watch?.canSplit && isMinority))
+  }
+  const unwatchSplit = await watch?.listen(() => last && decide(...last))
+  const unlisten = await QuorumDecisions.of(cluster).listen(decide)
   const unwatch = RingPauses.of(cluster).watch()
   const unfollow = await primary?.follow(driver)
   return () => {
     unfollow?.()
     unlisten()
+    unwatchSplit?.()
     unwatch()
   }
-}
-
-/** Reads the quorum configuration. Undefined if the nodes could not be read from the configuration map. */
-async function readSetup(cluster: ClusterHandle, configured: ConfiguredNodes): Promise<SharedStateSetup | undefined> {
-  const list = await configured.source()
-  if (list === undefined) return undefined
-  const map = new Map<string, MapValue>()
-  for await (const [key, value] of cluster.cmap.entries('quorum.')) map.set(key, value)
-  const filter = list === 'none' ? await cluster.cmap.get(VSFTYPE_KEY) : undefined
-  if (filter !== undefined) map.set(VSFTYPE_KEY, filter)
-  return { list, voters: configured.lists?.voters.length ?? 0, map }
 }
 
 /** Logs a message only once, because a service that cannot start is retried every second. */

@@ -33,6 +33,8 @@ export interface ReplicaObstacle {
 interface BlockingAdvice {
   /** How an administrator forces a recovery. */
   readonly recoveryHint?: string | undefined
+  /** For a service in which one of two nodes does not continue alone. */
+  readonly loneNodeAdvice?: string | undefined
   /** Adapts the text to the settings that the program offers. */
   readonly reword?: ((text: string) => string) | undefined
   /** The nodes of the ring. */
@@ -76,7 +78,10 @@ export function toBlockingReason(
       ? unheard.length === nodes.length
       : kind !== 'states' && kind !== 'restored' && kind !== 'diverged'
   if (unheard.length > 0 && isCause) return { kind: 'answers', nodes: unheard, text: unresponsive(unheard) }
-  const text = textOf(kind, nodes, advice)
+  const { loneNodeAdvice, ring, keptOut } = advice
+  const isLone = ring.length === 1 && nodes.length === 1 && !ring.includes(nodes[0]!) && keptOut === undefined
+  const reason = textOf(kind, nodes, advice)
+  const text = isLone && loneNodeAdvice !== undefined ? `${reason}. ${loneNodeAdvice}` : reason
   return { kind, nodes, text: advice.reword?.(text) ?? text }
 }
 

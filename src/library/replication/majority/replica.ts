@@ -79,6 +79,8 @@ export interface MajorityReplicaOptions<Result> {
   readonly stepBytes?: number | undefined
   /** How an administrator forces a recovery, as text. The default names `forceRecovery()`. */
   readonly recoveryHint?: string | undefined
+  /** Added to the blocking reason while the other of two voters is not in the ring. */
+  readonly loneNodeAdvice?: string | undefined
   /** Adapts the text of a blocking reason to the settings that the program offers. */
   readonly reword?: ((text: string) => string) | undefined
   /** Has advice for the operator while the other nodes keep this node out. */
@@ -304,6 +306,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { certainty, kernel, rules } = this.#core
     return toBlockingReason(blockingReason, {
       recoveryHint,
+      loneNodeAdvice: this.#options.loneNodeAdvice,
       reword: this.#options.reword,
       ring: this.#ringNodes,
       diskError: this.#diskFailure?.message,

@@ -274,10 +274,14 @@ describe('the table of effective settings from corosync -t -v', () => {
   })
 })
 
-it('corosync -t warns that both sides of a partitioned multicast cluster can continue, and suggests "vsftype: ykd"', () => {
-  assert.match(output(unlisted(MULTICAST)), /both sides of a partition can continue.*set "vsftype: ykd"/)
+it('corosync -t warns that both sides of a partitioned multicast cluster can continue with "vsftype: none", and suggests "vsftype: ykd"', () => {
+  assert.match(
+    output(unlisted(MULTICAST, 'vsftype: none')),
+    /both sides of a partition can continue.*set "vsftype: ykd"/,
+  )
+  assert.match(output(unlisted(MULTICAST)), /only in the primary component/)
   assert.match(output(unlisted(MULTICAST, 'vsftype: ykd')), /only in the primary component. It survives a partition/)
-  assert.doesNotMatch(output(unlisted(MULTICAST, 'vsftype: ykd')), /both sides/)
+  assert.doesNotMatch(output(unlisted(MULTICAST, 'vsftype: ykd')), /both sides of a partition can/)
   assert.match(output(listed('vsftype: ykd')), /ykd has no effect, because this file has a list of nodes/)
   const provider = 'quorum {\nprovider: corosync_ykd\n}'
   assert.match(

@@ -3,7 +3,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { successLines } from '../../../../src/engine/config/index.js'
-import { commitRule, memberListEntries, sharedStateSetup } from '../../../../src/engine/config/shared-state.js'
+import {
+  commitRule,
+  hasPrimaryComponent,
+  memberListEntries,
+  sharedStateSetup,
+} from '../../../../src/engine/config/shared-state.js'
 import { configured, fakeHost, firstProblem } from '../../../support/engine/config-host.js'
 
 const VOTES = 'provider: corosync_votequorum\n'
@@ -27,6 +32,8 @@ function oldFile(members: number, quorum = ''): string {
   return `totem {\n${totem}interface {\nbindnetaddr: 127.0.0.1\n${list}}\n}\nquorum {\n${quorum}}\n${QUIET}`
 }
 
+const splitting = (text: string) => text.replace('version: 2\n', '$&vsftype: none\n')
+
 describe('the choice between majority and cluster quorum as the commit rule of each replicated service', () => {
   // biome-ignore format: a table
   const CASES: readonly (readonly [string, string, string])[] = [
@@ -36,19 +43,35 @@ describe('the choice between majority and cluster quorum as the commit rule of e
     ['two nodes and a quorum device', nodelist(2, DEVICE), 'majority quorum majority quorum'],
     ['two nodes that are both needed for quorum', nodelist(2, VOTES), 'majority quorum majority majority'],
     ['three nodes and a quorum device', nodelist(3, DEVICE), 'majority majority majority quorum'],
-    ['two nodes with two_node set', nodelist(2, TWO_NODE), 'majority quorum majority quorum'],
+    ['two nodes with two_node set', nodelist(2, TWO_NODE), 'majority majority majority quorum'],
+    ['two_node with "vsftype: none"', splitting(nodelist(2, TWO_NODE)), 'majority quorum majority quorum'],
+    ['two nodes with a tie-breaker', nodelist(2, `${VOTES}auto_tie_breaker: 1\n`), 'majority quorum majority quorum'],
+    ['two nodes with the provider YKD', nodelist(2, 'provider: corosync_ykd\n'), 'majority majority majority quorum'],
+    ['two nodes that expect one vote', nodelist(2, `${VOTES}expected_votes: 1\n`), 'majority majority majority quorum'],
     ['two_node with "shared_state: follow"', nodelist(2, TWO_NODE + FOLLOW), 'quorum quorum quorum quorum'],
     ['two_node with "shared_state: majority"', nodelist(2, `${TWO_NODE}shared_state: majority\n`), 'majority majority majority majority'],
     ['a 1.x file with three members', oldFile(3), 'majority majority majority majority'],
-    ['a 1.x file with two members', oldFile(2), 'majority quorum quorum quorum'],
-    ['a 1.x multicast file', oldFile(0), 'refused quorum quorum quorum'],
+    ['a 1.x file with two members', oldFile(2), 'majority majority majority quorum'],
+    ['a 1.x file with one member', oldFile(1), 'majority quorum quorum majority'],
+    ['two members with "vsftype: none"', splitting(oldFile(2)), 'majority quorum quorum quorum'],
+    ['two members that are both needed for quorum', oldFile(2, `${VOTES}expected_votes: 2\n`), 'majority quorum quorum majority'],
+    ['two members with two_node and a tie-breaker, which 1.4 lacks', oldFile(2, `${TWO_NODE}auto_tie_breaker: 1\n`), 'majority majority majority quorum'],
+    ['a 1.x multicast file', oldFile(0), 'refused primary primary quorum'],
+    ['a 1.x multicast file with "vsftype: ykd"', oldFile(0).replace('version: 2\n', '$&vsftype: ykd\n'), 'refused primary primary primary'],
+    ['a 1.x multicast file with "vsftype: none"', splitting(oldFile(0)), 'refused quorum quorum quorum'],
+    ['multicast with three expected votes', oldFile(0, `${VOTES}expected_votes: 3\n`), 'refused quorum quorum quorum'],
+    ['multicast with one expected vote', oldFile(0, `${VOTES}expected_votes: 1\n`), 'refused refused refused quorum'],
+    ['multicast with two_node', oldFile(0, `${TWO_NODE}expected_votes: 2\n`), 'refused refused refused quorum'],
+    ['multicast with two_node and "vsftype: none"', splitting(oldFile(0, TWO_NODE)), 'refused quorum quorum quorum'],
     ['a 1.x multicast file with "shared_state: follow"', oldFile(0, FOLLOW), 'quorum quorum quorum quorum'],
   ]
   for (const [name, text, rules] of CASES) {
     it(`is correct for ${name}`, () => {
       const setup = sharedStateSetup(configured(text))
       const kinds = ['coordination', 'sa data', 'sa locks', 'availability'] as const
-      assert.equal(kinds.map(kind => commitRule(setup, kind) ?? 'refused').join(' '), rules)
+      const ruleOf = (kind: (typeof kinds)[number]) =>
+        commitRule(setup, kind) === 'quorum' && hasPrimaryComponent(setup, kind) ? 'primary' : commitRule(setup, kind)
+      assert.equal(kinds.map(kind => ruleOf(kind) ?? 'refused').join(' '), rules)
     })
   }
 })
@@ -85,6 +108,18 @@ describe('the corosync -t check of quorum.shared_state', () => {
     for (const [quorum, cause] of Object.entries(causes)) {
       assert.match(said(nodelist(2, quorum + FOLLOW)), new RegExp(`${cause}, both sides .* same lock, .* discarded`))
     }
+  })
+
+  it('says that a lone node of two waits, and names the remedies', () => {
+    for (const text of [nodelist(2, TWO_NODE), oldFile(2), oldFile(0)]) {
+      assert.match(said(text), /A lone node of two waits.* a third node, .* quorum device .*"vsftype: none"/)
+      assert.doesNotMatch(said(splitting(text)), /lone node/)
+    }
+    assert.doesNotMatch(said(nodelist(2, DEVICE)), /lone node/)
+  })
+
+  it('names a nodelist if the provider of a multicast file can split', () => {
+    assert.match(said(oldFile(0, TWO_NODE)), /messages and locks are refused.* needs a nodelist .* With two_node/)
   })
 
   it('rejects a misspelt value, and rejects "majority" if the file lists no nodes', () => {

@@ -9,6 +9,7 @@ import { isLocked } from '../../../replication/storage/lock.js'
 import { idsOf } from './host-addresses.js'
 import { isAbsence } from './host-marker.js'
 import { BUSY_RETRY_MS, HANDOVER_WAIT_MS, PRIMARY_DIRECTORY } from './primary-file.js'
+import { serviceFolderName } from './service-directories.js'
 
 const LOOPBACK_BYTE = 127
 
@@ -32,13 +33,14 @@ export function formerFolderOf(
 }
 
 /** Resolves with false if another process of this node has done it. A process of the old id may still be exiting. */
-export async function moveFolder(from: string, to: string): Promise<boolean> {
+export async function moveFolder(from: string, to: string, includesManager: boolean): Promise<boolean> {
   try {
     const until = performance.now() + HANDOVER_WAIT_MS
     while (await isLocked(await hostDisk.realpath(join(from, PRIMARY_DIRECTORY)), hostDisk)) {
       if (performance.now() >= until) throw new Error(`another process uses ${basename(from)}`)
       await pause(BUSY_RETRY_MS)
     }
+    if (!includesManager) await setManagerAside(from)
     await renameFile(from, to, hostDisk)
   } catch (error) {
     if (isAbsence(error)) return false
@@ -46,4 +48,12 @@ export async function moveFolder(from: string, to: string): Promise<boolean> {
   }
   await syncDirectory(dirname(to), hostDisk)
   return true
+}
+
+/** Without a primary component, a log knows no moves: the manager joins as a new node, and gets the state again. */
+async function setManagerAside(folder: string): Promise<void> {
+  const path = join(folder, serviceFolderName('amf'))
+  await renameFile(path, `${path}.before-move-${Date.now()}`, hostDisk).catch(error => {
+    if (!isAbsence(error)) throw error
+  })
 }

@@ -35,7 +35,9 @@ export interface FolderOptions {
   readonly isOptional?: boolean
 }
 
-interface FolderGuard {
+export interface FolderGuard {
+  /** True if the service can use a directory that it has written under another node id. */
+  readonly allowsMoves: boolean
   readonly hasOtherFolder: boolean
   /** Rejects if the node's state may be in another folder. */
   checkFolder(folder: string): Promise<void>
@@ -154,7 +156,7 @@ export class ServiceStorage {
       await guard?.checkFolder(this.#path)
       if (this.formerFolder !== undefined) throw this.formerFolder
       await this.#markHost()
-      const directory = await this.#openWhenFree(service, group, path, batchMs, guard !== undefined)
+      const directory = await this.#openWhenFree(service, group, path, batchMs, guard?.allowsMoves === true)
       this.#failures.delete(service)
       this.#existing.add(serviceFolderName(service))
       this.#isOptional = false

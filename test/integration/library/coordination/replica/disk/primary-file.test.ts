@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
@@ -84,7 +84,7 @@ it('a state directory of release 0.3.0 gets a new identity when its node id chan
   const decision = readFileSync(join(folderOf(1), 'primary/decision'))
 
   assert.deepEqual(
-    [await moveFolder(folderOf(1), folderOf(2)), await moveFolder(folderOf(1), folderOf(2))],
+    [await moveFolder(folderOf(1), folderOf(2), true), await moveFolder(folderOf(1), folderOf(2), true)],
     [true, false],
   )
   const moved = await open(2)
@@ -95,7 +95,7 @@ it('a state directory of release 0.3.0 gets a new identity when its node id chan
   await moved.write(moved.found, { identities, profile: { ...profile!, ageMs: 5000 } })
   await moved.close()
 
-  await moveFolder(folderOf(2), folderOf(1))
+  await moveFolder(folderOf(2), folderOf(1), true)
   const back = await open(1)
   assert.deepEqual([back.found.id, back.details.profile!.ageMs], [first.found.id, 5000])
   await back.close()
@@ -133,4 +133,12 @@ it('a node with a new id adopts no state directory that may belong to another da
   assert.equal(former(0x7f000003, [`a-${0x7f000002}`]), undefined)
   for (const names of [[`b-${old}`], [`a-${old}.old`], [`a-${old}`, 'a-9']])
     assert.equal(former(own, names, '10.0.0.2'), undefined)
+})
+
+it('a folder moves without the log of an availability manager that is outside the primary component', async t => {
+  const root = mkdtempSync(join(tmpdir(), 'moved-'))
+  t.after(() => rmSync(root, { recursive: true }))
+  for (const name of ['primary', 'amf', 'sa-checkpoints']) mkdirSync(join(root, 'old', name), { recursive: true })
+  assert.equal(await moveFolder(join(root, 'old'), join(root, 'new'), false), true)
+  assert.match(readdirSync(join(root, 'new')).sort().join(' '), /^amf\.before-move-\d+ primary sa-checkpoints$/)
 })
