@@ -328,7 +328,12 @@ export class AmfManager {
   /** This cannot happen when the level changes, because a snapshot may then still replace the state. */
   #convertCopies(): void {
     const context = this.#context
-    if (context?.has('runStates') && context.state.observations === undefined) convertToObservations(context)
+    if (!context?.has('runStates') || context.state.observations !== undefined) return
+    // A state without copies of the model is new, or comes straight from level 4. That is the level of a new cluster
+    // whose nodes 1 and 2 load the model before node 3 starts, so its model must not count as one of an old release.
+    // rule: first-model-requires-fencing
+    if (context.has('declaredFencing') && context.state.copies === undefined) context.state.requiresFencing = true
+    convertToObservations(context)
   }
 
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
@@ -379,6 +384,7 @@ export class AmfManager {
     if (!units.every(unit => context.hasEnded(unit) && context.partsOf({ unit: unit.dn }).length === 0)) return false
     const state = context.state.isNextInPlace ? underChangedModel(context, next) : underNextModel(context.state, next)
     if (state === undefined) return false
+    if (context.has('declaredFencing') && !isDeepStrictEqual(next, context.state.model)) state.requiresFencing = true
     this.#context = new ManagerContext(catalogOf(state), state, this.#level)
     new NodeAgents(this.#context).modelChanged()
     return true

@@ -391,6 +391,11 @@ export interface AmfState {
   next: AmfModel | undefined
   /** Set if only the components that differ stop for the next model (model-change.ts). */
   isNextInPlace?: true
+  /**
+   * Absent while a model from below feature level 9 is in force, which fails over without `fencing = none`.
+   * @internal
+   */
+  requiresFencing?: true
   copies?: readonly ModelCopy[]
   /**
    * The addresses of the host names in monitors (name-lookups.ts).

@@ -136,6 +136,8 @@ export const RULE_LEVELS = {
 
   /** The work of a lost node moves only after a fence, a confirmation, or a lease that proves its stop. */
   nodeFencing: V0_1_LEVEL,
+  /** In a new model, a lease proves that stop only with a watchdog, or with `fencing = none`. */
+  declaredFencing: V0_6_LEVEL,
   /** An agent reports failed cleanups when it joins, and the manager retries them. */
   cleanupRetries: V0_1_LEVEL,
   /** A failed unit is enabled again after `retry_after`. */
