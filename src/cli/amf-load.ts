@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { escapeControls } from '../base/printable.js'
 import { fixedInterfaces, type HostNetwork, newAddresses } from '../engine/config/amf/check-addresses.js'
 import { checkHost, textOf } from '../engine/config/amf/check-host.js'
+import type { RunAgent } from '../engine/config/amf/check-resource-agents.js'
 import { type AmfModel, allComponents, type FloatingAddress } from '../engine/config/amf/model.js'
 import { withProbeDefaults } from '../engine/config/amf/named-monitors.js'
 import { isProbed } from '../engine/config/amf/probe-default.js'
@@ -28,10 +29,11 @@ import type { Cluster } from '../library/cluster/cluster.js'
 import { quorumFailureOf } from '../library/core/errors.js'
 import { readNodeKeys } from '../library/core/nodelist/node-keys.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
+import { awaitFirstCopies, checkCopies } from './amf-copies.js'
 import { killLines } from './amf-kills.js'
 import { warnOfHotStandbysOnPair } from './amf-pair.js'
 import { tryMonitors } from './amf-trials.js'
-import { agentRunner } from './run-agent.js'
+import { type AgentResults, agentReplayer, agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-amf'
@@ -63,12 +65,20 @@ export async function loadModelFile(
   await warnOfHotStandbysOnPair(cluster, terminal, model)
   const names = await service.lookUpNames(model, line => warn(`${path}: ${line}`))
   const current = (await service.sync()).state?.model
+  await checkCopies(service, model, file, isDryRun ? warn : undefined)
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
   const network = { interfaces: fixedInterfaces(current, hostInterfaces()), nodelist }
   const addresses = newAddresses(model, current, script => textOf(script, HOST_FILES.read))
   const taken = (await Promise.all(addresses.map(address => conflictsOf(address, warn)))).flat()
-  const findings = [...findingsOf(model, network), ...taken, ...(await unknownNodes(cluster, model, current))]
-  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, network)
+  const results: AgentResults = new Map()
+  const findings = [
+    ...findingsOf(model, network, agentRunner(results)),
+    ...taken,
+    ...(await unknownNodes(cluster, model, current)),
+  ]
+  // On a ring without authentication, any host may have chosen the parameters of the current model.
+  const runCurrent = (service.accepted.isRingOpen ? agentReplayer : agentRunner)(results)
+  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, network, runCurrent)
   for (const finding of findings) warn(`${file}: ${finding}`)
   // Scripts rely on the exit status for the long-form files of earlier releases, which have no built-in address.
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
@@ -78,6 +88,7 @@ export async function loadModelFile(
   if (mayRefuse && findings.some(finding => !before.includes(finding))) throw new Failure(refusalText)
   if (current === undefined) {
     if (!isDryRun) await service.replace(model, names)
+    if (!isDryRun) await awaitFirstCopies(service, file)
     return terminal.out(`${file} ${isDryRun ? 'would be' : 'is in force as'} the first configuration of this cluster.`)
   }
   const preview = await availability.previewModel(model)
@@ -206,10 +217,8 @@ async function conflictsOf(address: FloatingAddress, warn: (line: string) => voi
   }
 }
 
-function findingsOf(model: AmfModel, network: HostNetwork): readonly string[] {
-  return checkHost(model, { ...HOST_FILES, runAgent: agentRunner() }, network).map(
-    ({ message, help }) => `${message} (${help})`,
-  )
+function findingsOf(model: AmfModel, network: HostNetwork, runAgent: RunAgent): readonly string[] {
+  return checkHost(model, { ...HOST_FILES, runAgent }, network).map(({ message, help }) => `${message} (${help})`)
 }
 
 /**

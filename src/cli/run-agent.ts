@@ -5,9 +5,15 @@ import type { RunAgent } from '../engine/config/amf/check-resource-agents.js'
 
 const TIMEOUT_MS = 20_000
 
+export type AgentResults = Map<string, ReturnType<RunAgent>>
+
+/** Runs nothing: a call that has no result yet succeeds. */
+export function agentReplayer(results: AgentResults): RunAgent {
+  return (...call) => results.get(JSON.stringify(call)) ?? { code: 0, output: '' }
+}
+
 /** Equal calls run once, because each unit of a service has a copy of its components. */
-export function agentRunner(): RunAgent {
-  const results = new Map<string, ReturnType<RunAgent>>()
+export function agentRunner(results: AgentResults = new Map()): RunAgent {
   return (...call) => {
     const key = JSON.stringify(call)
     if (!results.has(key)) results.set(key, runAction(...call))

@@ -348,7 +348,7 @@ describe('the consensus protocol', () => {
 
   it('gives a log that can be changed only to the kernel, and to code that builds one outside a running replica', () => {
     assert.deepEqual(filesWith(/\bReplicaLog\b/, /./), [
-      'library/backup/stopped-node.ts',
+      'library/coordination/replica/disk/stored-state.ts',
       'kernel/kernel.ts',
       'log.ts',
       'stored-history.ts',

@@ -30,11 +30,11 @@ export async function commitRename(file: string, on: Disk = disk): Promise<void>
 }
 
 /** Creates or replaces a file atomically and durably, even if another process does the same. */
-export async function replaceDurably(path: string, text: string, on: Disk = disk): Promise<void> {
+export async function replaceDurably(path: string, text: string, on: Disk = disk, mode?: number): Promise<void> {
   const unfinished = `${path}.new-${randomBytes(4).toString('hex')}`
   const unmark = markUnfinished(unfinished)
   try {
-    await flush(on, unfinished, 'w', text)
+    await flush(on, unfinished, 'w', text, mode)
     await renameFile(unfinished, path, on)
   } catch (error) {
     await on.unlink(unfinished).catch(() => {})
@@ -45,8 +45,8 @@ export async function replaceDurably(path: string, text: string, on: Disk = disk
   await syncDirectory(dirname(path), on)
 }
 
-async function flush(on: Disk, path: string, flags: 'r' | 'r+' | 'w', text = ''): Promise<void> {
-  const file = await on.open(path, flags)
+async function flush(on: Disk, path: string, flags: 'r' | 'r+' | 'w', text = '', mode?: number): Promise<void> {
+  const file = await on.open(path, flags, mode)
   try {
     await file.write(Buffer.from(text), 0)
     await file.sync()

@@ -5,6 +5,8 @@
 export const HOST_REPORTS_KEY = 'stats.srp.host_reports'
 /** A hidden key of the statistics map: the daemon's state directory, which holds the host's marker. */
 export const STATE_DIR_KEY = 'stats.srp.state_dir'
+/** A hidden key of the statistics map: 1 if this node has an address beyond loopback, and authenticates no packets. */
+export const OPEN_RING_KEY = 'stats.srp.open_ring'
 /** With this bound, the reports of the largest ring fit into one value of the map. */
 export const HOST_REPORT_LENGTH_MAX = 30
 

@@ -73,7 +73,7 @@ function readModel(
     // A missing default file is not an error: this node can receive the model from other nodes.
     if (namedFile(options.environment) === undefined && (error as NodeJS.ErrnoException).code === 'ENOENT') {
       settings.warn(
-        `amf.mode is enabled, and this node has no ${file}: it runs the applications that other nodes define.`,
+        `amf.mode is enabled, and this node has no ${file}: it runs the applications that other nodes define, if the ring has a key.`,
       )
       return { problems: [] }
     }
@@ -96,14 +96,11 @@ function readModel(
   return { model, problems: [] }
 }
 
-/**
- * An unauthenticated ring is dangerous here: the model names programs to run, and the manager accepts new models from
- * the ring.
- */
+/** The agent runs no commands from such a ring, but still obeys its administrative commands. */
 function warnAboutOpenRing(settings: Settings, ring: RingSecurity): void {
   settings.warn(
-    'amf.mode is enabled, and packets are not authenticated: any host that can reach the ring can start programs as ' +
-      `root on every node. Create a key with corosync-keygen, then ${stepsToEncrypt(settings.map, ring)} on every node.`,
+    'amf.mode is enabled, and packets are not authenticated: any host that can reach the ring can stop or move ' +
+      `services. Create a key with corosync-keygen, then ${stepsToEncrypt(settings.map, ring)} on every node.`,
     'amf.mode',
   )
 }

@@ -26,6 +26,7 @@ import type { AmfOperation } from './manager/administration.js'
 import type { PlannedAssignment } from './manager/assignment.js'
 import { ManagerContext } from './manager/context.js'
 import { explainAmf } from './manager/explanations/explain.js'
+import { withMaskedReasons } from './manager/explanations/masked-reasons.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/explanations/overview.js'
 import { type AvailabilityCheck, checkAmf } from './manager/explanations/problems.js'
 import { runStateLines } from './manager/explanations/run-state-lines.js'
@@ -99,6 +100,11 @@ export class Availability {
     }
     if (node !== undefined) checkGuard(cluster)
     if (node !== undefined && model !== undefined) checkNode(node, model)
+    if (node !== undefined && cluster.context.mayHaveOpenRing) {
+      const { accepted } = amfServiceOf(cluster)
+      if (model !== undefined) accepted.offer('program', model)
+      await accepted.openForAgent()
+    }
     const availability = new Availability(cluster, node, openService, options.socket)
     await availability.#agent?.listen().catch(({ message }: Error) => {
       cluster.context.log(
@@ -182,7 +188,7 @@ export class Availability {
   async *changes(): AsyncGenerator<AmfOverview, void> {
     let before: AmfOverview | undefined
     for await (const { state } of managerChanges(this.#service, this.#closed.signal)) {
-      const next = state && overviewOfAmf(state)
+      const next = state && overviewOfAmf(withMaskedReasons(state))
       if (next !== undefined && !isDeepStrictEqual(next, before)) yield next
       before = next
     }
@@ -210,7 +216,7 @@ export class Availability {
   async #managed(options: ReadOptions = {}): Promise<{ readonly state: AmfState; readonly catalog: Catalog }> {
     const { state, catalog } = await (options.local === true ? this.#service.open() : this.#service.sync())
     if (state === undefined || catalog === undefined) throw new ClusterError(CsError.NOT_EXIST, NO_MODEL)
-    return { state, catalog }
+    return { state: withMaskedReasons(state), catalog }
   }
 
   /** Removes all work from the entity's units. Other units take over immediately. */
@@ -305,7 +311,8 @@ export class Availability {
 
   /**
    * Replaces the cluster's model. Changed components are restarted, with those that depend on them. Resolves when the
-   * model is committed, with false if it is unchanged. `state()` has `pendingModel` until it is in force.
+   * model is committed, with false if it is unchanged. `state()` has `pendingModel` until it is in force. On a ring
+   * without authentication, it rejects until every agent has the model in its amf.conf, or has passed it itself.
    */
   replaceModel(model: ModelSource): Promise<boolean> {
     checkModel('model', model)

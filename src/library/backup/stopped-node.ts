@@ -9,21 +9,13 @@ import { pacedChunks, type SnapshotSink } from '../coordination/lifecycle/backup
 import { withHistories } from '../coordination/lifecycle/saved-histories.js'
 import { mayHoldLog } from '../coordination/replica/disk/host-marker.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
-import type { ConnectedMachine } from '../coordination/state/connections.js'
+import { loadStoredState } from '../coordination/replica/disk/stored-state.js'
 import { checkText } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
-import { FEATURE_LEVEL, supportsLevel } from '../replication/consensus/feature-rules.js'
-import type { Replayed, StoredState } from '../replication/consensus/journal.js'
-import type { ReplicaLog } from '../replication/consensus/log.js'
-import { NO_REPLICA } from '../replication/consensus/replica-id.js'
-import { decodeHistory } from '../replication/consensus/stored-history.js'
-import { MachineQueue } from '../replication/machine/queue.js'
-import { Damage, parseFile } from '../replication/storage/damage.js'
 import { IDENTITY_FILE, keptNumber, MANIFEST_FILE } from '../replication/storage/file-names.js'
 import { DirectoryFiles, type StorageFiles } from '../replication/storage/files.js'
 import { isLocked } from '../replication/storage/lock.js'
 import { readFiles } from '../replication/storage/read-files.js'
-import { decodeIdentity } from '../replication/storage/records.js'
 import { filesKept } from '../replication/storage/set-aside.js'
 import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
@@ -142,54 +134,15 @@ async function addService(
   files: StorageFiles = new DirectoryFiles(directory),
 ): Promise<number> {
   const machine = emptyMachine(service)
-  const { features } = await load(files, machine).catch(error => {
+  const { features } = await loadStoredState(files, machine, level =>
+    newerBackup(files.path, `it has feature level ${level}`),
+  ).catch(error => {
     throw error instanceof BackupError ? error : refused(CsError.MESSAGE_ERROR, directory, error.message)
   })
   const view = withHistories(machine.openBackup(), machine.level, features.histories)
   const origin = { service, featureLevel: machine.level, restoredAt: features.restoredAt }
   await sink.add(origin, pacedChunks(view)).finally(() => view.close())
   return machine.time.timeOfDay
-}
-
-async function load(files: StorageFiles, machine: ConnectedMachine<unknown>): Promise<ReplicaLog> {
-  if ((await parseFile(files, IDENTITY_FILE, decodeIdentity)) === undefined) throw Damage.at(IDENTITY_FILE, 0)
-  const { image, deferred } = (await readFiles(files, 0)).saved
-  if (image === undefined || deferred === undefined) throw new Error('it has not received the state yet')
-  const log = decodeHistory(image.history)
-  const { features } = log
-  if (!supportsLevel(FEATURE_LEVEL, features.level))
-    throw newerBackup(files.path, `it has feature level ${features.level}`)
-  const { state } = deferred
-  async function* read(): AsyncGenerator<Uint8Array | readonly Replayed[], void> {
-    yield* state.read()
-    yield log
-      .commit(/* rule: backup-has-whole-log */ log.point.length)
-      .flatMap((each): Replayed[] => (features.risesAt(each.index) ? [features.levelOf(each.index), each] : [each]))
-  }
-  await replay({ ...state, read }, machine)
-  return log
-}
-
-function replay(state: StoredState, machine: ConnectedMachine<unknown>): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let next: NodeJS.Immediate | undefined
-    const failed = (error: unknown): void => {
-      queue.close()
-      reject(error)
-    }
-    const settled = (): void => {
-      clearImmediate(next)
-      next = setImmediate(() => {
-        queue.step()
-        if (queue.isIdle) resolve()
-        else if (queue.hasSteps) settled()
-      })
-    }
-    const owner = { takeWaiting: () => undefined, synced: () => {}, failed, settled }
-    const queue = new MachineQueue(machine, NO_REPLICA, owner, 0, true)
-    queue.load(state)
-    settled()
-  })
 }
 
 function refused(code: CsErrorCode, directory: string, reason: string): BackupError {

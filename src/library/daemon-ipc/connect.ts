@@ -98,6 +98,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
   context.logger = options.log ?? undefined
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   context.sharesHostWithDaemon = true
+  context.mayHaveOpenRing = true
   context.loopHold = daemon.hold
   context.serverSocket = serverSocket(daemon.prefix ?? '')
   connection?.start()

@@ -8,7 +8,7 @@ import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
-import { STATE_DIR_KEY } from '../../base/wire/host-report.js'
+import { OPEN_RING_KEY, STATE_DIR_KEY } from '../../base/wire/host-report.js'
 import { ExitCode } from '../../engine/config/exit-codes.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { NodeConfig, NodeMembership } from '../../engine/node/types.js'
@@ -125,6 +125,10 @@ export class Executive {
     this.#node.confdb.setRepeatedItems(setup.repeatedItems)
     const { stateDir } = setup
     if (stateDir) this.#node.cmap.stats.defineUnlisted(STATE_DIR_KEY, () => ({ type: 'str', value: stateDir }))
+    this.#node.cmap.stats.defineUnlisted(OPEN_RING_KEY, () => ({
+      type: 'u8',
+      value: setup.isOnLoopback || this.#reporter.hasKey ? 0 : 1,
+    }))
     this.#reconfiguration.attach(this.#node)
     for (const part of [this.#loop.transport, this.#explanations, this.#mtu, this.#reconfiguration]) {
       part.defineStats(this.#node.cmap.stats)

@@ -74,6 +74,10 @@ export class NodeReporter implements Reporter {
     this.#key = transport.transport === 'knet' ? transport.crypto?.key : legacyWire?.security?.key
   }
 
+  get hasKey(): boolean {
+    return (this.#key?.length ?? 0) > 0
+  }
+
   reloaded({ file, crypto }: ValidConfiguration): void {
     this.#inUse.reloaded(file.map(({ key, value }) => [key, value]))
     if (this.#options.setup.legacyWire === undefined) this.#key = crypto?.key

@@ -4,6 +4,7 @@
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { createGeneration3 } from '../../base/wire/generation3.js'
 import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
+import { isLoopbackAddress } from '../../engine/config/ip.js'
 import type { ConfigMap, MapValue } from '../../engine/config/map.js'
 import type { RepeatedItem } from '../../engine/config/repeated-sections.js'
 import { memberListEntries } from '../../engine/config/shared-state.js'
@@ -37,6 +38,8 @@ export interface ExecutiveSetup {
   readonly transport: TransportConfig
   /** True if the names of peers are looked up again at run time. */
   readonly hasLiveNames: boolean
+  /** True if all configured addresses of this node are on loopback. */
+  readonly isOnLoopback?: boolean
   /** Set only for the wire generations 1.4 and 2.4. */
   readonly legacyWire?: LegacyWireConfiguration | undefined
   /** The directory that stores the ring id; undefined if it is not persisted. */
@@ -92,6 +95,9 @@ export function executiveSetup(
     },
     transport: transportConfig(configuration, more.ipc === undefined),
     hasLiveNames: configuration.hasLiveNames,
+    isOnLoopback: [configuration.bindAddress, ...configuration.links.map(link => link.localAddress)].every(
+      isLoopbackAddress,
+    ),
     legacyWire: configuration.legacyWire,
     logFilter,
     ...more,

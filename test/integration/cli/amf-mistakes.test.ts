@@ -159,7 +159,7 @@ describe('corosync-amf after a mistake', { skip: unless('binding') }, () => {
       const { code, stderr } = await run('maintenance', 'off')
       assert.match(
         `${code} ${stderr}`,
-        new RegExp(`^1 .*mode is off, but ${name} has failed\n.*touch up': exit code 1`, 's'),
+        new RegExp(`^1 .*mode is off, but ${name} has failed\n.*/bin/sh': exit code 1`, 's'),
       )
     }
     assert.equal([...service.manager.state!.components.values()][0]!.doubt, 'never_up')

@@ -3,6 +3,7 @@
 
 import { OCF_NOT_CONFIGURED, OCF_PARAMETER } from './component-types.js'
 import type { AmfModel, Component, ServiceGroup, ServiceUnit } from './model.js'
+import { maskSecrets, secretsOfCommand } from './secrets.js'
 
 export type HostWarning = readonly [message: string, help: string]
 
@@ -57,7 +58,10 @@ export function checkResourceAgents(
       if (first === undefined || (first.group === group && first.unit !== unit)) used.set(`${path} ${values}`, own)
       else if (!LOCAL_FILES.test(values) || shareNode(first.group, group)) {
         const help = `${environment.OCF_RESOURCE_TYPE} requires a different value for each`
-        warnings.push([`the components ${first.component} and ${own.component} both have ${values}`, help])
+        warnings.push([
+          `the components ${first.component} and ${own.component} both have ${masked(values, environment)}`,
+          help,
+        ])
       }
     }
     return warnings
@@ -109,7 +113,11 @@ function validate({ name, environment }: Component, path: string, run: RunAgent)
   if (code === undefined) return [[`component ${name} cannot be validated`, `'${path} validate-all' failed: ${output}`]]
   if (code !== OCF_NOT_CONFIGURED) return []
   const reason = /(?:ERROR: |ocf-exit-reason:)(.*?)\.?$/m.exec(output)?.[1] ?? `validate-all exits with ${code}`
-  return [[`${environment.OCF_RESOURCE_TYPE} rejects the parameters of component ${name}`, reason]]
+  return [[`${environment.OCF_RESOURCE_TYPE} rejects the parameters of component ${name}`, masked(reason, environment)]]
+}
+
+function masked(text: string, environment: Component['environment']): string {
+  return maskSecrets(text, secretsOfCommand({ path: '', arguments: [], environment }))
 }
 
 /** These agents can be promoted, but also run a single server. */

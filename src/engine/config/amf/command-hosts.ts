@@ -19,7 +19,7 @@ const OTHER_KEY = /^-(?:[AdoU]|[a-zA-Z]*u)$|user|header|data|dbname|output|serve
 /** These options make curl or check_http connect to another address than that of the name. */
 const REDIRECTION = /^--(?:resolve|connect-to|unix-socket|IP-address)\b/
 /** The arguments of these programs name things on this host. */
-const LOCAL_PROGRAM =
+export const LOCAL_PROGRAM =
   /^(?:[ep]?grep|pidof|pkill|killall|systemctl|service|supervisorctl|virsh|test|\[+|echo|printf|jq|awk|sed|findmnt|mountpoint)$/
 const CONTAINER_PROGRAM = /^(?:docker|podman|nerdctl)$/
 /** These programs take a host without an option. */
@@ -45,7 +45,7 @@ function isProgram(pattern: RegExp, word: string): boolean {
 }
 
 /** The commands in the script of `sh -c`, or else the command itself. */
-function simpleCommands(words: readonly string[]): readonly (readonly string[])[] {
+export function simpleCommands(words: readonly string[]): readonly (readonly string[])[] {
   const shell = words.findIndex(word => isProgram(SHELL_PROGRAM, word))
   const option = words.findIndex((word, i) => i > shell && /^-[a-z]*c$/.test(word))
   return shell < 0 || option < 0 ? [words] : commandsOfScript(words[option + 1] ?? '')

@@ -93,7 +93,10 @@ export function readCommand(reader: ObjectReader, key: string, timeoutMs: number
   const [path, ...words] = reader.words(key) ?? []
   if (path === undefined) return undefined
   if (!path.startsWith('/')) {
-    reader.report(`${key} needs an absolute path: '${path}'`, `write it like /usr/bin/${path}`, reader.lineOf(key))
+    // A variable before the command may be a password.
+    const word = path.replace(/=.*/, '=...')
+    const help = word === path ? `write it like /usr/bin/${path}` : 'set variables with the key env'
+    reader.report(`${key} needs an absolute path: '${word}'`, help, reader.lineOf(key))
   }
   return { path, arguments: words, timeoutMs }
 }
@@ -211,6 +214,22 @@ export function unitStoppedBy(command: ComponentCommand | undefined): string | u
   const script = command?.arguments[1] ?? ''
   const unit = /'([^']+)'$/.exec(script)?.[1]
   return unit !== undefined && script === unitScripts(unit).stop ? unit : undefined
+}
+
+/** What a command does, if it is one of a resource agent or of a `systemd` component. It has no text of the user. */
+export function builtInName({
+  path,
+  arguments: words,
+}: Pick<ComponentCommand, 'path' | 'arguments'>): string | undefined {
+  if (path.startsWith(`${OCF_ROOT}/`) && /^(?:start|stop|monitor)$/.test(words.join())) return `${path} ${words[0]}`
+  const [option, script = '', argument = ''] = words
+  const unit = /'([\w:.@\\-]+)'/.exec(script.replace(/'corosync-amf-hold-[^']*'/, ''))?.[1] ?? ''
+  if (option !== '-c') return undefined
+  if (script === unitScripts(unit).start) return `systemctl start ${unit}`
+  if (script === unitScripts(unit).stop) return `systemctl stop ${unit}`
+  if (script === targetStopScript(unitScripts(argument).stop)) return `systemctl stop ${argument}`
+  const isMonitor = [UNIT_MONITOR, targetMonitorScript(UNIT_MONITOR, OCF_NOT_RUNNING)].includes(script)
+  return isMonitor ? `systemctl show ${argument}` : undefined
 }
 
 /** Extends the stop command of a systemd target to its units. The model keeps the command of earlier releases. */

@@ -84,7 +84,12 @@ export function parseAmf(text: string): AmfObject {
     const isOpening = content.endsWith('{') && (value === undefined || isClass)
     if (!isOpening) {
       if (value === undefined) {
-        throw new AmfSyntaxError(line, `'${content}' is not an attribute`, 'write KEY = VALUE, or CLASS = NAME {')
+        // The rest of the line may have a password.
+        throw new AmfSyntaxError(
+          line,
+          `'${content.replace(/\s.*/, ' ...')}' is not an attribute`,
+          'write KEY = VALUE, or CLASS = NAME {',
+        )
       }
       inner.attributes.push({ key, value, line })
     } else if (value === undefined || OF_LINES.includes(key)) {

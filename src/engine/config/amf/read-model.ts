@@ -309,7 +309,7 @@ function readEnvironment(reader: ObjectReader): Component['environment'] {
   const variables = reader.lines('saAmfCompCmdEnv').flatMap(({ text, line }) => {
     const equals = text.indexOf('=')
     if (equals > 0) return [[text.slice(0, equals).trimEnd(), text.slice(equals + 1).trimStart()]]
-    reader.report(`'${text}' is not a variable assignment`, 'write NAME=VALUE', line)
+    reader.report(`'${text.replace(/[\s:].*/, ' ...')}' is not a variable assignment`, 'write NAME=VALUE', line)
     return []
   })
   return Object.fromEntries(variables)

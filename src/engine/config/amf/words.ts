@@ -1,5 +1,5 @@
 // Splits a value of amf.conf into words, using shell quoting rules without expansion. In: text. Out: words, or an
-// error.
+// error, which quotes no word, because it may be a password.
 
 export type Words = readonly string[] | { readonly message: string; readonly help: string }
 
@@ -16,12 +16,12 @@ export function splitWords(text: string): Words {
     const [word = ''] = WORD.exec(rest) ?? []
     rest = rest.slice(word.length)
     if (/^\S/.test(rest)) {
-      const message = rest === '\\' ? 'ends with a backslash' : `has an unterminated quote: ${rest}`
+      const message = rest === '\\' ? 'ends with a backslash' : `has an unterminated quote in word ${words.length + 1}`
       return { message, help: 'write the whole value on one line, and close each quote' }
     }
     if (SHELL_OPERATOR.test(word)) {
       return {
-        message: `has the shell operator '${word}'`,
+        message: `has the shell operator '${word.replace(/(>+).*/, '$1')}'`,
         help: "no shell runs it: write /bin/sh -c '...', or quote it",
       }
     }

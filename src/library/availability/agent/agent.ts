@@ -2,7 +2,8 @@
 // all when other nodes may take over. In: a cluster, the node's name in the model. Out: order results, errors.
 
 import type { LogLevel } from '../../../base/log-types.js'
-import type { AmfModel } from '../../../engine/config/amf/model.js'
+import type { AmfModel, Component } from '../../../engine/config/amf/model.js'
+import { secretsOfModel } from '../../../engine/config/amf/secrets.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -19,6 +20,7 @@ import { type Catalog, type CatalogUnit, nodeDnOf } from '../manager/model/catal
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
+import { ForeignModels } from './acceptance/foreign-models.js'
 import { addressLeaseOf } from './addresses/address-lifetime.js'
 import type { CleanupFailure } from './components/component-cleanups.js'
 import { NodeComponents } from './components/node-components.js'
@@ -74,6 +76,7 @@ export class AmfAgent {
   readonly #events: EventLog
   readonly #stopMonitoring: () => void
   readonly #fitness: FitnessReporter
+  readonly #foreign: ForeignModels
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
   /** The failed cleanups that have already been logged. */
@@ -103,6 +106,7 @@ export class AmfAgent {
     const { cluster } = service.replica
     this.#service = service
     this.#host = host
+    this.#foreign = new ForeignModels(service, node, { warn: words => this.warn(words), review: () => this.#review() })
     this.#timers = new ManagerTimers(host, command => this.submit(command))
     this.#lease = new NodeLease(host, host.randomUUID(), {
       extended: (since, { leaseMs, endsWithinMs }) =>
@@ -173,9 +177,17 @@ export class AmfAgent {
     this.#log('warning', words)
   }
 
-  /** This node's replica of the manager. */
+  /** This node's replica of the manager, without the commands that the node has not accepted. */
   get manager(): AmfManager {
-    return this.#service.manager
+    return this.#service.accepted.manager
+  }
+
+  checkStart(dn: string): void {
+    this.#foreign.checkStart(dn)
+  }
+
+  acceptsComponent(dn: string, test: (component: Component) => boolean): Promise<boolean> {
+    return this.#service.accepted.acceptsComponent(dn, test)
   }
 
   get stateId(): string | undefined {
@@ -335,6 +347,7 @@ export class AmfAgent {
       ...(unitWaits && { unitWaits }),
       ...(stopHash && { stopHash }),
       triesPrograms: true as const,
+      ...(this.#service.accepted.isRingOpen && ({ needsCopy: true } as const)),
     }
     return { endsWithinMs, quorum, hasWatchdog, ...place, ...disk, ...lease, ...optional }
   }
@@ -343,6 +356,8 @@ export class AmfAgent {
     const context = AmfManager.contextOf(this.manager)
     const isBusy = this.#units.some(({ dn }) => context!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
     this.#announced = times
+    // If the daemon does not reply, the heartbeat fails too.
+    this.#service.accepted.followRing().catch(() => {})
     const answer = this.submit({ do: 'alive', ...this.#factsOf(times), isBusy })
     // The model may have changed, or a cleanup that had failed at the join may have succeeded.
     // Without a state, the model is unknown, not empty.
@@ -430,6 +445,9 @@ export class AmfAgent {
 
   /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
+    this.#foreign.review(this.#isJoined)
+    const { model } = this.#service.accepted
+    if (model !== undefined) guardOf(this.#host).addSecrets(secretsOfModel(model))
     this.#fitness.review()
     this.#components.review()
     const isCovered = this.#followTimeouts()
@@ -447,7 +465,7 @@ export class AmfAgent {
     if (!this.#isProbing && probeIdOf(this.manager.state) !== this.#probeId) this.#probeAgain()
     if (this.#isProbing) return
     this.#maintenance.review()
-    this.#orders.review(this.manager.ordersOf(this.#service.self), isCovered)
+    this.#orders.review(this.manager.ordersOf(this.#service.self), isCovered && !this.#foreign.isChecking)
   }
 
   /**

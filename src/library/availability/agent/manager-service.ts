@@ -20,8 +20,10 @@ import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
 import { newerKeysOf } from '../manager/model/model-level.js'
 import type { LookupReport } from '../manager/model/name-lookups.js'
+import { missingCopies, missingCopiesBeside } from '../manager/model/required-copies.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
+import { AcceptedModels } from './acceptance/accepted-models.js'
 import type { Host } from './host/host.js'
 import { SYSTEM_HOST } from './host/system-host.js'
 import { IdleReporter } from './idle-reporter.js'
@@ -33,6 +35,9 @@ const AMF_SERVICE = new FeatureKey<AmfService>()
 
 const SERVICE = 'amf'
 const AGAIN_MS = 1000
+/** How long a load waits for the nodes to report a file that was just copied. They read it every second. */
+export const COPY_WAIT_MS = 3000
+const COPY_POLL_MS = 100
 
 /** The parts of the replicated log that the manager and the agent use. */
 export interface AmfReplication {
@@ -57,6 +62,7 @@ export class AmfService {
   readonly host: Host
   readonly replication: AmfReplication
   readonly stopNotices: StopNotices
+  readonly accepted: AcceptedModels
   readonly #listeners = new Set<AmfListener>()
   readonly #expiries: LeaseExpiries
   readonly #idle: IdleReporter
@@ -76,12 +82,20 @@ export class AmfService {
       this.#expiries.clear()
     })
     const changed = () => {
+      this.accepted.review()
       this.#reviewExpiries()
       this.#idle.review()
       for (const listener of this.#listeners) listener.changed()
     }
+    this.accepted = new AcceptedModels(host, cluster, {
+      manager: () => this.manager,
+      changed: () => {
+        for (const listener of this.#listeners) listener.changed()
+      },
+    })
     const create = (): AmfManager => new AmfManager(changed, this.replica.violations.report)
     this.replica = new replication.ServiceReplica(cluster, SERVICE, create, {
+      ...(cluster.context.mayHaveOpenRing && { beforeJoin: directory => this.accepted.open(directory) }),
       replaced: () => {
         // The timers of another state may have the same numbers.
         this.#expiries.clear()
@@ -154,6 +168,28 @@ export class AmfService {
     if (keys.length > 0) throw this.replica.unsupported(`a configuration with ${keys.join(' and ')}`)
   }
 
+  /** Rejects if a node on a ring without authentication has no copy of the model. */
+  async checkCopies(model: AmfModel): Promise<void> {
+    await this.accepted.followRing()
+    const deadline = this.host.uptimeMs() + COPY_WAIT_MS
+    const replicated = asReplicated(model)
+    for (
+      let refusal = this.#missingCopies(replicated);
+      refusal !== undefined;
+      refusal = this.#missingCopies(replicated)
+    ) {
+      if (this.host.uptimeMs() >= deadline) throw new ClusterError(CsError.INVALID_PARAM, refusal)
+      await this.host.pause(COPY_POLL_MS)
+    }
+  }
+
+  #missingCopies(model: AmfModel): string | undefined {
+    const { state } = this.manager
+    if (state === undefined) return undefined
+    if (hasRule(this.replica.level, 'requiredCopies')) return missingCopies(state, model)
+    return this.accepted.isRingOpen ? missingCopiesBeside(state, model, this.self) : undefined
+  }
+
   /** Looks up the host names in the model's monitors, and warns of those that resolve to a floating address. */
   async lookUpNames(model: AmfModel, warn: (line: string) => void, waitMs?: number): Promise<LookupReport> {
     if (monitorNamesOf(model).length === 0) return {}
@@ -168,6 +204,7 @@ export class AmfService {
 
   /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
   async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
+    this.accepted.offer(kind, model)
     await this.checkLevel(model)
     const report = names ?? (await this.#lookUpAtStart(model))
     const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind, ...report })
@@ -197,7 +234,15 @@ export class AmfService {
     }
     // Even an unchanged model is submitted, because it supersedes earlier edits of the nodes' files.
     const isChanged = !isDeepStrictEqual(state?.next ?? state?.model, asReplicated(model))
-    const { isDone, reason = '' } = await this.submit({ do: 'replace', model, ...report })
+    this.accepted.offer('replacement', model)
+    const command = { do: 'replace', model, ...report } as const
+    // Even a refused command tells the manager that the agent in this process has the model.
+    let answer = hasRule(this.replica.level, 'requiredCopies') ? await this.submit(command) : undefined
+    if (answer?.isDone !== true) {
+      await this.checkCopies(model)
+      answer = await this.submit(command)
+    }
+    const { isDone, reason = '' } = answer
     if (!isDone) throw new ClusterError(CsError.INVALID_PARAM, reason)
     return isChanged
   }

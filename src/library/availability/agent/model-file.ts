@@ -1,6 +1,6 @@
 // Reports the content of this node's amf.conf to the manager, which shows the files that differ from its model, and
 // tells edits from stale copies (manager/model/model-copies.ts). In: the path. Out: a command whenever the content
-// changes.
+// changes, and the model that this node accepts on a ring without authentication.
 
 import { readLimitedFile } from '../../../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
@@ -24,7 +24,9 @@ export async function reportModelFile(
   let lastText = ''
   let lastError = ''
   let digest = INVALID
-  while (!service.replica.cluster.context.departure.isClosed) {
+  let isReported = true
+  const { accepted } = service
+  const read = async (): Promise<void> => {
     const text = await readLimitedFile(path)
       .then(textFileText)
       .catch(({ code, message }: NodeJS.ErrnoException) => {
@@ -37,13 +39,25 @@ export async function reportModelFile(
       const reading = readAmfModel(withPlainBlanks(text))
       digest = 'model' in reading ? digestOf(reading.model) : INVALID
       lastText = text
+      const earlier = accepted.offer('file', 'model' in reading ? reading.model : undefined)
+      if (isReported) accepted.offer('old file', earlier)
+      isReported = false
     }
+  }
+  let lastRead = Promise.resolve()
+  accepted.rereadFile = () => {
+    lastRead = lastRead.then(read)
+    return lastRead
+  }
+  while (!service.replica.cluster.context.departure.isClosed) {
+    await accepted.rereadFile()
     const { manager, self, isActive, replica } = service
     if (isActive && manager.state !== undefined && hasRule(replica.level, 'modelCopies')) {
       const known = copyOf(manager.state, self.nodeId, 'file')
       // The next round repeats a report that was not committed.
-      if (known?.digest !== digest || known.pid === undefined)
-        await service.submit({ do: 'file', digest }).catch(() => {})
+      isReported = known?.digest === digest && known.pid !== undefined
+      if (isReported) accepted.offer('old file', undefined)
+      else await service.submit({ do: 'file', digest }).catch(() => {})
     }
     await host.pause(POLL_MS, { ref: false })
   }

@@ -49,6 +49,7 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCom
   ['unitWaits', 'earlyRelease'],
   ['stopHash', 'earlyRelease'],
   ['triesPrograms', 'programTrials'],
+  ['needsCopy', 'requiredCopies'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

@@ -28,6 +28,7 @@ import type { TrialReport, TrialRequest } from './model/monitor-trials.js'
 import { catalogOf, type LookupReport, noteLookups } from './model/name-lookups.js'
 import { endTrialOf, type ProgramTrialReport, type ProgramTrialRequest } from './model/program-trials.js'
 import { underNextModel } from './model/replace-model.js'
+import { missingCopies, missingCopiesAtStart, notePassedModel } from './model/required-copies.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { olderSnapshot, substituteOf } from './older-clients.js'
 import { amfRefused, DONE, perform } from './perform.js'
@@ -225,6 +226,17 @@ export class AmfManager {
     return manager.#context
   }
 
+  /**
+   * A manager for queries, with the same state and other definitions of its entities. The next command outdates it.
+   * @internal
+   */
+  static withCatalog(manager: AmfManager, catalog: Catalog): AmfManager {
+    const view = new AmfManager()
+    view.#context = manager.#context?.withState(catalog, manager.#context.state)
+    view.#violations = manager.#violations
+    return view
+  }
+
   /** The index of the model's entities. */
   get catalog(): Catalog | undefined {
     return this.#context?.catalog
@@ -340,6 +352,7 @@ export class AmfManager {
     if (command.do === 'load') return this.#load(command.model, command.kind, owner)
     const context = this.#context
     if (context === undefined) return amfRefused('no availability model is loaded')
+    if (command.do === 'replace') notePassedModel(context.state, command.model, owner)
     return command.do === 'replace' ? this.#replace(context, command.model) : perform(context, command, owner)
   }
 
@@ -360,13 +373,15 @@ export class AmfManager {
     const applies = context.has('modelCopies') ? noteStart(state, owner, kind, model) : state.awaitsModel
     delete state.awaitsModel
     if (!applies) return amfRefused('an availability model is already loaded')
-    return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(context, model)
+    if (isDeepStrictEqual(state.next ?? state.model, model)) return DONE
+    const refusal = missingCopiesAtStart(state, model)
+    return refusal === undefined ? this.#replace(context, model) : amfRefused(refusal)
   }
 
   #replace({ catalog, state }: ManagerContext, model: AmfModel): AmfAnswer {
     const [problem] = problemsAtLevel(model, this.#level)
     if (problem !== undefined) return amfRefused(problem.message)
-    const refusal = new Maintenance(this.#context!).modelRefusal(model)
+    const refusal = new Maintenance(this.#context!).modelRefusal(model) ?? missingCopies(state, model)
     if (refusal !== undefined) return amfRefused(refusal)
     if (hasRule(this.#level, 'modelCopies')) noteLoad(state)
     if (hasRule(this.#level, 'inPlaceModelChanges')) state.isNextInPlace = true

@@ -49,6 +49,8 @@ export interface AgentFacts {
    * @internal
    */
   readonly triesPrograms?: true
+  /** The ring has no authentication, so the agent accepts only a model of which it has a copy. */
+  readonly needsCopy?: true
 }
 
 export interface JoinRequest extends AgentFacts, CopyReport {
@@ -121,6 +123,7 @@ export class NodeAgents {
       Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
       // rule: join-voids-notice
       delete node.hasStopNotice
+      delete node.passedModel
       this.#note(node, request)
     })
     for (const each of context.has('doubtRetries') ? context.componentsOn(nodeDn) : []) {
@@ -191,6 +194,7 @@ export class NodeAgents {
       unitWaits: facts.unitWaits,
       stopHash: facts.stopHash,
       triesPrograms: facts.triesPrograms,
+      needsCopy: facts.needsCopy,
     }
     for (const [key, value] of Object.entries(optional)) {
       if (value === undefined) Reflect.deleteProperty(node, key)

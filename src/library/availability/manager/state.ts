@@ -147,6 +147,16 @@ export interface AmfNodeState extends Level5NodeFields {
    * @internal
    */
   hasStopNotice?: true
+  /**
+   * The node's ring has no authentication (model/required-copies.ts).
+   * @internal
+   */
+  needsCopy?: true
+  /**
+   * The digest of the last model that its agent has passed to `replaceModel`.
+   * @internal
+   */
+  passedModel?: string
   /** Set while an agent with `leaseMs` is away, if the manager follows the quorum. */
   isAbsent?: true
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */

@@ -12,6 +12,8 @@ import type { CommandSource } from './service-backend.js'
 export type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions' | 'jobHistory' | 'lockSets'>
 
 export interface StateListener {
+  /** A replica in this process is about to join its group. `directory` is undefined if it has none. */
+  readonly beforeJoin?: (directory: string | undefined) => Promise<void>
   /** A later state has replaced the current one, without a notification of each change. */
   replaced(): void
   /**

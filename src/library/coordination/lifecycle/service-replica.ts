@@ -474,6 +474,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
       onLost: message => this.#losses.report(message, true),
       isInUse: () => this.isInUse,
+      beforeJoin: this.#listener.beforeJoin,
       awaitsDaemon: isWaiting => {
         this.lifecycle.deadline.isRunning = isWaiting
       },

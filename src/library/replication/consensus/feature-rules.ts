@@ -180,6 +180,8 @@ export const RULE_LEVELS = {
   doubtRetries: V0_4_LEVEL,
   /** Agents report whether a workload is among its tracked processes, and whether a copy is only suspected. */
   reportedCertainty: V0_4_LEVEL,
+  /** On a ring without authentication, a model is refused until the running nodes have a copy of it. */
+  requiredCopies: V0_6_LEVEL,
   /** An agent runs a changed monitor once, before a load applies it. */
   monitorTrials: V0_5_LEVEL,
   /** Agents report the copies of programs without a cleanup command, which block nothing. */

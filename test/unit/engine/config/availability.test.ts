@@ -92,7 +92,7 @@ describe("loading the availability manager's configuration", () => {
     const files = { '/etc/corosync/amf.conf': MODEL }
     const advice = (totem: string, text = ENABLED) => {
       const { warnings } = load(text.replace(/secauth: on\nkey: .*/, totem), files)
-      return /not authenticated: .* start programs as root .*, then (.*) on every node/.exec(warnings.join('\n'))?.[1]
+      return /not authenticated: .* stop or move services.*, then (.*) on every node/.exec(warnings.join('\n'))?.[1]
     }
     assert.equal(advice('secauth: off'), 'set "secauth: on"')
     assert.equal(advice('transport: udpu'), 'set "transport: knet" and "secauth: on"')

@@ -10,6 +10,7 @@ import { removeRecordFile } from '../guard/record-files.js'
 import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from '../guard/run-records.js'
 import type { Host } from '../host/host.js'
 import type { RestartRules } from '../state/component-state.js'
+import { cleanupSettingsOf } from './cleanup-settings.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
@@ -19,6 +20,8 @@ export interface ComponentHost {
   /** The components that have started and are not being stopped, in the order of their starts. */
   readonly running: Set<string>
   open(dn: string): { readonly program: ComponentProgram; readonly component: Component }
+  /** The component as this agent would run it. Undefined if the model has none of that name. */
+  definitionOf(dn: string): Component | undefined
   /** Drops the program and its pending failure reports, and has the next probe include the component. */
   forget(dn: string): void
   probe(units: readonly CatalogUnit[]): Promise<readonly string[]>
@@ -54,7 +57,10 @@ export class HeldComponents {
     const { cleanups } = this.#node
     for (const [dn, copy] of Object.entries(copies)) {
       if (cleanups.names.some(name => cleanups.componentOf(name) === dn)) continue
-      if (restoreRunRecord(this.#host, copy, this.recordPath)) cleanups.warn(`restored the deleted run record of ${dn}`)
+      const definition = this.#node.definitionOf(dn)
+      const settings = definition && cleanupSettingsOf(this.#host, dn, definition)
+      if (settings && restoreRunRecord(this.#host, copy, this.recordPath, settings))
+        cleanups.warn(`restored the deleted run record of ${dn}`)
     }
   }
 

@@ -52,6 +52,10 @@ export interface ManagerAccess {
   readonly mayReport?: boolean
   submit(command: AmfCommand): Promise<AmfAnswer>
   warn(words: string): void
+  /** Throws if this node has not accepted the application of the component. */
+  checkStart?(dn: string): void
+  /** False unless the component passes the test in a model that this node accepts. Ask before a trial. */
+  acceptsComponent?(dn: string, test: (component: Component) => boolean): Promise<boolean>
 }
 
 export interface ReplicaAccess extends ManagerAccess {
@@ -153,6 +157,10 @@ export class NodeComponents {
       cleanups: this.#cleanups,
       running: this.#running,
       open: dn => ({ program: this.#programOf(dn), component: this.#runnable.get(dn)! }),
+      definitionOf: dn => {
+        const component = access.manager.componentOf(dn)
+        return component && this.#withVariables(dn, component)
+      },
       forget: dn => {
         this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
         for (const each of [this.#running, this.#programs]) each.delete(dn)
@@ -272,7 +280,10 @@ export class NodeComponents {
   /** Executes an order from the manager. Rejects with the reason if it fails. */
   async perform(order: AmfOrder): Promise<void> {
     const { component: dn } = order
-    if (order.kind === 'instantiate') this.#followModel(dn)
+    if (order.kind === 'instantiate') {
+      this.#access.checkStart?.(dn)
+      this.#followModel(dn)
+    }
     const program = this.#programOf(dn)
     switch (order.kind) {
       case 'instantiate':

@@ -1,6 +1,7 @@
 // Runs the trials of programs on this node's units (manager/model/program-trials.ts). In: the manager's state. Out: a
 // report for each unit. A trial that the manager has ended is cancelled.
 
+import { isDeepStrictEqual } from 'node:util'
 import { AmfManager } from '../../manager/manager.js'
 import { isTrialDue, openTrialOf } from '../../manager/model/program-trials.js'
 import type { Host } from '../host/host.js'
@@ -33,9 +34,15 @@ export class ProgramTrialRunner {
     for (const unit of open.units) {
       const isLocal = context.catalog.units.get(unit.dn)!.nodeDn === this.#nodeDn
       if (!isLocal || this.#trials.has(unit.dn) || !isTrialDue(context, unit)) continue
-      const setup = { context, model: open.model, started: unit.started, runnable: this.#runnable }
+      const setup = { context, model: open.model, started: unit.started, runnable: this.#accepted }
       this.#report(unit.dn, open.id, new ProgramTrial(this.#host, setup))
     }
+  }
+
+  readonly #accepted: TrialSetup['runnable'] = async (dn, component) => {
+    if ((await this.#access.acceptsComponent?.(dn, each => isDeepStrictEqual(each, component))) === false)
+      throw new Error('the model is missing on that node')
+    return this.#runnable(dn, component)
   }
 
   /** Resolves when the unit's trial has stopped, and so has released its ports and files. */

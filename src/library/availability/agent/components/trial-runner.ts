@@ -1,6 +1,7 @@
 // Runs the monitors that `load` wants to try (manager/model/monitor-trials.ts). In: the manager's state. Out: a report
 // for each trial. No result reaches the state machine, so a failure stops nothing.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Component, PeriodicMonitor } from '../../../../engine/config/amf/model.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { TrialResult } from '../../manager/state.js'
@@ -53,6 +54,9 @@ export class TrialRunner {
   }
 
   async #try(dn: string, monitor: PeriodicMonitor): Promise<TrialResult> {
+    // rule: trial-needs-own-model
+    if ((await this.#access.acceptsComponent?.(dn, each => isDeepStrictEqual(each.monitor, monitor))) === false)
+      return { verdict: 'inconclusive', reason: 'the model is missing on that node' }
     const component = this.#running(dn)
     if (component === undefined) return { verdict: 'inconclusive', reason: 'the component is not running' }
     const failureOf = async (each: Component): Promise<string | undefined> => {

@@ -1,6 +1,6 @@
 // The messages between an agent and its guard (guard.ts): one JSON text per line.
 
-import type { MonitorCodes } from '../../../../engine/config/amf/component-types.js'
+import { builtInName, type MonitorCodes } from '../../../../engine/config/amf/component-types.js'
 import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
 import type { NoticeRoute } from '../../../../runtime/executive/death-notice.js'
 import type { FamilyIdentity, ProcessIdentity } from '../processes/process-family.js'
@@ -36,14 +36,17 @@ export interface MonitorCommand extends TimedCommand, MonitorCodes {
   readonly kind?: 'plain' | 'unprobed' | 'agent' | 'address'
 }
 
-const COMMAND_LENGTH_MAX = 200
+/** Arguments may be passwords, so only those of the built-in commands are shown. */
+function nameOf(command: GuardedCommand): string {
+  const keeper = command.arguments.findIndex(word => word.endsWith('/address-keeper-program.js'))
+  if (keeper >= 0) return ['address', ...command.arguments.slice(keeper + 1)].join(' ')
+  return builtInName(command) ?? command.path
+}
 
 /** The command, its exit code and its last output. `outcome` is undefined after a timeout. */
 export function outcomeText(command: TimedCommand, outcome: ProcessOutcome | undefined, output: string): string {
-  const whole = [command.path, ...command.arguments.map(word => word || '""')].join(' ')
-  const words = whole.length > COMMAND_LENGTH_MAX ? `${whole.slice(0, COMMAND_LENGTH_MAX)}...` : whole
   const result = outcome === undefined ? ` has not ended within ${command.timeoutMs} ms` : `: ${exitInWords(outcome)}`
-  return `'${words}'${result}${output === '' ? '' : `; last output: ${output}`}`
+  return `'${nameOf(command)}'${result}${output === '' ? '' : `; last output: ${output}`}`
 }
 
 export interface WatchdogSetting {
@@ -180,6 +183,8 @@ export type GuardMessage =
   | { readonly do: 'notice'; readonly notice?: StopNotice | undefined }
   /** Arms the watchdog device, or disarms the current one. The outcome is the timeout in ms, or an error text. */
   | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
+  /** The values to mask in the output of commands that start later, besides those of each command itself. */
+  | { readonly do: 'secrets'; readonly values: readonly string[] }
   /** A liveness check, which the guard answers with `pong`. */
   | { readonly do: 'ping' }
   /** A folder to remove when the agent has exited. */

@@ -1,8 +1,10 @@
 // The output of commands passes through the guard, which keeps the last lines for error messages. In: pipes. Out: the
-// same bytes on the guard's own output. The guard never waits for a reader: it drops output instead.
+// same bytes on the guard's own output, without secrets.
+// The guard never waits for a reader: it drops output instead.
 
 import type { Readable } from 'node:stream'
 import { type Host, perHost } from '../host/host.js'
+import { OutputMask } from '../processes/output-mask.js'
 
 const QUEUE_BYTES_MAX = 4 << 20
 const TAIL_BYTES = 2048
@@ -70,17 +72,29 @@ export async function flushOutput(host: Host, withinMs: number): Promise<boolean
 }
 
 /** Reads the standard output and error of a command. Returns a function for its last lines, as one line. */
-export function followOutput(host: Host, streams: readonly (Readable | null)[], isCopied: boolean): () => string {
+export function followOutput(
+  host: Host,
+  streams: readonly (Readable | null)[],
+  isCopied: boolean,
+  secrets: readonly string[] = [],
+): () => string {
   let tail = Buffer.alloc(0)
-  for (const [i, stream] of streams.entries()) {
+  const masks = streams.map((stream, i) => {
+    const mask = new OutputMask(secrets)
+    const copy = (bytes: Buffer): void => {
+      if (isCopied && bytes.length > 0) queuesOf(host)[i]!.add(bytes)
+    }
     stream?.on('error', () => {})
+    stream?.on('end', () => copy(mask.rest))
     stream?.on('data', (chunk: Buffer) => {
-      if (isCopied) queuesOf(host)[i]!.add(chunk)
-      tail = Buffer.concat([tail, chunk.subarray(-TAIL_BYTES)]).subarray(-TAIL_BYTES)
+      const bytes = mask.push(chunk)
+      copy(bytes)
+      tail = Buffer.concat([tail, bytes.subarray(-TAIL_BYTES)]).subarray(-TAIL_BYTES)
     })
-  }
+    return mask
+  })
   return () => {
-    const lines = tail
+    const lines = Buffer.concat([tail, ...masks.map(({ rest }) => rest)])
       .toString()
       .split('\n')
       .map(line => line.replace(/\p{Cc}+/gu, ' ').trim())

@@ -2,6 +2,7 @@
 
 import type { StdioOptions } from 'node:child_process'
 import { constants } from 'node:os'
+import { secretsOfCommand } from '../../../../engine/config/amf/secrets.js'
 import { type Host, type OutputPipe, perHost } from '../host/host.js'
 import type { ProcessFamily } from '../processes/process-family.js'
 import { ProcessSupervisor } from '../processes/process-supervisor.js'
@@ -48,6 +49,8 @@ export class GuardProcesses {
   /** The standard output and error of the commands that have no spare readers. */
   readonly #outputPipes = new WeakMap<ProcessFamily, readonly (OutputPipe | undefined)[]>()
   readonly supervisor: ProcessSupervisor
+  /** Those of the agent's model. */
+  secrets: readonly string[] = []
 
   constructor(host: Host) {
     this.#host = host
@@ -78,6 +81,7 @@ export class GuardProcesses {
         this.#host,
         [pipes[0]?.reader ?? child.stdout, pipes[1]?.reader ?? child.stderr],
         isQuiet !== true,
+        [...this.secrets, ...secretsOfCommand(command)],
       )
       const ended = new Promise<ProcessOutcome>(resolve => {
         child.on('error', ({ message }) => resolve(message))

@@ -151,6 +151,9 @@ export class Guard {
       case 'notice':
         this.#notice = message.notice
         break
+      case 'secrets':
+        guardProcessesOf(this.#host).secrets = message.values
+        break
       case 'folder':
         this.#folders.add(message.path)
     }

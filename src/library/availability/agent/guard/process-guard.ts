@@ -51,6 +51,8 @@ const SILENT_SECONDS = 10
 const START_SECONDS = 50
 const RESTART_MS = 100
 const READY_MS = 10
+/** Bounds the secrets of earlier models, each of which costs time for all output. */
+const EARLIER_SECRETS_MAX = 64
 const ADOPTED_POLL_MS = 200
 /** The report for the requests that a guard had not answered when it exited. */
 const GUARD_ENDED = { outcome: 'its guard has ended', isGuardLost: true }
@@ -115,6 +117,7 @@ export class ProcessGuard {
   /** True while the latest change of `#keepers` may not be in the guard's pipe yet. */
   #areKeepersQueued = false
   #notice: StopNotice | undefined
+  #secrets: readonly string[] = []
   /** False until the guard has replied, and for one of an earlier release, which a rollback may have installed. */
   hasUnitDeadlines = false
   #lastId = 0
@@ -135,6 +138,19 @@ export class ProcessGuard {
 
   pid(): number | undefined {
     return this.#child?.pid
+  }
+
+  /** The values that are masked in the output of commands. */
+  get secrets(): readonly string[] {
+    return this.#secrets
+  }
+
+  /** Earlier ones stay masked, because a command of the next model may still find an old password. */
+  addSecrets(values: readonly string[]): void {
+    if (values.every(value => this.#secrets.includes(value))) return
+    const earlier = this.#secrets.filter(value => !values.includes(value)).slice(-EARLIER_SECRETS_MAX)
+    this.#secrets = [...earlier, ...values]
+    this.#tell({ do: 'secrets', values: this.#secrets })
   }
 
   /** Sends a message to the guard, if there is one. A new guard receives the full state when it starts. */
@@ -163,6 +179,7 @@ export class ProcessGuard {
     ;(child.stdin as Socket | null)?.unref()
     this.#updateReferences()
     this.#tell({ do: 'listen', name: placeOf(this.#host, this.name) })
+    if (this.#secrets.length > 0) this.#tell({ do: 'secrets', values: this.#secrets })
     for (const [key, cleanup] of this.#cleanups) {
       const groups = [...this.#families].flatMap(([family, owner]) => (owner === key ? [family.identity] : []))
       // The record comes first, because it knows which processes have had SIGTERM.

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path'
 import type { Host } from '../host/host.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from '../processes/process-family.js'
 import { lookUpProcess, readProcess, readProcesses, readProcessFile } from '../processes/process-table.js'
-import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
+import { type Cleanup, type CleanupSettings, COMPONENT_VARIABLE } from './guard-messages.js'
 import { decodeCleanup, encodeCleanup, type StoredCleanup } from './record-codec.js'
 import {
   createPrivateFolder,
@@ -63,7 +63,7 @@ export function writeRunRecord(
   writeRecordFile(host, file, JSON.stringify(record))
 }
 
-/** The text from which `restoreRunRecord` works. It includes the commands, in case the component is abandoned. */
+/** The text from which `restoreRunRecord` works. Version 0.5.0 also takes the commands from it. */
 export function copyOfRunRecord(host: Host, { cleanup, groups }: Leftover): string {
   const record: RunRecord = {
     version: 1,
@@ -76,14 +76,22 @@ export function copyOfRunRecord(host: Host, { cleanup, groups }: Leftover): stri
   return JSON.stringify(record)
 }
 
-/** Writes a deleted record below `recordPath` again, for an address or for running processes. Returns true if so. */
-export function restoreRunRecord(host: Host, copy: string, recordPath: string): boolean {
+/**
+ * Writes a deleted record below `recordPath` again, for an address or for running processes. Returns true if so. The
+ * copy has come from the ring, so the commands are those of the caller.
+ */
+export function restoreRunRecord(
+  host: Host,
+  copy: string,
+  recordPath: string,
+  { command, monitor }: CleanupSettings,
+): boolean {
   const record: RunRecord = JSON.parse(copy)
   if (record.bootId !== host.bootId || !record.cleanup.file?.startsWith(recordPath)) return false
   const file = join(runFolder(host), basename(record.cleanup.file))
   const leftover = findRecordFile(host, file) ? undefined : leftoverOf(host, file, record)
   if (leftover === undefined || (leftover.groups.length === 0 && !leftover.cleanup.expires)) return false
-  writeRunRecord(host, file, leftover.cleanup, leftover.groups, NO_GUARD)
+  writeRunRecord(host, file, { ...leftover.cleanup, command, monitor }, leftover.groups, NO_GUARD)
   return true
 }
 

@@ -3,10 +3,13 @@
 
 import { once } from 'node:events'
 import { escapeControls } from '../../../../base/printable.js'
+import { secretsOfCommand } from '../../../../engine/config/amf/secrets.js'
 import type { CommandEnd } from '../components/monitor-results.js'
 import { outcomeText, type TimedCommand } from '../guard/guard-messages.js'
+import { guardOf } from '../guard/process-guard.js'
 import type { Host } from '../host/host.js'
 import { resultWithin } from './long-timer.js'
+import { OutputMask } from './output-mask.js'
 
 /**
  * The shell kills its process group when descriptor 3 closes, so even if this process is killed. It also loads the
@@ -15,7 +18,7 @@ import { resultWithin } from './long-timer.js'
 const WRAPPER = `{ read _ <&3; kill -KILL 0; } >/dev/null &
 "$@" 3<&- 2>&1
 status=$?; kill $!; wait; exit $status`
-const OUTPUT_CHARS_MAX = 400
+const OUTPUT_BYTES_MAX = 400
 /** The wait for the end of the output, which a background process may keep open. */
 const OUTPUT_MS = 500
 
@@ -40,15 +43,17 @@ async function run(host: Host, command: TimedCommand, signal: AbortSignal): Prom
   await once(child, 'spawn')
   try {
     for (const stream of child.stdio) stream?.on('error', () => {})
-    let output = ''
-    child.stdout!.setEncoding('utf8').on('data', (text: string) => {
-      output = (output + text).slice(-OUTPUT_CHARS_MAX)
+    const mask = new OutputMask([...guardOf(host).secrets, ...secretsOfCommand(command)])
+    let tail = Buffer.alloc(0)
+    child.stdout!.on('data', (chunk: Buffer) => {
+      tail = Buffer.concat([tail, mask.push(chunk)]).subarray(-OUTPUT_BYTES_MAX)
     })
     const drained = new Promise(resolve => child.stdout!.once('close', resolve))
     child.stdin!.end(command.input)
     const exit = await resultWithin(host, command.timeoutMs, once(child, 'exit', { signal }))
     if (exit !== undefined) await resultWithin(host, OUTPUT_MS, drained)
     const outcome = exit && (exit[0] ?? `killed by ${exit[1]}`)
+    const output = Buffer.concat([tail, mask.rest]).toString()
     return { outcome, text: outcomeText(command, outcome, escapeControls(output.trim().replace(/\s+/g, ' '))) }
   } finally {
     for (const stream of child.stdio) stream?.destroy()

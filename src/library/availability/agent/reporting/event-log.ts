@@ -3,6 +3,7 @@
 
 import type { LogLevel } from '../../../../base/log-types.js'
 import { amfEventLines } from '../../manager/explanations/event-lines.js'
+import { withMaskedReasons } from '../../manager/explanations/masked-reasons.js'
 import { type Catalog, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
 import type { AmfEvent, AmfState } from '../../manager/state.js'
 
@@ -25,7 +26,7 @@ export class EventLog {
     const last = this.#last ?? newest
     this.#last = newest
     if (newest <= last) return
-    for (const { event, text, isBad } of amfEventLines(state)) {
+    for (const { event, text, isBad } of amfEventLines(withMaskedReasons(state))) {
       const { number, what, name, instance } = event
       if (number <= last) continue
       const unit = catalog.units.get(catalog.components.has(name) ? unitDnOf(name) : name)

@@ -3,6 +3,7 @@
 
 import type { LogLevel } from '../../../../base/log-types.js'
 import { hasRule } from '../../../replication/consensus/feature-rules.js'
+import { maskedReason } from '../../manager/explanations/masked-reasons.js'
 import { AmfManager } from '../../manager/manager.js'
 import { FenceTester } from '../fencing/fence-tester.js'
 import type { Host } from '../host/host.js'
@@ -25,12 +26,14 @@ export function startMonitoring(
   const notices = new Notices(node)
   const notifier = new Notifier(run, message => log('warning', message))
   const poll = (): void => {
-    const { manager, isActive } = service
+    const { accepted, isActive } = service
+    const { manager } = accepted
     const context = AmfManager.contextOf(manager)
     if (context === undefined) return
     const now = host.monotonicMs()
-    notifier.command = context.state.model.notify
-    for (const notice of notices.poll(context, isActive, now)) {
+    notifier.command = accepted.model?.notify
+    for (const each of notices.poll(context, isActive, now)) {
+      const notice = { ...each, message: maskedReason(context.state, each.message) }
       if (notice.event === 'service_down' && notice.status === 'firing')
         log('warning', notice.message.replaceAll('\n', ' '))
       notifier.send(notice)

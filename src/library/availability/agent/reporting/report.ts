@@ -2,6 +2,7 @@
 // an explanation of each entity.
 
 import { explainAllAmf } from '../../manager/explanations/explain.js'
+import { withMaskedReasons } from '../../manager/explanations/masked-reasons.js'
 import { type AmfOverview, overviewOfAmf } from '../../manager/explanations/overview.js'
 import type { AmfService } from '../manager-service.js'
 
@@ -19,5 +20,6 @@ export function availabilityReport({
   isActive,
 }: Pick<AmfService, 'manager' | 'isActive'>): AvailabilityReport {
   if (state === undefined) return { problem: 'the cluster has no model of its applications yet' }
-  return { ...overviewOfAmf(state), isCurrent: isActive, explanations: explainAllAmf(state) }
+  const masked = withMaskedReasons(state)
+  return { ...overviewOfAmf(masked), isCurrent: isActive, explanations: explainAllAmf(masked) }
 }

@@ -12,6 +12,7 @@ import { type AmfOwner, isSameOwner } from '../state.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import { stoppingComponents } from './model-change.js'
 import { diffModels, needsRestart } from './model-diff.js'
+import { missingCopies } from './required-copies.js'
 
 const TIMER = 'trial'
 
@@ -147,6 +148,8 @@ export function requestProgramTrial(
   owner: AmfOwner,
 ): string | undefined {
   if (openTrialOf(context) !== undefined) return 'another load is trying its file'
+  const refusal = missingCopies(context.state, model)
+  if (refusal !== undefined) return refusal
   const next = new Catalog(model)
   const tried: TriedUnit[] = []
   for (const dn of units) {

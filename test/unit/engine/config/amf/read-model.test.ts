@@ -191,7 +191,7 @@ describe('the amf.conf parser', () => {
     assert.deepEqual(problemsOf(file({ group: 'saAmfSGNumPrefActiveSUs=many' })), [
       "17: saAmfSGNumPrefActiveSUs is not a whole number of at least 1: 'many'",
     ])
-    assert.deepEqual(problemsOf(file({ cluster: 'what is this' })), ["5: 'what is this' is not an attribute"])
+    assert.deepEqual(problemsOf(file({ cluster: 'what is this' })), ["5: 'what ...' is not an attribute"])
     assert.deepEqual(problemsOf(`${file()}}`), [`${file().split('\n').length}: unexpected closing brace`])
     assert.deepEqual(problemsOf(file().trimEnd().slice(0, -1)), ["3: 'safAmfCluster = tests' has no closing brace"])
     assert.deepEqual(problemsOf(''), ['0: the file has no service and no cluster'])

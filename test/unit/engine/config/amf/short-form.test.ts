@@ -108,7 +108,7 @@ describe('an amf.conf in the short syntax', () => {
     const node = (lines: string) => file('run = /a', `node = n1 {\n${lines}\n}`)
     for (const [text, expected] of [
       [file('run = a'), /^error 4: run needs an absolute path: 'a'$/],
-      [file('run = /a "b'), /^error 4: run has an unterminated quote: "b$/],
+      [file('run = /a "b'), /^error 4: run has an unterminated quote in word 2$/],
       [file('run = /a | /b'), /^error 4: run has the shell operator '\|'$/],
       [file('run ='), /^error 4: run is empty$/],
       [file('run = /a\nsystemd = a'), /^error 5: component = c has both run and systemd$/],

@@ -7,7 +7,7 @@ import { reportModelFile } from '../../../../../src/library/availability/agent/m
 describe('an amf.conf that cannot be read', () => {
   it('is logged with the reason', async () => {
     const departure = { isClosed: false }
-    const service = { replica: { cluster: { context: { departure } } } }
+    const service = { accepted: {}, replica: { cluster: { context: { departure } } } }
     const warning = new Promise<string>(resolve => reportModelFile(SYSTEM_HOST, service as never, tmpdir(), resolve))
     departure.isClosed = true
     assert.match(await warning, /^Cannot read .*EISDIR/)

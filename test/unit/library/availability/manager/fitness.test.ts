@@ -112,7 +112,7 @@ stop = /bin/sh -c :
     t.after(() => stage.close().then(() => rmSync(folder, { recursive: true })))
     const problem = (): string | undefined => stage.agents[0]!.manager.state?.units.get(unitOf(1))?.fitness?.problem
     await runUntil(stage.cpg, problem)
-    assert.match(problem()!, /^standby_check '\/bin\/cat .*exit code 1; last output/)
+    assert.match(problem()!, /^standby_check '\/bin\/cat': exit code 1; last output/)
     assert.ok(!existsSync(started))
     writeFileSync(fit, '')
     await runUntil(stage.cpg, () => existsSync(started))

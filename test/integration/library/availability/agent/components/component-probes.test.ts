@@ -157,7 +157,7 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     const { side, probe } = standby(t, { level: V0_2_LEVEL, edit: alone })
     side.submit(1, { do: 'administer', operation: 'lock', name: 'safSi=s,safApp=s' })
     side.obey()
-    assert.match(`${await probe()}`, /stop': exit code 1$/)
+    assert.match(`${await probe()}`, /': exit code 1$/)
   })
 
   it('reports a stray copy of a component until its monitor has conclusively failed three times in a row', async t => {

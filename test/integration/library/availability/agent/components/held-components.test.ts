@@ -43,6 +43,7 @@ function leftBehind(monitor: string, isAddress = false, works = false) {
     cleanups,
     running: new Set(),
     open: () => ({ component, program: { hold, adopt: async () => works } as never }),
+    definitionOf: () => component,
     forget: () => {},
     probe: async () => [],
     endAll: async () => [],

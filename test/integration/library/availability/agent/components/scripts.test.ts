@@ -128,7 +128,7 @@ describe('a component with start and stop scripts', { timeout: 240_000 }, () => 
     await until(() => lines('starts') === 2)
     const failures = log.filter(line => line.includes('has failed'))
     assert.equal(failures.length, 1)
-    assert.match(failures[0]!, /the cleanup of safComp=c,.* may still be running: .*rm address': exit code 1/)
+    assert.match(failures[0]!, /the cleanup of safComp=c,.* may still be running: .*\/bin\/sh': exit code 1/)
     assert.ok(has('address'))
   })
 
@@ -179,7 +179,7 @@ describe('a component with start and stop scripts', { timeout: 240_000 }, () => 
     await is('instantiated')
     rmSync(join(folder, 'address'))
     await until(() => lines('starts') === 2)
-    assert.match(log.join('\n'), /c has failed: monitor '\/bin\/sh -c .*': exit code 3; last output: no address/)
+    assert.match(log.join('\n'), /c has failed: monitor '\/bin\/sh': exit code 3; last output: no address/)
     writeFileSync(join(folder, 'address'), '')
     await is('instantiated')
   })

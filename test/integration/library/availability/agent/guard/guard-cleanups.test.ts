@@ -116,7 +116,7 @@ describe("the component cleanups that the availability agent's guard process run
     // A new guard does not know whether the start command was spawned.
     assert.match(`${await run(stopWith('exit 2', { state: STATES.starting }))}`, /exit code 2$/)
     assert.equal(await run(stopWith('exit 2', { state: STATES.neverStarted })), undefined)
-    assert.match((await run(stopWith('exit 2')))!, /exit 2': exit code 2$/)
+    assert.match((await run(stopWith('exit 2')))!, /\/bin\/sh': exit code 2$/)
     assert.match((await run(stopWith('exit 2', { state: STATES.neverStarted, isStopCommand: false })))!, /exit code 2$/)
     const hanging = stopWith('', { state: STATES.neverStarted, command: shell('sleep 1000', 20) })
     assert.match((await run(hanging))!, /has not ended within 20 ms$/)
