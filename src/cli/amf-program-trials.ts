@@ -19,15 +19,16 @@ import {
 import { hasOrders } from '../library/availability/manager/progress.js'
 import type { TrialOutcome } from './amf-trials.js'
 
-const TIMED_OUT = 'there is no result within --timeout'
-
 /** Where the changed programs of a group are tried. */
 type Placement = { readonly subject: string } & ({ readonly unit: CatalogUnit } | { readonly obstacle: string })
 
 /** After a success, the chosen standbys stay stopped until a model is loaded, or this process exits. */
 export async function tryPrograms(service: AmfService, model: AmfModel, timeoutMs: number): Promise<TrialOutcome> {
   const next = new Catalog(model)
-  const signal = AbortSignal.timeout(timeoutMs)
+  const stop = new AbortController()
+  const { signal } = stop
+  setTimeout(() => stop.abort('there is no result within --timeout'), timeoutMs).unref()
+  service.replica.cluster.once('end', () => stop.abort('the connection to the daemon is lost'))
   const until = async (isDone: (context: ManagerContext) => boolean): Promise<ManagerContext | undefined> => {
     for await (const manager of managerChanges(service, signal)) {
       const context = AmfManager.contextOf(manager)
@@ -38,7 +39,7 @@ export async function tryPrograms(service: AmfService, model: AmfModel, timeoutM
   if (changedGroups(AmfManager.contextOf(service.manager)!, next).length === 0) return { failures: [], warnings: [] }
   const context = await until(each => !changedGroups(each, next).some(group => isWorthWaiting(each, group, next)))
   if (context === undefined)
-    return { failures: ['the changed programs were not tried: no standby was ready within --timeout'], warnings: [] }
+    return { failures: [`the changed programs were not tried: ${signal.reason}`], warnings: [] }
   const placements = changedGroups(context, next).map(group => placementOf(context, group, next))
   const warnings = placements.flatMap(each =>
     'obstacle' in each ? `${each.subject} was not tried: ${each.obstacle}` : [],
@@ -55,7 +56,7 @@ export async function tryPrograms(service: AmfService, model: AmfModel, timeoutM
     const open = openTrialOf(each)
     return open?.id !== id || open.units.every(({ isPassed }) => isPassed)
   })
-  if (after === undefined) return { failures: unverified(TIMED_OUT), warnings }
+  if (after === undefined) return { failures: unverified(signal.reason), warnings }
   const trial = after.state.programTrial
   if (trial?.id !== id) return { failures: unverified('another load has intervened'), warnings }
   if ('units' in trial) return { failures: [], warnings }

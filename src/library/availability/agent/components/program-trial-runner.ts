@@ -59,7 +59,7 @@ export class ProgramTrialRunner {
   async #report(unit: string, id: string, trial: ProgramTrial): Promise<void> {
     this.#trials.set(unit, { id, trial })
     const failure = await trial.result
-    if (failure !== undefined) this.#access.warn(`the trial of changed programs on ${unit} has ended: ${failure}`)
+    if (failure !== undefined) this.#access.warn(`the trial of changed programs on ${unit} has failed: ${failure}`)
     const isOpen = (): boolean => this.#access.manager.state?.programTrial?.id === id
     const report = { do: 'programs-tried', id, unit, failure } as const
     while (isOpen() && this.#access.mayReport && !(await this.#access.submit(report).catch(() => undefined)))
