@@ -3,6 +3,7 @@
 
 import { printableJson } from '../base/printable.js'
 import { VOTES_MAX } from '../base/wire/votequorum-ipc.js'
+import { ClusterError } from '../library/core/errors.js'
 import { Quorum } from '../library/core/quorum.js'
 import { VoteQuorum } from '../library/core/votequorum.js'
 import { DaemonClient } from './daemon-client.js'
@@ -251,8 +252,14 @@ async function setExtraInfo(data: Uint8Array, votes: VoteQuorum | undefined): Pr
     await votes.device.setExtraInfo(data)
     return 0
   } catch (error) {
-    throw new Failure(`Failed to set extra info ${errorOf(error).name}`)
+    throw new Failure(`Failed to set extra info ${codeAndCause(error)}`)
   }
+}
+
+/** The C tool prints only the code. The cause, if it is known, follows on a line of its own. */
+function codeAndCause(error: unknown): string {
+  if (!(error instanceof ClusterError)) throw error
+  return error.limit === undefined ? error.code : `${error.code}\nCause: ${error.limit}`
 }
 
 /** Prints one line for the current state and for each change, until the daemon exits. */
@@ -269,7 +276,7 @@ async function watch(
   const decisions = watched.includes('q') ? await quorum.track() : []
   const extraInfos = watched.includes('x')
     ? await votes.trackExtraInfo().catch((error: unknown) => {
-        throw new Failure(`Unable to start votequorum status tracking: ${errorOf(error).name}`)
+        throw new Failure(`Unable to start votequorum status tracking: ${codeAndCause(error)}`)
       })
     : []
   const print = (text: string, fields: object): void =>

@@ -72,6 +72,15 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
       for (const node of [1, 2]) await settled(node, { quorate: true, total: 3, nodes: 2 })
     })
 
+    it('keeps voting after extra information is set, although its libvotequorum lacks that event', async () => {
+      const two = cluster.host(2)
+      await toolOn(two, 'corosync-quorumtool', '-X', 'rack 7')
+      assert.match((await toolOn(two, 'corosync-quorumtool', '-l')).stdout, / n2 \[rack 7\] \(local\)/)
+      // This check waits for the device's next poll.
+      await healthReaches(two, /^0 OK: .* would keep quorum with the vote of the quorum device/, '--without', '1')
+      for (const node of [1, 2]) await settled(node, { quorate: true, total: 3, nodes: 2 })
+    })
+
     it('that one node has lost is named by the other, which may then not stop', async () => {
       const [one, two] = [cluster.host(1), cluster.host(2)]
       await healthReaches(two, /^0 OK: .* would keep quorum with the vote of the quorum device/, '--without', '1')

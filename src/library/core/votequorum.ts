@@ -105,7 +105,7 @@ export interface DeviceExtraInfo {
 
 /** Older daemons reject the requests for extra information as invalid. */
 const EXTRA_INFO_LIMITS: CallLimits = {
-  [CsError.INVALID_PARAM]: 'extra information needs a daemon of corosync 3.2.0 or corosync-ts 0.6.0',
+  [CsError.INVALID_PARAM]: 'the daemon is older than corosync 3.2.0 or corosync-ts 0.6.0',
   [CsError.NOT_SUPPORTED]: 'the protocols of corosync 1.x and 2.x have no extra information',
 }
 
@@ -308,9 +308,10 @@ export class QuorumDevice {
     const bytes = argumentBytes('data', data)
     const what = 'setting the extra information'
     if (bytes.length > EXTRA_INFO_BYTES_MAX) {
-      throw callError(CsError.INVALID_PARAM, what, `it may have at most ${EXTRA_INFO_BYTES_MAX} bytes`)
+      throw callError(CsError.INVALID_PARAM, what, `extra information may have at most ${EXTRA_INFO_BYTES_MAX} bytes`)
     }
-    await this.#call(what, VotequorumRequest.setExtraInfo, { data: bytes }, EXTRA_INFO_LIMITS)
+    const limits = { ...EXTRA_INFO_LIMITS, [CsError.NOT_EXIST]: 'no quorum device is registered on this node' }
+    await this.#call(what, VotequorumRequest.setExtraInfo, { data: bytes }, limits)
   }
 }
 

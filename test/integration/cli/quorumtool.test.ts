@@ -194,7 +194,7 @@ describe("the quorum device's extra information in corosync-quorumtool", () => {
     assert.deepEqual(await run('-X', 'up'), {
       exit: '1',
       stdout: '',
-      stderr: 'Failed to set extra info CS_ERR_NOT_EXIST\n',
+      stderr: 'Failed to set extra info CS_ERR_NOT_EXIST\nCause: no quorum device is registered on this node\n',
     })
     assert.match((await run('-W', 'z')).stderr, /^Invalid watch option/)
     await votes.device.register('Device')

@@ -89,7 +89,7 @@ ring0_addr: 127.0.0.1
       .map(line => line.replace(/ (implementation|wire|took_ms)=.*/, ''))
     assert.deepEqual(lines, [
       'notice  [MAIN  ] Corosync Cluster Engine 3.1.7 starting up',
-      'info    [MAIN  ] Corosync built-in features: systemd',
+      'info    [MAIN  ] Corosync built-in features: systemd unencrypted udpu',
       'notice  [TOTEM ] Using the wire protocol of corosync 3.',
       lines.find(line => line.includes('executable and its libraries')),
       'notice  [SERV  ] Service engine loaded: corosync configuration map access [0]',
