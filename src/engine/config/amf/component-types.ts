@@ -216,7 +216,7 @@ export function unitStoppedBy(command: ComponentCommand | undefined): string | u
   return unit !== undefined && script === unitScripts(unit).stop ? unit : undefined
 }
 
-/** What a command does, if it is one of a resource agent or of a `systemd` component. It has no text of the user. */
+/** The name and action of a command of a resource agent or a `systemd` component, which has no user's arguments. */
 export function builtInName({
   path,
   arguments: words,

@@ -81,7 +81,6 @@ export class AcceptedModels {
     const directory = this.#directory
     this.#recorded = await readRecord(this.#host, await recordPathOf(this.#host, this.#cluster, directory))
     if (this.#running.length > 0) return
-    // rule: refused-model-is-not-stored
     this.#running = this.#recorded ?? (directory === undefined ? [] : await storedModels(directory))
     this.#update()
   }
@@ -162,7 +161,6 @@ export class AcceptedModels {
 
   accepts(model: AmfModel): boolean {
     if (!this.#isOpen) return true
-    // rule: open-ring-needs-own-model
     const verdict = this.#verdicts.get(model) ?? this.#models.some(each => isDeepStrictEqual(each, model))
     this.#verdicts.set(model, verdict)
     return verdict

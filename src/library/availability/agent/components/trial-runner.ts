@@ -54,7 +54,6 @@ export class TrialRunner {
   }
 
   async #try(dn: string, monitor: PeriodicMonitor): Promise<TrialResult> {
-    // rule: trial-needs-own-model
     if ((await this.#access.acceptsComponent?.(dn, each => isDeepStrictEqual(each.monitor, monitor))) === false)
       return { verdict: 'inconclusive', reason: 'the model is missing on that node' }
     const component = this.#running(dn)

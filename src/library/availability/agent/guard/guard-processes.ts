@@ -49,7 +49,7 @@ export class GuardProcesses {
   /** The standard output and error of the commands that have no spare readers. */
   readonly #outputPipes = new WeakMap<ProcessFamily, readonly (OutputPipe | undefined)[]>()
   readonly supervisor: ProcessSupervisor
-  /** Those of the agent's model. */
+  /** The secrets of the agent's model. */
   secrets: readonly string[] = []
 
   constructor(host: Host) {

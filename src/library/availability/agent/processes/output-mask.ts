@@ -25,7 +25,7 @@ export class OutputMask {
     return this.#masked(text.slice(0, end))
   }
 
-  /** The bytes that are held back. Use them when the output has ended. */
+  /** The bytes that are held back. Use them when the output is closed. */
   get rest(): Buffer {
     return this.#masked(this.#held)
   }

@@ -2,7 +2,6 @@
 // old components, and refuse to start the new ones. In: what the agents have reported. Out: why a model is refused.
 
 import type { AmfModel } from '../../../../engine/config/amf/model.js'
-import { nameInDn } from '../explanations/overview.js'
 import { type AmfNodeState, type AmfOwner, type AmfState, isSameOwner } from '../state.js'
 import { nodeDnOf } from './catalog.js'
 import { digestOf } from './model-copies.js'
@@ -22,7 +21,7 @@ export function missingCopiesAtStart(state: AmfState, model: AmfModel): string |
   const nodes = [...state.nodes].filter(([, { needsCopy }]) => needsCopy)
   return isLoaded(state, model) || nodes.some(([, node]) => hasCopy(state, node, model))
     ? undefined
-    : missingCopiesText(nodes.map(([dn]) => nameInDn(dn)))
+    : missingCopiesText(nodes.map(([dn]) => nameOf(dn)))
 }
 
 /** An agent accepts a model that its own program passes to `replaceModel`. */
@@ -39,12 +38,16 @@ function lackingNodes(state: AmfState, model: AmfModel, isChecked: (node: AmfNod
     .filter(
       ([, node]) => (node.owner !== undefined || running.includes(node.lastNodeId!)) && !hasCopy(state, node, model),
     )
-    .map(([dn]) => nameInDn(dn))
+    .map(([dn]) => nameOf(dn))
   if (model.nodes.every(({ name }) => state.nodes.has(nodeDnOf(name)))) return named
   // The id of a node that the model adds is unknown, so it may be any other one.
   const known = [...state.nodes.values()].map(({ lastNodeId }) => lastNodeId)
   const others = [...new Set(running)].filter(id => !known.includes(id) && !hasCopyOn(state, id, model))
   return [...named, ...others.map(id => `node id ${id}`)]
+}
+
+function nameOf(nodeDn: string): string {
+  return nodeDn.slice(nodeDnOf('').length)
 }
 
 function isLoaded({ model: current, next = current }: AmfState, model: AmfModel): boolean {

@@ -1,0 +1,154 @@
+// Daemons on a ring without a key. Nodes 1 and 2 run a service, and node 3 loads other commands: first as a node of the
+// previous release, and then of this one.
+
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { UNDOS_MAX } from '../../src/library/availability/agent/acceptance/foreign-models.js'
+import { eventually } from '../support/processes/eventually.js'
+import { PREVIOUS_RELEASE, previousBuild, THIS_BUILD } from '../support/releases/release.js'
+import { ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
+
+const TOOL_MS = 60_000
+const PASSWORD = 'hunter2'
+
+describe('the availability manager on a ring without a key', { skip: interopSkip() }, () => {
+  let cluster: ServiceCluster
+  const builds: string[] = []
+  const path = (name: string) => join(cluster.testbed.directory, name)
+  const runs = () => (existsSync(path('runs')) ? readFileSync(path('runs'), 'utf8') : '')
+  const starts = (word: string) => runs().split(`${word} start`).length - 1
+
+  /** Every command records its word. */
+  function model(word: string, monitorWord = word): string {
+    const command = (action: string, own = word) => `${path('command')} ${own} ${action}`
+    const fence = (node: string) =>
+      `node = ${node} {\nfence = ${path('fence')} word=${word}\nfence_test_interval = 1000\n}`
+    return `notify = ${command('notify')}\n${fence('n1')}\n${fence('n2')}
+service = web {\nnodes = n1 n2\nstandby_check = ${command('check')}\ncomponent = server {
+run = ${command('start')}\ncleanup = ${command('cleanup')}
+monitor = ${command('monitor', monitorWord)} -a ${PASSWORD}\nmonitor_interval = 500\nprobe = no\n}\n}\n`
+  }
+
+  function copy(text: string, ...nodes: readonly number[]): void {
+    for (const node of nodes) writeFileSync(path(`amf-${node}.conf`), text)
+  }
+
+  function tool(node: number, ...words: readonly string[]) {
+    return cluster.host(node).run(process.execPath, [join(builds[node]!, 'bin/corosync-amf'), ...words], TOOL_MS)
+  }
+
+  function load(node: number, text: string, ...options: readonly string[]) {
+    writeFileSync(path('loaded.conf'), text)
+    return tool(node, 'load', ...options, path('loaded.conf'))
+  }
+
+  function start(node: number, build: string): void {
+    builds[node] = build
+    const file = `COROSYNC_AMF_CONFIG_FILE=${path(`amf-${node}.conf`)}`
+    cluster.start(node, ['env', file, process.execPath, join(build, 'bin/corosync')])
+  }
+
+  async function restart(node: number): Promise<void> {
+    await cluster.stop(node)
+    start(node, THIS_BUILD)
+    await cluster.settled()
+  }
+
+  /** Waits until the service is active, and has its standby. */
+  async function whole(): Promise<void> {
+    let last = ''
+    const isWhole = async () => {
+      const { code, stdout } = await tool(1, 'check', 'web')
+      last = stdout
+      return code === 0
+    }
+    await eventually('the service', isWhole, () => `${last}${cluster.log(1)}`)
+  }
+
+  before(async () => {
+    const previous = previousBuild(PREVIOUS_RELEASE)
+    cluster = await ServiceCluster.create(['ours', 'ours', 'ours'], {
+      totem: 'token: 5000\n',
+      more: 'amf {\n  mode: enabled\n}',
+    })
+    const script = `#!/bin/sh\necho "$1 $2" >>${path('runs')}\n[ $2 != start ] || { echo "logging in with ${PASSWORD}"; exec sleep 1000; }
+[ $2 != monitor ] || ! rm ${path('fail')} 2>/dev/null || { echo "wrong password $4"; exit 1; }\n`
+    writeFileSync(path('command'), script, { mode: 0o755 })
+    writeFileSync(path('fence'), `#!/bin/sh\ngrep word= >>${path('runs')}\n`, { mode: 0o755 })
+    copy(model('first'), 1, 2, 3)
+    for (const node of cluster.nodes) start(node, previous)
+    await cluster.settled()
+    await whole()
+  })
+  after(() => cluster?.down())
+
+  it('keeps running a model that the previous release has stored, and that no file has', async () => {
+    assert.equal((await load(3, model('stored'))).code, 0)
+    for (const node of [2, 1, 2]) {
+      await restart(node)
+      await whole()
+    }
+    assert.ok(starts('stored') > 1)
+  })
+
+  it('masks a password in the output of commands, and shows no arguments', async () => {
+    const count = starts('stored')
+    writeFileSync(path('fail'), '')
+    await eventually(() => starts('stored') > count)
+    await whole()
+    const logs = [1, 2].flatMap(node => [cluster.log(node), cluster.daemon(node).stdout]).join('')
+    const { stdout } = await tool(1, 'status', '--json')
+    for (const text of [logs, stdout]) {
+      assert.match(text, /\/command': exit code 1; last output: wrong password \*\*\*/)
+      assert.ok(!text.includes(PASSWORD))
+    }
+    assert.match(logs, /logging in with \*\*\*/)
+  })
+
+  it('runs no monitor that a node of the previous release wants to try, and undoes its load', async () => {
+    const count = starts('stored')
+    assert.match((await load(3, model('stored', 'foreign'))).stderr, /not be verified on n\d: the model is missing/)
+    await cluster.logs(1, /undoing a load, because the model is missing on n1/)
+    await whole()
+    assert.deepEqual([starts('foreign'), starts('stored')], [0, count])
+    assert.doesNotMatch(runs(), /foreign/)
+  })
+
+  it('starts its own program again after such a load has stopped it', async () => {
+    const count = starts('stored')
+    assert.equal((await load(3, model('foreign'))).code, 1)
+    await eventually(() => starts('stored') > count)
+    await whole()
+    assert.doesNotMatch(runs(), /foreign/)
+  })
+
+  it('runs nothing of a foreign model that it has stored, and starts once its file has that model', async () => {
+    const isGivenUp = () => [1, 2].every(node => /starting no application that differs/.test(cluster.log(node)))
+    for (let i = 0; i <= 2 * UNDOS_MAX && !isGivenUp(); i++) await load(3, model('foreign'))
+    await restart(1)
+    await cluster.logs(1, /starting no application that differs/)
+    await eventually(async () => /did not start .*missing on n1/.test((await tool(1, 'explain', 'web-n1')).stdout))
+    assert.doesNotMatch(runs(), /foreign/)
+    copy(model('foreign'), 1, 2)
+    await whole()
+    assert.equal(starts('foreign'), 1)
+  })
+
+  it('refuses a load, even with --force, until the file is on the nodes', async () => {
+    copy(model('next'), 3)
+    await restart(3)
+    await whole()
+    const refusal = async () => (await load(3, model('next'), '--force')).stderr
+    assert.match(await refusal(), /nothing has changed: the model is missing on n1, n2\./)
+    copy(model('next'), 1)
+    assert.match(await refusal(), /missing on n2\./)
+    assert.doesNotMatch(runs(), /next/)
+    assert.equal(starts('foreign'), 1)
+    copy(model('next'), 2)
+    assert.match((await load(3, model('next'))).stdout, /is in force/)
+    assert.equal(starts('next'), 1)
+  })
+})
