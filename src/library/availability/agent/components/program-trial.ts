@@ -7,6 +7,7 @@
 
 import { join } from 'node:path'
 import type { AmfModel, Component } from '../../../../engine/config/amf/model.js'
+import { maskSecrets, secretsOfModel } from '../../../../engine/config/amf/secrets.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { AmfManager } from '../../manager/manager.js'
 import { Catalog } from '../../manager/model/catalog.js'
@@ -54,10 +55,9 @@ export class ProgramTrial {
 
   constructor(host: Host, setup: TrialSetup) {
     this.#host = host
-    this.result = this.#run(setup).then(
-      () => this.#failure,
-      ({ message }: Error) => this.#failure ?? message,
-    )
+    this.result = this.#run(setup)
+      .catch(({ message }: Error) => this.#fail(message))
+      .then(() => this.#failure && maskSecrets(this.#failure, secretsOfModel(setup.model)))
   }
 
   /** Kills the programs. */
