@@ -1,6 +1,6 @@
 // Checks the recordings of one group's members by comparing what each received between two ring configurations. Members
 // see messages, not packets. A message whose fragments span a configuration change belongs to the ring on which it was
-// completed. Members that joined its sender in that change may miss it, along with the messages packed after it (see
+// completed. Members that joined its sender meanwhile may miss it, along with the messages packed after it (see
 // withoutStraddlers). Messages not sent by a recorder have no counter, so they are counted but not checked.
 
 import { ringText } from '../../engine/totem/types.js'
@@ -291,8 +291,8 @@ class GroupChecker {
       }
       this.#counts.together++
       const difference = firstDifference(
-        this.#withoutStraddlers(one, epoch, other, match),
-        this.#withoutStraddlers(other, match, one, epoch),
+        this.#withoutStraddlers(one, epoch, other),
+        this.#withoutStraddlers(other, match, one),
         // A member may have joined its first ring late, and then saw only the end of that ring's messages.
         i > 0 && j > 0,
         wentOnTogether || (one.end === 'settled' && other.end === 'settled'),
@@ -323,25 +323,30 @@ class GroupChecker {
   }
 
   /**
-   * Returns the messages that `member` delivered on a ring, minus those that `other`, coming from a different ring,
-   * could not receive. These are the first messages of a sender that moved together with `member`: the first may have
-   * started on the previous ring, and the rest were packed after it. Joining nodes discard packets until one ends with
+   * Returns the messages that `member` delivered on a ring, minus those that `other` could not receive after it came
+   * from a different ring. These are the first messages of a sender that moved together with `member`: the first may
+   * have started before the merge, and the rest were packed after it. Joining nodes discard packets until one ends with
    * a complete message, which happens once the sender's queue is empty. So all these messages were submitted before the
-   * sender learned of the ring.
+   * sender learned of the merge. If the merged ring is short-lived, they complete on a later one.
    */
-  #withoutStraddlers(member: Member, epoch: Epoch, other: Member, match: Epoch): readonly Message[] {
-    const from = member.ringBefore(epoch.ring)
-    if (from === undefined || (from === other.ringBefore(epoch.ring) && !member.partedFrom(other, from)))
-      return epoch.delivered
+  #withoutStraddlers(member: Member, epoch: Epoch, other: Member): readonly Message[] {
+    let merged = epoch.ring
+    let from = member.ringBefore(merged)
+    while (from !== undefined && from === other.ringBefore(merged) && !member.partedFrom(other, from)) {
+      merged = from
+      from = member.ringBefore(merged)
+    }
+    if (from === undefined) return epoch.delivered
     const first = new Map<string, number>()
-    for (const message of match.delivered) if (!first.has(message.sender)) first.set(message.sender, message.counter)
+    for (const { delivered } of other.epochs.slice(other.epochOn(merged), other.epochOn(epoch.ring) + 1))
+      for (const message of delivered) if (!first.has(message.sender)) first.set(message.sender, message.counter)
     return epoch.delivered.filter(message => {
       const begins = first.get(message.sender)
       if (begins !== undefined && message.counter >= begins) return true
       const sender = this.#byName.get(message.sender)
-      if (sender?.ringBefore(epoch.ring) !== from) return true
+      if (sender?.ringBefore(merged) !== from) return true
       const sent = sender.sent.get(message.counter)
-      return sent === undefined || sent.epochs > sender.epochOn(epoch.ring)
+      return sent === undefined || sent.epochs > sender.epochOn(merged)
     })
   }
 

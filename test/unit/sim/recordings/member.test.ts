@@ -105,6 +105,23 @@ describe('the checker of CPG client recordings', () => {
     const two = ['R 2.8 2', again, ...deliveries(1, 5, 6)]
     assert.deepEqual(verdict({ node: 1, lines: one }, { node: 2, lines: two }), [])
   })
+  describe('with a short-lived ring after a merge', () => {
+    const later = 'R 1.16 1 2'
+    const broken = (one: string[], two: string[]) =>
+      verdict({ node: 1, lines: ['R 1.8 1', ...one] }, { node: 2, lines: ['R 2.8 2', ...two] }).map(v => v.property)
+    it('accepts that the joining node misses a message that is completed only on the next ring', () => {
+      const one = ['S 0', again, later, 'S 1', ...deliveries(1, 0, 1)]
+      assert.deepEqual(broken(one, [again, later, ...deliveries(1, 1)]), [])
+    })
+    it('reports a missing message that was sent after the merge', () => {
+      const one = [again, 'S 0', later, 'S 1', ...deliveries(1, 0, 1)]
+      assert.deepEqual(broken(one, [again, later, ...deliveries(1, 1)]), ['D2'])
+    })
+    it('reports a missing message once an earlier one has arrived', () => {
+      const one = [...sends(2), again, ...deliveries(1, 0), later, ...deliveries(1, 1)]
+      assert.deepEqual(broken(one, [again, ...deliveries(1, 0), later]), ['D2'])
+    })
+  })
   it("accepts a history that ends early because the client's daemon died", () => {
     const one = [both, ...deliveries(1, 0, 1, 2), alone(1)]
     const two = [both, ...deliveries(1, 0)]
