@@ -11,6 +11,11 @@ export function isPortableEngine(): boolean {
   return isPortable
 }
 
+/** Applies to the calling thread only. */
+export function choosePortableEngine(): void {
+  isPortable = true
+}
+
 export function whyPortableEngine(): string {
   return IS_LINUX ? 'COROSYNC_ENGINE is portable' : `this system is ${process.platform}, not Linux`
 }

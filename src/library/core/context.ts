@@ -25,6 +25,8 @@ export class ClusterContext {
   readonly hasStrictOption = true
   /** True if the user has asked for memory, so that writes need no disk. Set it before any service starts. */
   isMemoryOnly = false
+  /** Set if this node must not hold locks or leaderships: the reason and the remedy. */
+  lockRefusal: string | undefined
   /** False for a client of a daemon without a nodelist, which knows only its own node. */
   hasNodelist = true
   /**

@@ -17,8 +17,8 @@ export interface EngineListener {
 }
 
 /**
- * Where the node runs: in a worker thread with the native loop, in this thread over node:dgram, in the daemon of this
- * host, or in the process that has started this one as a component.
+ * Where the node runs: in this process with the native loop or over node:dgram, in the daemon of this host, or in the
+ * process that has started this one as a component.
  */
 export type EngineKind = 'native' | 'dgram' | 'daemon' | 'agent'
 

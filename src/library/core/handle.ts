@@ -156,8 +156,8 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   }
 
   /**
-   * Where the node runs: `native` in a worker thread, `dgram` in this thread over node:dgram, `daemon` in the daemon
-   * of this host, and `agent` in the process that has started this one as a component.
+   * Where the node runs: `native` or `dgram` (over node:dgram) in this process, `daemon` in the daemon of this
+   * host, and `agent` in the process that has started this one as a component.
    */
   get engine(): EngineKind {
     return this.#engine.engine

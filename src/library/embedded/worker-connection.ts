@@ -23,7 +23,7 @@ import { Mailboxes, type MailboxHost } from './mailboxes.js'
 const EXIT_TIMEOUT_MS = 500
 
 export class WorkerConnection implements EngineConnection, MailboxHost {
-  readonly engine = 'native'
+  readonly engine: 'native' | 'dgram'
   readonly nodeId: number
   readonly peers: LocalPeers
   readonly services: LocalAccess
@@ -44,6 +44,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     log: (record: LogRecord) => void,
     recording: EngineRecording | undefined,
   ) {
+    this.engine = setup.isPortable ? 'dgram' : 'native'
     this.nodeId = setup.nodeId
     this.peers = new LocalPeers(setup, message => this.#executive.peers(message))
     let ended: (closing: Promise<void> | undefined) => void = () => {}

@@ -1,11 +1,12 @@
 // Starts an embedded node in this process. In: a configuration file or a description of the cluster. Out: a cluster
-// handle once the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise
-// node:dgram.
+// handle once the node is on a ring. Chooses the engine: the native loop if available, otherwise node:dgram, and either
+// in a worker thread if one can start.
 
 import { CsError } from '../../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
 import { native } from '../../base/sys/native.js'
+import { isNodeJs } from '../../base/sys/runtime.js'
 import { whyClearText } from '../../engine/config/clear-text.js'
 import {
   type ConfigProblem,
@@ -18,7 +19,7 @@ import { unknownKeyWarning } from '../../engine/config/unknown-keys.js'
 import { threadProblem } from '../../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost } from '../../runtime/executive/host.js'
 import { isOnHost, loadWithOwnAddress } from '../../runtime/executive/own-address.js'
-import { portableWarnings } from '../../runtime/executive/portable-limits.js'
+import { portableTransport, portableWarnings } from '../../runtime/executive/portable-limits.js'
 import { ringIdFailureOf } from '../../runtime/executive/ring-id-file.js'
 import { type ExecutiveSetup, executiveSetup } from '../../runtime/executive/setup.js'
 import { printable } from '../../runtime/log/format.js'
@@ -94,8 +95,9 @@ export interface StartOptions {
   readonly encryption?: EncryptionOptions | false
   /**
    * `native`: a separate thread with the native loop (Linux, with the binding to the C library). `dgram`: this thread
-   * with node:dgram, knet and udpu only. `auto` (default) is `native` where that works, otherwise `dgram`, and logs
-   * why. `engine` of the cluster says which one runs.
+   * with node:dgram, knet and udpu only; a blocked event loop then costs the node its locks. `auto` (default) is
+   * `native` where that works, otherwise node:dgram in a separate thread. If no thread can start, `auto` uses this
+   * one, and refuses locks and leaderships.
    */
   readonly engine?: 'auto' | 'native' | 'dgram'
   /**
@@ -297,22 +299,40 @@ function withStateDirAdvice(error: unknown, configuration: Configuration, option
 }
 
 async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {
-  if (options.engine === 'dgram') return startDgram(start, options)
-  const started = await startNative(start)
+  const warn = (message: string): void => alert(options, start.log, message)
+  const warnOfLimits = (): void => portableWarnings(start.setup).forEach(warn)
+  if (options.engine === 'dgram') {
+    warnOfLimits()
+    return startInline(start)
+  }
+  const started = await startInThread(start, 'native')
   if (started instanceof Cluster) {
     // The node runs, so a failed look at the interfaces must not fail its start.
-    await warnOfMissingAddress(start, message => alert(options, start.log, message)).catch(() => {})
+    await warnOfMissingAddress(start, warn).catch(() => {})
     return started
   }
   const problem = `the native engine does not run here: ${started.problem}`
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
-  const message = `This node runs over node:dgram, on the application's thread, because ${problem}`
+  const message = `This node runs over node:dgram, because ${problem}`
   start.log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  warnOfLimits()
   try {
-    return await startDgram(start, options)
+    return await startPortable(start)
   } catch (error) {
     throw new EngineError(`${(error as Error).message}; ${problem}`, { cause: error })
   }
+}
+
+/** Without a thread, synchronous code stalls the ring, and the node's locks pass on while that code still runs. */
+async function startPortable(start: Start): Promise<Cluster> {
+  portableTransport(start.setup.transport)
+  const started = await startInThread(start, 'dgram')
+  if (started instanceof Cluster) return started
+  const cluster = await startInline(start)
+  cluster.context.lockRefusal =
+    `this node has no thread of its own, so a blocked event loop would give a lock or leadership two holders: ` +
+    `${started.problem}. If your code never blocks for a token timeout, pass engine: 'dgram' to startNode`
+  return cluster
 }
 
 interface Start {
@@ -321,20 +341,25 @@ interface Start {
   readonly record: string | undefined
 }
 
-/** Why the native engine failed, as opposed to the ring or its configuration. */
-interface NativeFailure {
+/** Why the engine or its thread failed, as opposed to the ring or its configuration. */
+interface ThreadFailure {
   readonly problem: string
   readonly cause?: unknown
 }
 
-async function startNative(start: Start): Promise<Cluster | NativeFailure> {
-  const problem = nativeProblem()
+async function startInThread(start: Start, engine: 'native' | 'dgram'): Promise<Cluster | ThreadFailure> {
+  const problem = (engine === 'native' ? nativeProblem() : portableProblem()) ?? threadProblem()
   if (problem !== undefined) return { problem }
   const recording = recordingOf(start)
   let connection: WorkerConnection | undefined
   try {
     return await onRing(start, recording, listener => {
-      connection = new WorkerConnection(start.setup, listener, start.log, recording)
+      connection = new WorkerConnection(
+        { ...start.setup, isPortable: engine === 'dgram' },
+        listener,
+        start.log,
+        recording,
+      )
       return connection
     })
   } catch (error) {
@@ -352,10 +377,9 @@ async function warnOfMissingAddress({ setup: { transport } }: Start, warn: (mess
   warn(`No network interface has the address ${addresses.join(' or ')}. This node stays alone until one has it.`)
 }
 
-async function startDgram(start: Start, options: StartOptions): Promise<Cluster> {
+async function startInline(start: Start): Promise<Cluster> {
   // Otherwise only the ring's thread needs the engine.
   const { createDgramConnection } = await import('../embedded/dgram-connection.js')
-  for (const message of portableWarnings(start.setup)) alert(options, start.log, message)
   const recording = recordingOf(start)
   return onRing(start, recording, listener => createDgramConnection(start.setup, listener, start.log, recording))
 }
@@ -564,6 +588,11 @@ async function hostOf(description: NodeDescription, warn: (message: string) => v
   return { ...readHost(await resolveNodes(description, warn)), nodeId, isNodeIdGiven: true }
 }
 
+/** Bun binds sockets asynchronously, and Deno's threads lack parts of node:worker_threads. */
+function portableProblem(): string | undefined {
+  return isNodeJs() ? undefined : 'the portable engine can run in a thread only on Node.js'
+}
+
 /** Why the native engine cannot run in this process; undefined if no problem is known. */
 function nativeProblem(): string | undefined {
   if (process.platform !== 'linux') return 'it needs Linux'
@@ -574,5 +603,5 @@ function nativeProblem(): string | undefined {
   } catch (error) {
     return `the binding to the C library does not load: ${(error as Error).message.split('\n', 1)[0]}`
   }
-  return threadProblem()
+  return undefined
 }

@@ -105,8 +105,9 @@ export class ExecutiveThread implements ExecutiveHandle {
       log,
       (this.#isDaemon && process.env.COROSYNC_DEATH_NOTICE_FILE) || undefined,
     )
-    this.#wakerFd = isPortableEngine() ? undefined : openEventFd()
-    this.#wakeUps = listener.rung && openWakeUpPipe(this.#rung)
+    const isPortable = setup.isPortable ?? isPortableEngine()
+    this.#wakerFd = isPortable ? undefined : openEventFd()
+    this.#wakeUps = isPortable ? undefined : listener.rung && openWakeUpPipe(this.#rung)
     const data: WorkerData = {
       setup,
       shared,

@@ -61,6 +61,8 @@ export interface ExecutiveSetup {
   readonly ipc?: IpcSetup
   /** The maximum unread bytes of an in-process group member. */
   readonly maxQueuedBytes?: number
+  /** Embedded nodes only: the thread runs the portable engine, whatever the process has chosen. */
+  readonly isPortable?: boolean
 }
 
 export interface IpcSetup {
@@ -133,6 +135,7 @@ function transportConfig(configuration: Configuration, isEmbedded: boolean): Tra
     // The daemon chooses among the addresses of a network on its main thread.
     bindAddress: isEmbedded ? configuration.bindAddress : configuration.localAddress,
     bindExact: !legacy || !isEmbedded,
+    needsSocket: isEmbedded,
     port: configuration.mcastPort,
     ...(transport === 'udp' && group !== undefined ? { group } : {}),
     ttl: configuration.ttl,

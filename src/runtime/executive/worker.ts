@@ -2,7 +2,7 @@
 // Out: messages to the main thread. The ways it can exit are in docs/internals/runtime.md.
 
 import { parentPort, workerData } from 'node:worker_threads'
-import { isPortableEngine } from '../../base/sys/engine-choice.js'
+import { choosePortableEngine, isPortableEngine } from '../../base/sys/engine-choice.js'
 import { setNice, setRoundRobin, setThreadName } from '../../base/sys/thread.js'
 import { LogFilter } from '../log/filter.js'
 import { RemoteLog } from '../log/remote.js'
@@ -15,6 +15,7 @@ import { applyPortableScheduling, applyScheduling, moveToRootCgroup } from './sc
 const THREAD_NAME = 'corosync-ring'
 
 const data = workerData as WorkerData
+if (data.setup.isPortable) choosePortableEngine()
 const main = new MainThreadPort(parentPort!, data.shared, data.wakerFd, data.mainWakerFd)
 const remoteLog = new RemoteLog(new LogFilter(data.setup.logFilter), main.linesWaiting, Date.now, record =>
   main.tell({ type: 'log', record }),

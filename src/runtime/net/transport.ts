@@ -28,6 +28,8 @@ export interface PlainTransportConfig {
   readonly bindAddress: string
   /** Whether only the exact address may be bound. True with a nodelist, because peers send to the listed address. */
   readonly bindExact: boolean
+  /** udpu: the start fails without the address, even on the portable engine. */
+  readonly needsSocket?: boolean
   /** Every configured node, this one included or not; empty when membership is open (udp without a nodelist). */
   readonly members: readonly TransportMember[]
   /** totem.interface.mcastport, 5405 by default. */

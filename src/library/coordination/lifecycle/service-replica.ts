@@ -8,7 +8,7 @@ import { leaseGroupOf, revocationGroupOf, SHARED_GROUP_PREFIX } from '../../../e
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
-import { ClosedError, ClusterError } from '../../core/errors.js'
+import { ClosedError, ClusterError, withFate } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
@@ -233,6 +233,13 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Undefined unless the replica runs in this process. */
   get sessions(): SessionTable | undefined {
     return this.#connected?.sessions
+  }
+
+  /** Jobs are exempt, because their delivery is at-least-once. */
+  prepareToHold(): Promise<void> | undefined {
+    const { lockRefusal } = this.cluster.context
+    if (lockRefusal === undefined || this.#service === 'queues') return undefined
+    return Promise.reject(withFate(new ClusterError(CsError.NOT_SUPPORTED, lockRefusal), 'no'))
   }
 
   createLease(holder: LeaseHolder): Lease {

@@ -61,7 +61,7 @@ export class PlainTransport implements RingTransport {
       stats: this.stats,
       refusals: this.#refusals,
       // To Node.js, an interface without a carrier is missing too.
-      mayStartDown: config.transport === 'udp' || isPortableEngine(),
+      mayStartDown: config.transport === 'udp' || (isPortableEngine() && !config.needsSocket),
       learn: config.transport === 'udp' && config.members.length === 0,
       keepsErrors: true,
       started: now => this.#node!.start(now, this.#ringSequence),

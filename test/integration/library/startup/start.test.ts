@@ -148,7 +148,7 @@ describe('a node where the native engine fails', () => {
       ...options,
     })
     open.push(cluster as unknown as Cluster)
-    return { engine: cluster.engine, log: lines.join('\n') }
+    return { cluster, engine: cluster.engine, log: lines.join('\n') }
   }
   before(() => {
     cpSync(fileURLToPath(new URL('../../../../src', import.meta.url)), join(copy, 'dist/src'), {
@@ -169,6 +169,22 @@ describe('a node where the native engine fails', () => {
     )
   })
 
+  it('keeps its ring running on node:dgram while the event loop is blocked', async () => {
+    const config = { ...describeNodes(1, await freePort())(1), token: 1000 }
+    const { cluster, engine } = await startCopy({ config })
+    assert.equal(engine, 'dgram')
+    const lock = await cluster.lock('blocked')
+    const blockedMs = 4000
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockedMs)
+    assert(cluster.context.nodePauses!.pauseWithin(blockedMs) < blockedMs / 2)
+    await lock.release()
+  })
+
+  it('rejects an address that no interface has', async () => {
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '192.0.2.1' }], port: await freePort() }
+    await assert.rejects(startCopy({ config, encryption: false }), /192\.0\.2\.1/)
+  })
+
   it('falls back to node:dgram when the engine thread fails, and logs why', async () => {
     symlinkSync(fileURLToPath(new URL('../../../../../node_modules', import.meta.url)), join(copy, 'node_modules'))
     rmSync(join(copy, 'dist/src/runtime/executive/worker.js'))
@@ -176,6 +192,19 @@ describe('a node where the native engine fails', () => {
     assert.equal(engine, 'dgram')
     assert.match(log, /runs over node:dgram.*the thread of the node stopped: Cannot find module/)
     await assert.rejects(startCopy({ engine: 'native' }), /the native engine does not run here: the thread/)
+  })
+
+  it("holds no lock or leadership without a thread, unless the program has chosen engine: 'dgram'", async () => {
+    const { cluster } = await startCopy({ memoryOnly: true })
+    const refusal = { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no', message: /no thread.*pass engine: 'dgram'/ }
+    await assert.rejects(cluster.lock('a'), refusal)
+    await assert.rejects(cluster.elect('a'), refusal)
+    assert.deepEqual(await cluster.locks(), [])
+    const queue = cluster.queue('jobs')
+    await queue.put('job')
+    assert.equal((await queue.take()).value, 'job')
+    const chosen = await startCopy({ engine: 'dgram' })
+    assert.equal((await chosen.cluster.lock('a')).isHeld, true)
   })
 })
 
