@@ -32,7 +32,8 @@ import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
 import { awaitFirstCopies, checkCopies } from './amf-copies.js'
 import { killLines } from './amf-kills.js'
 import { warnOfHotStandbysOnPair } from './amf-pair.js'
-import { tryMonitors } from './amf-trials.js'
+import { tryPrograms } from './amf-program-trials.js'
+import { type TrialOutcome, tryMonitors } from './amf-trials.js'
 import { type AgentResults, agentReplayer, agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
@@ -47,7 +48,7 @@ export interface LoadRequest {
   readonly isDryRun: boolean
   /** How long to wait for the restarts; 0: not at all. */
   readonly timeoutS: number
-  /** The limit for the trials of monitors. Their time counts towards `timeoutS`. */
+  /** The limit for the trials of monitors and programs. Their time counts towards `timeoutS`. */
   readonly trialTimeoutS: number
 }
 
@@ -101,12 +102,17 @@ export async function loadModelFile(
   }
   const catalog = new Catalog(withProbeDefaults(model, names.lookups))
   const began = performance.now()
-  if (!isDryRun) {
-    const { failures, warnings } = await tryMonitors(service, catalog, preview.updated, trialTimeoutS * MS_PER_S)
+  const msLeftOf = (limitS: number): number => Math.max(0, Math.round(limitS * MS_PER_S - (performance.now() - began)))
+  const judge = ({ failures, warnings }: TrialOutcome, refuses: boolean): void => {
     for (const line of [...warnings, ...failures]) warn(escapeControls(`${file}: ${line}`))
-    if (mayRefuse && failures.length > 0) throw new Failure(refusalText)
+    if (refuses && failures.length > 0) throw new Failure(refusalText)
   }
-  const remainingMs = Math.max(0, Math.round(timeoutS * MS_PER_S - (performance.now() - began)))
+  if (!isDryRun) {
+    judge(await tryMonitors(service, catalog, preview.updated, trialTimeoutS * MS_PER_S), mayRefuse)
+    // In the long form too, because a program that does not register would end the load with exit status 1 anyway.
+    judge(await tryPrograms(service, model, msLeftOf(trialTimeoutS)), !isForced)
+  }
+  const remainingMs = msLeftOf(timeoutS)
   const earlier = await availability.state()
   if (!isDryRun) await service.replace(model, names)
   if (!preview.isChanged) return terminal.out(`the cluster already runs the applications of ${file}`)
