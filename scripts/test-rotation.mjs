@@ -158,7 +158,7 @@ const INTEROP_FILES = `
   cpg-transcripts cuts defaults dgram embedded-key-rotation events failover-example failover-recipes failure-detection
   first-cluster floating-address hardening health host-answers hostile-programs incidents install interruptions knet-keys
   knet-links link lint-scripts live-names maintenance managers manual metrics mtu names no-cable node-limit nodelists
-  notifyd old-files operations package portable portable-daemon primary-component private-node programs python-client
+  notifyd old-files open-ring operations package portable portable-daemon primary-component private-node programs python-client
   python-install qdevice rdma-layout readiness reconnect record reload replicas rings rings-link rpm services-access
   sharing shell-data shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page
   status-tls status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service
