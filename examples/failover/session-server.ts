@@ -18,6 +18,7 @@ const [port = '7000', host] = process.argv.slice(2)
 const component = managedComponent()
 const sessions = (await component.cluster()).map<Session>('sessions')
 const sockets = new Set<Socket>()
+const steps = new Set<Promise<string>>()
 
 /** Applies only the session's next step, so a step that the client repeats counts once. */
 async function apply(name: string, step: number, amount: number): Promise<string> {
@@ -31,8 +32,11 @@ async function apply(name: string, step: number, amount: number): Promise<string
 async function serve(socket: Socket): Promise<void> {
   for await (const line of createInterface(socket)) {
     const [, name, step, amount] = REQUEST.exec(line) ?? []
-    if (name === undefined) return
-    socket.write(await apply(name, Number(step), Number(amount)))
+    // Requests that were received earlier must not begin after `quiesce` has closed the connection.
+    if (name === undefined || socket.destroyed) return
+    const reply = apply(name, Number(step), Number(amount))
+    steps.add(reply)
+    socket.write(await reply.finally(() => steps.delete(reply)))
   }
 }
 
@@ -52,9 +56,11 @@ component.on('active', async () => {
   await once(server.listen(Number(port), host), 'listening')
   console.log(`process ${process.pid} is active`)
 })
-component.on('quiesce', () => {
+component.on('quiesce', async () => {
   server.close()
   for (const socket of sockets) socket.destroy()
+  // Once this handler has returned, the process is a standby, whose writes could overwrite those of its successor.
+  await Promise.allSettled(steps)
 })
 // A frozen coordination server lets this check time out. The read is local, and an error is a reply.
 component.on('healthcheck', () => sessions.has('any', { local: true }).catch(() => {}))

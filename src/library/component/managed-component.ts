@@ -40,7 +40,10 @@ export interface ComponentHandlers {
   active: (work: ManagedWork) => unknown
   /** Be ready to take this work over at any time. */
   standby: (work: ManagedWork) => unknown
-  /** Stop serving this work. Another component takes it over only after this one has stopped. */
+  /**
+   * Stop serving this work, and wait for the request handlers that are still running. Another component takes over once
+   * this handler has returned. A write that begins later is that of a standby, and can overwrite the successor's.
+   */
   quiesce: (work: QuiescedWork) => unknown
   /** The assignment of this work is removed. Discard its state. */
   remove: (work: ManagedWork) => unknown
