@@ -4,13 +4,14 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { PREVIOUS_RELEASE, previousBuild, THIS_BUILD } from '../support/releases/release.js'
+import { PREVIOUS_RELEASE, previousBuild, RELEASES, THIS_BUILD } from '../support/releases/release.js'
 import { CheckpointSite, writeOldFiles } from '../support/testbed/checkpoint-site.js'
 import { SERVICE_TIMERS, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const NETWORK = 'ringnumber: 0\nbindnetaddr: 10.77.0.0'
 const MEMBERS = [1, 2].map(node => `member {\nmemberaddr: 10.77.0.${node}\n}`).join('\n')
+const HOLD = `max_feature_level: ${RELEASES[PREVIOUS_RELEASE].level}`
 const FILES = [
   { title: 'a nodelist with two_node', count: 2, totem: undefined },
   { title: 'a list of two members', count: 2, totem: `transport: udpu\ninterface {\n${NETWORK}\n${MEMBERS}\n}` },
@@ -20,9 +21,12 @@ const FILES = [
 describe(`an upgrade from ${PREVIOUS_RELEASE}`, { skip: interopSkip() }, () => {
   for (const { title, count, totem } of FILES) {
     it(`keeps the checkpoints and the exclusive lock with ${title}, and ends its splits`, async t => {
-      const cluster = await ServiceCluster.create(new Array(count).fill('ours'), totem ? {} : { quorum: 'two_node: 1' })
+      const cluster = await ServiceCluster.create(
+        new Array(count).fill('ours'),
+        totem ? {} : { quorum: `two_node: 1\n${HOLD}` },
+      )
       t.after(() => cluster.down())
-      if (totem) writeOldFiles(cluster, node => `nodeid: ${node}\n${totem}`)
+      if (totem) writeOldFiles(cluster, node => `nodeid: ${node}\n${totem}`, `quorum {\n${HOLD}\n}`)
       // A token that is lost on a busy machine would end the lock.
       for (const { configFile } of cluster.testbed.hosts)
         writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(SERVICE_TIMERS, 'token: 3000\n'))

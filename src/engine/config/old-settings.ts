@@ -7,7 +7,7 @@ import type { ReadState } from './read.js'
 
 /** Keys of corosync 1.x and 2.x that corosync 3 ignores. */
 const OLD_KEY =
-  /^(totem\.(rrp_\w+|vsftype|threads|crypto_type|crypto_accept|nodeid|interface\.(ringnumber|\d+\.(bindnetaddr|member\.0)))|compatibility|qb\.ipc_type|service\.name|(aisexec|event)\..+|quorum\.(disallowed|quorumdev_poll))$/
+  /^(totem\.(rrp_\w+|threads|crypto_type|crypto_accept|nodeid|interface\.(ringnumber|\d+\.(bindnetaddr|member\.0)))|compatibility|qb\.ipc_type|service\.name|(aisexec|event)\..+|quorum\.(disallowed|quorumdev_poll))$/
 /** Without totem.transport, these keys imply udp, the default transport before corosync 3. */
 const MULTICAST_KEY = /^totem\.interface\.\d+\.(mcastaddr|broadcast)$/
 /** Keys that only corosync 3 has. */

@@ -94,13 +94,17 @@ export function listsVoters({ list, voters }: SharedStateSetup): boolean {
 
 export function refusalText(setup: SharedStateSetup, kind: ServiceKind): string {
   if (splitProtection(setup, kind) === 'refusal') {
-    const cause = `${quorumSplitCause(setup)}, both sides of a partition can be quorate, and the file names no voters.`
-    return `it needs a nodelist or a member list. ${cause} To let both sides continue, as with fencing, ${ALLOW_SPLIT}`
+    return `it needs a nodelist or a member list. ${missingVotersText(setup)}`
   }
   const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
   // The value can be invalid, because a C daemon does not validate this key.
   if (mode !== 'auto' && mode !== 'majority') return `${SHARED_STATE_KEY} is "${mode}": use auto, majority or follow`
   return 'it needs a configuration with a nodelist or a member list, or "shared_state: follow" in the quorum section'
+}
+
+function missingVotersText(setup: SharedStateSetup): string {
+  const cause = `${quorumSplitCause(setup)}, both sides of a partition can be quorate, and the file names no voters.`
+  return `${cause} To let both sides continue, as with fencing, ${ALLOW_SPLIT}`
 }
 
 function hasProvider(setup: SharedStateSetup): boolean {
@@ -196,7 +200,7 @@ export function protectionNotice(setup: SharedStateSetup): string | undefined {
   const subject = `SA Forum checkpoints, ${services}`
   switch (splitProtection(setup, 'sa data')) {
     case 'refusal':
-      return `${subject} are refused. To use one, ${refusalText(setup, 'sa data')}.`
+      return `${subject} are refused: they need a nodelist or a member list. ${missingVotersText(setup)}.`
     case 'majority':
       return `${subject}, if used, need both nodes. ${loneNodeAdvice(setup, 'sa data')}.`
     case 'primary':
@@ -221,7 +225,7 @@ export function sharedStateAdvice(setup: SharedStateSetup): string | undefined {
   const risk =
     quorumSplitCause(setup) === undefined || hasPrimaryComponent(setup) ? '' : ` ${lossText(setup, ['coordination'])}`
   return list === 'none'
-    ? `${subject} need a nodelist, or ${key}.${risk}`
+    ? `${subject} need a nodelist, or ${key}.${risk}${risk && allowsPrimaryComponent(setup) ? ` ${PRIMARY_ADVICE}` : ''}`
     : `${subject} stop while one of the two nodes is down. With ${key}, a node that has quorum continues.${risk}`
 }
 

@@ -15,7 +15,9 @@ const TOOL_POLL_MS = 200
 interface Running {
   readonly server: HostProcess
   readonly client: HostProcess
-  readonly all: readonly HostProcess[]
+  /** A process that has lost a lock may not change checkpoints, so locks get a process of their own. */
+  locker?: HostProcess
+  readonly all: HostProcess[]
 }
 
 /** Replaces the files of all nodes with the example of the 1.x manual. `lines` go into its totem section. */
@@ -94,7 +96,12 @@ export class CheckpointSite {
 
   /** One attempt; see checkpoint-process.ts. */
   async ask(node: number, request: string): Promise<string> {
-    const { client } = this.#running.get(node)!
+    const running = this.#running.get(node)!
+    if (request === 'lock' && running.locker === undefined) {
+      running.locker = this.cluster.host(node).spawn(process.execPath, [CLIENT])
+      running.all.unshift(running.locker)
+    }
+    const client = request === 'lock' || request === 'dispatch' ? running.locker! : running.client
     const from = client.stdout.length
     client.child.stdin!.write(`${request}\n`)
     await this.#until(`node ${node} to reply to "${request}"`, () => client.stdout.includes('\n', from))

@@ -13,7 +13,6 @@ const CIPHERS = ['none', 'aes256', 'aes192', 'aes128', '3des']
 /** Keys that corosync 3 does not need, and why. */
 const DROPPED: Readonly<Record<string, string>> = {
   threads: 'The C daemon of corosync 3 ignores it. For corosync-ts, add it again to encrypt on further threads.',
-  vsftype: 'With a nodelist, a majority of its nodes takes the place of the primary component.',
   clear_node_high_bit: 'The nodelist has the node ids.',
   netmtu: 'knet measures the path MTU.',
   rrp_problem_count_timeout: 'knet monitors its links with pings.',
@@ -54,6 +53,9 @@ export function translateTotem(totem: SectionKeys, { oldStyle, links, members = 
   }
   totem.drop('rrp_mode')
   for (const [key, why] of Object.entries(DROPPED)) totem.drop(key, why)
+  // `none` lets one of two nodes keep the SA Forum services.
+  if (totem.value('vsftype') !== 'none')
+    totem.drop('vsftype', 'With a nodelist, a majority of its nodes takes the place of the primary component.')
   if (oldStyle) {
     totem.drop('nodeid')
     translateTimers(totem, grows)

@@ -9,14 +9,13 @@ import {
   SA_AIS_ERR_BAD_HANDLE,
   SA_AIS_ERR_LIBRARY,
   SA_AIS_ERR_NOT_EXIST,
-  SA_AIS_ERR_TRY_AGAIN,
   SA_AIS_OK,
   SA_DISPATCH_ALL,
   SA_DISPATCH_ONE,
   SA_HANDLE_INVALID,
 } from '../common/ais.js'
-import { explainLoneNode } from '../common/lone-node.js'
 import { codeOf, findSaSession, resultOf, SaError } from '../common/session.js'
+import { explainSplitProtection } from '../common/split-errors.js'
 import type { SaEvtEventFilterT } from '../evt/filters.js'
 import { ownSaProcess, type SaProcess } from '../fencing/process.js'
 import { SA_LCK_RESOURCE_CREATE } from '../lck/api.js'
@@ -193,7 +192,7 @@ export class RemoteSaSession {
     const filters = detachedCopy(fields.filters) as SaEvtEventFilterT[] | undefined
     const { checkpointId, ...reply } = await started
     if (reply.rc !== SA_AIS_OK) {
-      if (reply.rc === SA_AIS_ERR_TRY_AGAIN) explainLoneNode(this.#options.cluster, this.#options.service)
+      explainSplitProtection(this.#options.cluster, this.#options.service, reply.rc)
       if (invocation !== undefined) this.#invocations.delete(invocation)
       return reply
     }

@@ -34,7 +34,6 @@ describe('the advice to add "wire: 2.4" to a corosync 2.x configuration', () => 
   const twoRings = node(1, 'ring1_addr: 10.5.1.1\n') + node(2, 'ring1_addr: 10.5.1.2\n')
   const files: [setting: string, isAccepted: boolean, text: string, inWords?: string][] = [
     ['rrp_mode', true, listed('transport: udpu\nrrp_mode: none')],
-    ['vsftype', true, listed('vsftype: none')],
     ['threads', true, listed('threads: 0')],
     ['crypto_type', true, listed('crypto_type: aes128')],
     [

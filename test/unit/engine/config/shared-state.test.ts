@@ -119,7 +119,7 @@ describe('the corosync -t check of quorum.shared_state', () => {
   })
 
   it('names a nodelist if the provider of a multicast file can split', () => {
-    assert.match(said(oldFile(0, TWO_NODE)), /messages and locks are refused.* needs a nodelist .* With two_node/)
+    assert.match(said(oldFile(0, TWO_NODE)), /messages and locks are refused: they need a nodelist .* With two_node/)
   })
 
   it('rejects a misspelt value, and rejects "majority" if the file lists no nodes', () => {

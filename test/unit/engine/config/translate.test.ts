@@ -352,6 +352,11 @@ describe('translating legacy service settings to corosync 3', () => {
     assert.ok(!translated(`${MANUAL}${section('disabled')}`).text.includes('amf'))
   })
 
+  it('keeps "vsftype: none", with which one of two nodes continues, and omits "vsftype: ykd"', () => {
+    assert.match(translated(multicast('vsftype: none\n')).text, /vsftype: none/)
+    assert.doesNotMatch(translated(multicast('vsftype: ykd\n')).text, /vsftype/)
+  })
+
   it('also reports the services in the service.d directory', () => {
     const files = { '/etc/corosync/service.d/pcmk': 'service {\n name: pacemaker\n ver: 1\n}\n' }
     const result = translated(multicast(), host, files)

@@ -1,0 +1,33 @@
+// Explains the errors with which a service avoids a split. The coordination server logs the reason, but its clients get
+// only the code. In: the cluster of a call that has failed. Out: a process warning.
+
+import { loneNodeAdvice, refusalText, splitProtection } from '../../../engine/config/shared-state.js'
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { readSetup } from '../../core/nodelist/shared-state-setup.js'
+import { SA_AIS_ERR_INVALID_PARAM, SA_AIS_ERR_TRY_AGAIN } from './ais.js'
+import { warn } from './warnings.js'
+
+/** The ring in which each code was last examined. */
+const EXPLAINED_RINGS = new FeatureKey<Map<unknown, number>>()
+
+/** Warns at most once in each ring. `service` is the prefix of the service's functions. */
+export function explainSplitProtection(cluster: ClusterHandle, service: string, rc: unknown): void {
+  const isLone = rc === SA_AIS_ERR_TRY_AGAIN && cluster.members.length === 1
+  if (!isLone && rc !== SA_AIS_ERR_INVALID_PARAM) return
+  const explained = cluster.context.feature(EXPLAINED_RINGS, () => new Map())
+  if (explained.get(rc) === cluster.ring.seq) return
+  explained.set(rc, cluster.ring.seq)
+  const kind = service === 'saLck' ? 'sa locks' : 'sa data'
+  readSetup(cluster).then(
+    setup => {
+      const protection = setup && splitProtection(setup, kind)
+      if (isLone && protection === 'majority')
+        warn(`SA_AIS_ERR_TRY_AGAIN: this node is alone. ${loneNodeAdvice(setup!, kind)}.`)
+      if (!isLone && protection === 'refusal')
+        warn(`SA_AIS_ERR_INVALID_PARAM: the service cannot start: ${refusalText(setup!, kind)}.`)
+    },
+    // The daemon is gone, which the next call reports.
+    () => {},
+  )
+}
