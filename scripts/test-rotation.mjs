@@ -31,6 +31,7 @@ const SLOW_FILES = {
   'integration/base/sys/disk': 8,
   'integration/base/sys/exit-by-signal': 8,
   'integration/cli/amf': 15,
+  'integration/cli/amf-program-trials': 35,
   'integration/cli/explain-health': 8,
   'integration/cli/force-recovery': 8,
   'integration/cli/interruption': 8,
