@@ -18,6 +18,8 @@ const cluster = await startNode({ config: { nodeId, port, nodes, continueAfterMs
 await cluster.availability({
   node: `node${nodeId}`,
   model: {
+    // These nodes share one machine, so none can reset another. On real hosts, give each node a fence agent instead.
+    fencing: 'none',
     services: [
       {
         name: 'sessions',

@@ -19,6 +19,7 @@ const WORDS: Readonly<Record<ProblemKind, string>> = {
   disk_full: 'has a full disk',
   cleanup_failed: 'could not be stopped',
   fence_test_failed: 'has a fence device that fails its test',
+  fencing_missing: 'has no fencing',
 }
 
 type CheckResult = AvailabilityCheck | { readonly status: 'unknown'; readonly reason: string; readonly problems: [] }

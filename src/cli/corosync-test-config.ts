@@ -5,10 +5,12 @@
 import { closeSync, openSync } from 'node:fs'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { withEngineLimits } from '../daemon/engine-limits.js'
+import { AFTER_UPGRADE } from '../engine/config/amf/fencing-declaration.js'
 import { namedMonitorWarnings } from '../engine/config/amf/named-monitors.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
   amfFilePath,
+  type Configuration,
   effectiveTable,
   failureLines,
   type HostInfo,
@@ -22,7 +24,9 @@ import {
 import { SYSTEM_HOST } from '../library/availability/agent/host/system-host.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import { lookUpMonitorNames } from '../library/availability/agent/monitor-names.js'
+import { allowedLevel, HOLD_KEY } from '../library/coordination/replica/level-hold.js'
 import { whyCredentialsInvalid } from '../library/health/credentials.js'
+import { hasRule } from '../library/replication/consensus/feature-rules.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { compressionWarnings } from '../runtime/executive/host-compression.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
@@ -85,9 +89,22 @@ export function testConfiguration(options: TestOptions): number {
     const whole = [...effective.slice(0, behind), ...effectiveVotes(configuration), ...effective.slice(behind)]
     options.stdout(effectiveTable({ ...configuration, effective: whole }))
   }
-  options.stderr(printed(successLines(configuration), configuration.logging, now))
-  const isComplete = (configuration.availability?.problems.length ?? 0) === 0
+  const fencing = fencingLines(configuration, options.environment)
+  const isRefused = fencing.some(({ level }) => level === 'error')
+  const lines = successLines(configuration)
+  const all = isRefused ? [...lines.filter(({ level }) => level !== 'notice'), ...fencing] : [...fencing, ...lines]
+  options.stderr(printed(all, configuration.logging, now))
+  const isComplete = (configuration.availability?.problems.length ?? 0) === 0 && !isRefused
   return configuration.refusals[0]?.exitCode ?? (isComplete ? 0 : ExitCode.CONFIGURATION)
+}
+
+/** Under a hold, `fencing = none` cannot be loaded yet, so its absence is only a warning. */
+function fencingLines({ availability, map }: Configuration, environment: TestOptions['environment']): ReportLine[] {
+  const missing = availability?.missingFencing
+  if (missing === undefined) return []
+  const text = `${availability!.file}: ${missing}.`
+  if (hasRule(allowedLevel(map.get(HOLD_KEY)?.value, environment), 'declaredFencing')) return [{ level: 'error', text }]
+  return [{ level: 'warning', text: `${text} ${AFTER_UPGRADE}.` }]
 }
 
 function printed(lines: readonly ReportLine[], style: LoggingConfiguration, timeMs: number): string {

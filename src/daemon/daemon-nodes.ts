@@ -10,6 +10,7 @@ import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.
 import type { ExecutiveListener } from '../runtime/executive/types.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import type { Logger } from '../runtime/log/logger.js'
+import { type AvailabilityReading, lacksFencing } from '../runtime/observe/availability-reading.js'
 import type { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { AddressFollower } from './address-follower.js'
 import { AvailabilityAgent } from './availability-agent.js'
@@ -43,7 +44,7 @@ export class DaemonNodes {
     this.#options = options
   }
 
-  availabilityReport(): Promise<object> {
+  availabilityReport(): Promise<{ readonly metrics?: AvailabilityReading }> {
     return this.#agent?.report() ?? Promise.reject(new Error('the availability manager is no longer enabled'))
   }
 
@@ -55,6 +56,7 @@ export class DaemonNodes {
       live: new LiveConfiguration({ start: configuration, path, directory, environment, logger, addresses }),
       tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
       programs: this.#programsOf(configuration),
+      lacksFencing: async () => lacksFencing((await this.availabilityReport().catch(() => undefined))?.metrics),
       startExecutive: (listener, restart) => {
         const node = { rebind: (address: string) => executive.rebind?.(address), restart }
         const follower = new AddressFollower(configuration, addresses, node, (...line) => logger.log(...line))

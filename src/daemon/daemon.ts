@@ -47,6 +47,8 @@ export interface NodeParts {
   readonly tokenTimeoutMs: number
   /** Programs that start and stop with the node. */
   readonly programs: DaemonPrograms
+  /** True if the availability agent reports a model that does not say how a lost node is stopped. */
+  readonly lacksFencing?: () => Promise<boolean>
   /** `restart` stops the node, and starts `nextNode`. If it is urgent, the node stops before its programs do. */
   readonly startExecutive: (listener: ExecutiveListener, restart: (isUrgent: boolean) => void) => ExecutiveHandle
 }
@@ -108,12 +110,15 @@ export class Daemon {
 
   #startNode(): void {
     const { logger } = this.#parts
-    const { live, programs, tokenTimeoutMs, startExecutive } = this.#node
+    const { live, programs, tokenTimeoutMs, startExecutive, lacksFencing } = this.#node
     const listener: ExecutiveListener = {
       tasks: {
         leaveWanted: () => this.#leave(),
         readConfiguration: () => live.read(),
-        inspectHost: () => live.inspectHost(),
+        inspectHost: async () => {
+          const [found, isUnfenced = false] = await Promise.all([live.inspectHost(), lacksFencing?.()])
+          return { ...found, lacksFencing: isUnfenced }
+        },
         reopenLogFiles: () => live.reopenLogFiles(),
         loggingChanged: entries => {
           const filter = live.changeLogging(entries)

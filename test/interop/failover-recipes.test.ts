@@ -116,6 +116,9 @@ mount --bind /srv/bin /usr/local/bin`,
   let model = Object.keys(RECIPES)
     .map(service => exampleOf(PAGE, service))
     .join('')
+    // These hosts have no management controllers, and none of them is lost.
+    .replaceAll(/^node = [^}]*}\n/gm, '')
+    .concat('fencing = none\n')
     .replaceAll(/\/usr\/lib\/postgresql\/\d+\/bin/g, postgresBin())
     .replaceAll('/usr/bin/podman', '/usr/local/bin/podman')
   for (const label of ['db', 'files']) {

@@ -94,7 +94,10 @@ describe('the writes of an active process', { skip: interopSkip() }, () => {
       return `component = ${name} {\nrun = ${command} ${folder} ${name}\nhot_standby = yes\n${timeouts}\n}\n`
     })
     const model = join(folder, 'amf.conf')
-    writeFileSync(model, `service = writers {\nnodes = n1 n2\n${components.join('')}}\nnode = n3 {\n}\n`)
+    writeFileSync(
+      model,
+      `fencing = none\nservice = writers {\nnodes = n1 n2\n${components.join('')}}\nnode = n3 {\n}\n`,
+    )
     await buildPrograms()
     for (const node of cluster.nodes)
       cluster.start(node, ['env', `COROSYNC_AMF_CONFIG_FILE=${model}`, ...daemonCommand('ours')])

@@ -90,6 +90,7 @@ const FAULT_TITLES: Readonly<Record<string, string>> = {
 const FENCING_TITLES: Readonly<Record<string, string>> = {
   any: 'with or without fencing',
   fence: 'with fencing',
+  undeclared: 'without a choice of fencing',
   watchdog: 'with a watchdog',
 }
 

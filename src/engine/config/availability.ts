@@ -5,6 +5,7 @@
 import { FileTooLargeError } from '../../base/file-limit.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import { checkHost } from './amf/check-host.js'
+import { missingFencing } from './amf/fencing-declaration.js'
 import type { AmfModel } from './amf/model.js'
 import { readAmfModel } from './amf/read-model.js'
 import { stepsToEncrypt } from './crypto.js'
@@ -58,7 +59,8 @@ export function readAvailability(
   if (!ring.usesKey) warnAboutOpenRing(settings, ring)
   const { model, problems } = readModel(settings, options, file)
   warnAboutQuorum(settings, setupOf(settings, memberCount), model)
-  return { file, problems }
+  const missing = model && missingFencing(model)
+  return { file, problems, ...(missing !== undefined && { missingFencing: missing }) }
 }
 
 function readModel(

@@ -230,6 +230,8 @@ export interface AvailabilityConfiguration {
   readonly file: string
   /** Errors that prevent the file from being used. The node still takes part in the cluster. */
   readonly problems: readonly ConfigProblem[]
+  /** @internal Set if the file does not say how a lost node is stopped. Its services start nevertheless. */
+  readonly missingFencing?: string
 }
 
 export interface Configuration {

@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
 import { inProgramWording } from '../../base/program-wording.js'
 import { lazyModule } from '../../base/sys/lazy-module.js'
-import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
+import { type AvailabilityReading, lacksFencing } from '../../runtime/observe/availability-reading.js'
 import {
   type MetricsFormat,
   metricsText,
@@ -210,7 +210,8 @@ export class Health {
       state: async () => {
         const readings = nodeReply(this.#source.replicas()).catch(() => [])
         const { reasons } = await this.checkRestart()
-        return serviceProblems(await readings, reasons)
+        const availability = await this.#source.availability?.()
+        return { ...serviceProblems(await readings, reasons), lacksFencing: lacksFencing(availability) }
       },
       stopVerdicts: nodeId => this.stopVerdicts(nodeId),
     }

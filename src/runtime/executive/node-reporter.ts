@@ -44,6 +44,7 @@ export interface HostInspection {
   readonly file: { readonly given: readonly Entry[]; readonly key: Uint8Array | undefined } | 'invalid' | undefined
   readonly reachesArbiter?: boolean | undefined
   readonly unwritableFolder?: string | undefined
+  readonly lacksFencing?: boolean
   /** Undefined if the inspection has failed. */
   readonly problems: readonly string[] | undefined
 }
@@ -114,6 +115,7 @@ export class NodeReporter implements Reporter {
       faultyRings: (links.rings?.() ?? []).filter(({ faulty }) => faulty).map(({ number }) => number),
       devicePollAgeMs: Number.isFinite(pollAgeMs) ? Math.ceil(pollAgeMs) : undefined,
       reachesArbiter: this.#inspection?.reachesArbiter,
+      ...(this.#inspection?.lacksFencing && { lacksFencing: true }),
       unwritableFolder: this.#inspection?.unwritableFolder?.slice(0, PROBLEM_LENGTH_MAX),
       problems: problems?.slice(0, PROBLEMS_MAX).map(text => text.slice(0, PROBLEM_LENGTH_MAX)),
     }

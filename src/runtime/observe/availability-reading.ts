@@ -31,8 +31,14 @@ export type AvailabilityReading =
       readonly nodes: readonly NodeReading[]
       /** Agents of older releases do not report it. */
       readonly violations?: number
+      /** Set if the model does not say how a lost node is stopped. */
+      readonly lacksFencing?: true
       readonly fenceTests: readonly { readonly node: string; readonly from: string; readonly isOk: boolean }[]
     }
+
+export function lacksFencing(reading: AvailabilityReading | undefined): boolean {
+  return typeof reading === 'object' && reading.lacksFencing === true
+}
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
 type Family = readonly [name: string, type: 'gauge' | 'counter', help: string, samples: readonly Sample[]]

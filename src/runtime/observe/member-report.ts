@@ -19,6 +19,8 @@ export interface MemberReport {
   readonly reachesArbiter?: boolean | undefined
   /** A folder of the coordination services in which no file can be created. */
   readonly unwritableFolder?: string | undefined
+  /** True if the model of the availability manager does not say how a lost node is stopped. */
+  readonly lacksFencing?: boolean
   /** Why the coordination server or the state directory is unwell. Absent if the daemon could not tell in time. */
   readonly problems?: readonly string[] | undefined
 }

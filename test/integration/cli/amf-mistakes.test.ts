@@ -37,7 +37,8 @@ describe('corosync-amf after a mistake', { skip: unless('binding') }, () => {
     writeFileSync(path('amf.conf'), text)
     return path('amf.conf')
   }
-  const shortForm = (lines: string) => `service = s${services} {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}\n`
+  const shortForm = (lines: string) =>
+    `fencing = none\nservice = s${services} {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}\n`
   const load = (lines: string, ...options: readonly string[]) => run('load', ...options, fileOf(shortForm(lines)))
   const monitorInForce = () => [...amfServiceOf(cluster).manager.catalog!.components.values()][0]!.component.monitor!
 

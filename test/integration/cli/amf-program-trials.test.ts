@@ -56,7 +56,7 @@ describe('corosync-amf load with a changed hot standby', { skip: unless('binding
   }
   const serviceFile = (components: string) =>
     fileOf(
-      `node = n1 {\n}\nnode = n2 {\n}\nnode = n3 {\n}\nservice = s${services} {\nnodes = ${nodes}\nretry_after = 600000\n${components}}\n`,
+      `fencing = none\nnode = n1 {\n}\nnode = n2 {\n}\nnode = n3 {\n}\nservice = s${services} {\nnodes = ${nodes}\nretry_after = 600000\n${components}}\n`,
     )
   const load = (components: string, ...options: readonly string[]) =>
     daemon.run(AMF, 'load', ...options, serviceFile(components))

@@ -253,7 +253,7 @@ describe('corosync-amf', { skip: unless('binding') }, () => {
     t.after(() => rmSync(folder, { recursive: true }))
     const [file, marker] = [join(folder, 'amf.conf'), join(folder, 'running')]
     const commands = `start = /bin/true\nstop = /bin/false\nmonitor = /usr/bin/test -e ${marker}\nmonitor_interval = 50`
-    writeFileSync(file, `service = s {\nnodes = n1\ncomponent = c {\n${commands}\n}\n}\n`)
+    writeFileSync(file, `fencing = none\nservice = s {\nnodes = n1\ncomponent = c {\n${commands}\n}\n}\n`)
     writeFileSync(marker, '')
     await using availability = await cluster.availability({ node: 'n1', model: MODEL })
     await availability.lock('n1')

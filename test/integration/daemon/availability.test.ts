@@ -15,6 +15,7 @@ import { unless } from '../../support/requirements.js'
 
 const skip = unless('binding')
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
+const EXPLAIN = fileURLToPath(new URL('../../../../bin/corosync-explain', import.meta.url))
 const PREFIX = `corosync-agent-${process.pid}-`
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-agent-'))
 const MODEL = join(FOLDER, 'amf.conf')
@@ -26,6 +27,7 @@ const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
 writeFileSync(
   MODEL,
   `safAmfCluster = c {
+fencing = none
 safAmfNode = one {
 saAmfNodeClmNode = alpha
 }
@@ -85,11 +87,11 @@ async function gone(pid: number): Promise<void> {
 describe('a daemon that manages applications', { skip, timeout: 300_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
-  const start = (more = '') =>
+  const start = (more = '', model = MODEL) =>
     SingleDaemon.start(PREFIX, {
       node: 'name: alpha',
       more: `amf {\nmode: enabled\n}\n${more}`,
-      env: { COROSYNC_AMF_CONFIG_FILE: MODEL, COROSYNC_SERVICES_SOCKET: '', COROSYNC_AMF_SOCKET: SOCKET },
+      env: { COROSYNC_AMF_CONFIG_FILE: model, COROSYNC_SERVICES_SOCKET: '', COROSYNC_AMF_SOCKET: SOCKET },
     })
 
   it('restarts them after the availability agent is killed, and stops them before it leaves the ring', async () => {
@@ -139,6 +141,28 @@ describe('a daemon that manages applications', { skip, timeout: 300_000 }, () =>
     } finally {
       await daemon.end()
     }
+  })
+
+  it('runs a file without a choice of fencing, and reports that until one is loaded', async t => {
+    const undeclared = join(FOLDER, 'undeclared.conf')
+    writeFileSync(undeclared, readFileSync(MODEL, 'utf8').replace('fencing = none', ''))
+    const before = started().length
+    const daemon = await start('', undeclared)
+    t.after(() => daemon.end())
+    const pid = await nextStart(before)
+    await daemon.child.until(/node one has no fencing.*confirm-down/)
+    const check = () => daemon.run(AMF, 'check')
+    await eventually('the warning', async () => /^WARNING: one has no fencing\n/.test((await check()).stdout))
+    assert.match((await daemon.run(EXPLAIN, 'health')).stdout, /^WARNING: .* nodes without fencing/m)
+    for (const options of [[], ['--force'], ['--dry-run']]) {
+      const { code, stderr } = await daemon.run(AMF, 'load', ...options, undeclared)
+      assert.match(`${code} ${stderr}`, /^1 .*refused: node one has no fencing.*'fencing = none'/s)
+    }
+    writeFileSync(undeclared, readFileSync(MODEL))
+    assert.equal((await daemon.run(AMF, 'load', undeclared)).code, 0)
+    assert.deepEqual([(await check()).code, runs(pid)], [0, true])
+    assert.doesNotMatch((await daemon.run(EXPLAIN, 'health')).stdout, /fencing/)
+    await daemon.child.stop()
   })
 
   it('leaves no application running when it is killed', async () => {

@@ -31,7 +31,7 @@ export function amfText(short: ShortModel): string {
     typeof component === 'string' && component.includes('saAmfCompCapability')
       ? ''
       : 'saAmfCompCapability = x_active_or_y_standby'
-  return `safAmfCluster = c {
+  return `safAmfCluster = c {${category === 'sa_aware' ? '' : '\nfencing = none'}
 ${[...new Set(units)].map(name => `safAmfNode = ${name} {\n${node}\n}`).join('\n')}
 safApp = a {
 safSg = g {

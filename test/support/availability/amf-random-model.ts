@@ -80,6 +80,7 @@ ${isDependent && i > 0 ? `safDepend = w${i} {\nsaAmfToleranceTime = ${prng.pick(
 }`
   const isDependent = (redundancy !== 'noredundancy' || work.length <= hosts.length) && prng.chance(0.3)
   const reading = readAmfModel(`safAmfCluster = c {
+fencing = none
 ${nodes.map(name => `safAmfNode = ${name} {\n${flag('saAmfNodeAutoRepair', 0.8)}\n}`).join('\n')}
 safApp = a {
 safSg = g {

@@ -32,7 +32,10 @@ export class MaintenanceHistory {
     const nodes = ['n1', 'n2', 'n3'].map(
       name => `node = ${name} {\n${prng.chance(0.4) ? 'fence = /bin/fence' : ''}\n}\n`,
     )
-    const world = new AmfWorld(readModel([...services, ...nodes].join('')), seed % 2 === 0 ? FEATURE_LEVEL : V0_2_LEVEL)
+    const world = new AmfWorld(
+      readModel(['fencing = none\n', ...services, ...nodes].join('')),
+      seed % 2 === 0 ? FEATURE_LEVEL : V0_2_LEVEL,
+    )
     this.world = world
     world.tell = line => tell(`${world.now} ms  ${line}`)
     world.isWatched = prng.chance(0.5)

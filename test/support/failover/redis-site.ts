@@ -164,7 +164,8 @@ export class RedisSite {
     const service = example('service')
       .replace(/address = .*/, this.#options.address ?? '$&')
       .replace('n1 n2 n3', this.nodes.map(node => `n${node}`).join(' '))
-    this.writeModel(service + more)
+    // As the page says, fence agents replace the declaration.
+    this.writeModel((more.includes('fence = ') ? service.replace('fencing = none\n', '') : service) + more)
   }
 
   writeModel(text: string): void {

@@ -92,7 +92,9 @@ export class Trial {
     const components = this.workload
       .components(setup.hasFencing ? AGENT_ADDRESS : `address = ${ADDRESS}/24`)
       .replace('monitor_interval = 2000', `monitor_interval = ${monitorMs}\nenv = RELEASE=${release}`)
-    const hosts = setup.hasFencing ? site.fencing : site.nodes.map(node => `node = n${node} {\n}\n`).join('')
+    const hosts = setup.hasFencing
+      ? site.fencing
+      : `fencing = none\n${site.nodes.map(node => `node = n${node} {\n}\n`).join('')}`
     const service = `nodes = ${nodes.map(node => `n${node}`).join(' ')}\nretry_after = 5000\n${components}`
     site.writeModel(`notify = /bin/sleep 1000\nservice = db {\n${service}\n}\n${hosts}`)
   }

@@ -296,6 +296,18 @@ export const GATE_RULES: readonly GateRule[] = [
     TWICE,
   ),
   rule('a node that has rejoined still counts as stopped', skip('join-voids-notice'), CASES.replayedNotice, TWICE),
+  rule(
+    'a lost node is trusted to stop although the model does not say so',
+    force('guard-is-trusted-only-if-declared', true),
+    CASES.undeclaredFencing,
+    TWICE,
+  ),
+  rule(
+    'the first model of a cluster counts as one of an earlier release',
+    skip('first-model-requires-fencing'),
+    CASES.undeclaredFencing,
+    TWICE,
+  ),
   rule('a stop notice replaces a fence', skip('early-release-leaves-fencing'), CASES.noticeWithFence, OTHER_RESULT),
   rule(
     'SIGKILL follows the deadline of the slowest unit of the node',

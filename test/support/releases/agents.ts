@@ -26,6 +26,7 @@ function modelOf(version: ReleasedVersion): ServicesDescription {
   const monitorStoppedCodes = releaseHas(version, 'highStoppedCodes') ? [7, 255] : [7]
   const monitored = { monitor: ['/bin/sh', '-c', 'exit 7'], monitorStoppedCodes, monitorFailures: 2 }
   return {
+    ...(releaseHas(version, 'declaredFencing') && { fencing: 'none' as const }),
     services: [
       { name: 'web', nodes: NODES, components: [{ name: 'server', run: ['/bin/sleep', '86400'] }] },
       { name: 'db', nodes: NODES, components: [{ name: 'store', run: ['/bin/sleep', '86400'], ...monitored }] },

@@ -100,7 +100,15 @@ export class GuestNode {
     const { guest } = this
     const ring = settings.startsPacemaker ? PACEMAKER_RING : CURRENT_RING
     const blocks = components.flatMap(name => [`component = ${name} {`, ...COMPONENTS[name], ...TIMEOUTS, '}'])
-    const model = ['service = site {', 'nodes = n1', 'restarts = 10', ...blocks, '}', settings.amf ?? '']
+    const model = [
+      'fencing = none',
+      'service = site {',
+      'nodes = n1',
+      'restarts = 10',
+      ...blocks,
+      '}',
+      settings.amf ?? '',
+    ]
     await guest.run('systemctl stop corosync; rm -rf /var/lib/corosync/*; journalctl -q --rotate --vacuum-time=1us')
     for (const [name, text] of Object.entries(PROGRAMS))
       await guest.write(`/usr/local/bin/${name}`, `#!/bin/sh\n${text}`)

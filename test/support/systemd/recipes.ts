@@ -24,7 +24,7 @@ const unit: Scenario = async (node, passed) => {
     .replace('n1 n2', 'n1')
     .replace(/component = .*/, ['$&', ...TIMEOUTS].join('\n'))
   await node.configure([])
-  await guest.write('/etc/corosync/amf.conf', model)
+  await guest.write('/etc/corosync/amf.conf', `fencing = none\n${model}`)
   await guest.run('systemctl start corosync')
   await guest.until(UNIT_PID)
   // It waits for the end of the start.

@@ -91,7 +91,8 @@ export class FailoverWorkload implements Workload {
     client.process.exitListeners.push(() => kernel.halt())
     this.#followPauses(client, kernel, agent)
     const components = [{ name: 'server', run: [PROGRAM], hotStandby: true }]
-    const model = { services: [{ name: SERVICE, nodes: setup.nodes.map(node => `n${node}`), components }] }
+    const services = [{ name: SERVICE, nodes: setup.nodes.map(node => `n${node}`), components }]
+    const model = { fencing: 'none', services } as const
     Availability.open(cluster, { node: machine.name, model }, service => keepReplica(cluster, service)).then(
       handle => this.#handles.set(client, handle),
       error => client.isEnding || scheduler.fail(error),

@@ -32,9 +32,17 @@ export function readNodeFencing(reader: ObjectReader): Pick<AmfNode, 'fence' | '
   }
 }
 
-export function readClusterFencing(reader: ObjectReader): Pick<AmfModel, 'acceptSplitBrain' | 'fenceDelayMs'> {
+export function readClusterFencing(
+  reader: ObjectReader,
+): Pick<AmfModel, 'fencing' | 'acceptSplitBrain' | 'fenceDelayMs'> {
+  const fencing = reader.text('fencing')
+  if (fencing !== undefined && fencing.toLowerCase() !== 'none') {
+    const help = 'its only value is none; to turn fencing on, remove it, and give each node fence or watchdog'
+    reader.report(`fencing has an unknown value: '${fencing}'`, help, reader.lineOf('fencing'))
+  }
   const fenceDelayMs = reader.whole('fence_delay', -1)
   return {
+    ...(fencing !== undefined && { fencing: 'none' as const }),
     ...(reader.flag('accept_split_brain', false) && { acceptSplitBrain: true }),
     ...(fenceDelayMs >= 0 && { fenceDelayMs }),
   }

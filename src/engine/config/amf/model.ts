@@ -13,8 +13,13 @@ export interface AmfModel {
   readonly nodes: readonly AmfNode[]
   readonly applications: readonly AmfApplication[]
   /**
+   * `none` accepts a takeover from a lost node that has no fence agent and no watchdog. If that node cannot stop its
+   * components, they then run twice.
+   */
+  readonly fencing?: 'none'
+  /**
    * If true, the standby takes over without fencing even if both sides of a partition can be quorate. Both sides may
-   * then be active.
+   * then be active. It implies `fencing: 'none'`.
    */
   readonly acceptSplitBrain?: boolean
   /** Where both sides of a partition can be quorate, the standby waits this long before it fences. */

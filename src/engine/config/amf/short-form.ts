@@ -44,6 +44,11 @@ export function readShortForm(reader: ObjectReader, defaults: AmfModel): AmfMode
   }
 }
 
+/** No key of the long form makes the failovers of a node unlimited, so this also recognizes a stored model. */
+export function isShortForm({ nodes }: AmfModel): boolean {
+  return nodes.every(({ unitFailovers }) => unitFailovers.max === Number.POSITIVE_INFINITY)
+}
+
 function checkName(reader: ObjectReader, name: string, line?: number): void {
   if (name !== '' && !NAME.test(name)) {
     reader.report(

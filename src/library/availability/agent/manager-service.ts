@@ -3,6 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
+import { AFTER_UPGRADE, missingFencing } from '../../../engine/config/amf/fencing-declaration.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { monitorNamesOf, namedMonitorWarnings } from '../../../engine/config/amf/named-monitors.js'
 import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
@@ -15,6 +16,7 @@ import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { isDivergedError } from '../../replication/majority/halt-errors.js'
 import type { EarlyReport } from '../manager/copies/records.js'
 import { isCopy } from '../manager/copies/run-state.js'
+import { missingFencingLines } from '../manager/explanations/problems.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
@@ -159,8 +161,27 @@ export class AmfService {
     await work.finally(() => this.host.clearTimer(timer))
   }
 
+  /** Rejects unless the model may replace the current one. A program may pass the one in force again. */
+  async checkLevel(model: AmfModel, warn?: (line: string) => void): Promise<void> {
+    await this.#checkKeys(model)
+    if (missingFencing(model) === undefined && model.fencing === undefined) return
+    const { state } = await this.sync()
+    if (!isDeepStrictEqual(state?.model, asReplicated(model))) await this.checkFencing(model, warn)
+  }
+
+  /** Rejects unless the model says how a lost node is stopped. Only warns while `fencing = none` cannot be loaded. */
+  async checkFencing(model: AmfModel, warn?: (line: string) => void): Promise<void> {
+    const missing = missingFencing(model)
+    const { state } = await this.sync()
+    if (hasRule(this.replica.level, 'declaredFencing')) {
+      if (missing !== undefined) throw new ClusterError(CsError.INVALID_PARAM, `the model is refused: ${missing}`)
+    } else if (missing !== undefined) warn?.(`${missing}. ${AFTER_UPGRADE}`)
+    else if (model.fencing !== undefined && state?.model.fencing === undefined)
+      throw this.replica.unsupported('a configuration with fencing = none')
+  }
+
   /** Rejects if the model has settings that some nodes would ignore. */
-  async checkLevel(model: AmfModel): Promise<void> {
+  async #checkKeys(model: AmfModel): Promise<void> {
     if (newerKeysOf(model).length === 0) return
     // The level of a new cluster is known only after its first election.
     await this.sync()
@@ -202,14 +223,19 @@ export class AmfService {
 
   readonly #warn = (line: string): void => this.replica.cluster.context.log('warning', `Availability model: ${line}.`)
 
-  /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
+  /**
+   * Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. A start is
+   * never refused for its fencing: a new cluster with an absent node has a level at which `fencing = none` is implied.
+   */
   async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
     this.accepted.offer(kind, model)
-    await this.checkLevel(model)
+    await this.#checkKeys(model)
     const report = names ?? (await this.#lookUpAtStart(model))
     const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind, ...report })
     const loaded = this.manager.state?.next ?? this.manager.state?.model
     if (loaded === undefined) throw new ClusterError(CsError.INVALID_PARAM, reason)
+    const unfenced = missingFencingLines(AmfManager.contextOf(this.manager)!)
+    if (unfenced.length > 0) this.replica.cluster.context.log('warning', unfenced.join(' '))
     return isDone || isDeepStrictEqual(loaded, asReplicated(model))
   }
 
@@ -226,7 +252,8 @@ export class AmfService {
    * stopped and then restarted.
    */
   async replace(model: AmfModel, names?: LookupReport): Promise<boolean> {
-    await this.checkLevel(model)
+    // A caller that has looked up the names has also shown the warnings.
+    await this.checkLevel(model, names === undefined ? this.#warn : undefined)
     const report = names ?? (await this.lookUpNames(model, this.#warn))
     const { state } = await this.sync()
     if (state === undefined || !hasRule(this.replica.level, 'inPlaceModelChanges')) {

@@ -3,7 +3,7 @@
 // and the timers of those waits. node-agents.ts releases the units.
 
 import type { ManagerContext } from './context.js'
-import { lostTimer, nodeHasFailedCleanup, quorumRuleOf } from './fencing.js'
+import { lostTimer, nodeHasFailedCleanup, quorumRuleOf, trustsGuard } from './fencing.js'
 import type { CatalogUnit } from './model/catalog.js'
 import type { UnitWaits } from './state.js'
 
@@ -14,7 +14,7 @@ export function mayReleaseEarly(context: ManagerContext, nodeDn: string): boolea
   // On the other side of a partition, the node may have committed a new agent or longer waits.
   if (!context.has('earlyRelease') || quorumRuleOf(context) !== 'majority') return false
   // rule: early-release-leaves-fencing
-  if (context.catalog.nodes.get(nodeDn)!.fence || context.state.nodes.get(nodeDn)!.hasWatchdog) return false
+  if (!trustsGuard(context, nodeDn) || context.state.nodes.get(nodeDn)!.hasWatchdog) return false
   return !nodeHasFailedCleanup(context, nodeDn)
 }
 

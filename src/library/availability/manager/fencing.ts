@@ -4,6 +4,7 @@
 //
 // A fence is claimed by a committed command, so only a quorate side fences, and only one agent at a time.
 
+import { waivesFencing } from '../../../engine/config/amf/fencing-declaration.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { ManagerContext } from './context.js'
 import { fitnessProblemOf } from './fitness.js'
@@ -106,6 +107,16 @@ function missesProbe(context: ManagerContext, nodeDn: string): boolean {
   return nodes.get(nodeDn)!.owner === undefined && awaitsProbe(context, nodeDn) && !timers.has(probeTimer(nodeDn))
 }
 
+/**
+ * True if the model trusts the guard of a lost node to stop its components. A watchdog in the model is no reason: it
+ * may have been loaded after the loss, and counts only once the node's agent has reported it.
+ */
+export function trustsGuard({ catalog, state }: ManagerContext, nodeDn: string): boolean {
+  if (catalog.nodes.get(nodeDn)?.fence !== undefined) return false
+  // rule: guard-is-trusted-only-if-declared
+  return state.requiresFencing !== true || waivesFencing(state.model)
+}
+
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
 export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
   if (!context.has('nodeFencing')) return false
@@ -113,9 +124,8 @@ export function needsConfirmation(context: ManagerContext, nodeDn: string): bool
   if (mayBeSplit(context) && mayHaveUnits(context, nodeDn)) return true
   if (quorumRuleOf(context) === 'primary' && mayRunIndependently(context, nodeDn)) return true
   if (context.state.nodes.get(nodeDn)!.hasWatchdog) return false
-  const hasFence = context.catalog.nodes.get(nodeDn)!.fence !== undefined
   // rule: fenced-node-needs-confirmation
-  return nodeHasFailedCleanup(context, nodeDn) || (hasFence && mayRunSomething(context, nodeDn))
+  return nodeHasFailedCleanup(context, nodeDn) || (!trustsGuard(context, nodeDn) && mayRunSomething(context, nodeDn))
 }
 
 /** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */

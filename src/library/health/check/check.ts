@@ -8,7 +8,13 @@ import { type ClusterView, readClusterView, wordFor } from './cluster-view.js'
 import { type Finding, type FindingKind, type HealthResult, healthResult } from './findings.js'
 import { reportFindings } from './report-findings.js'
 import { ringFindings } from './ring-findings.js'
-import { replicaNodes, type ServiceChecks, serviceFindings, stoppedServiceFindings } from './service-findings.js'
+import {
+  fencingFindings,
+  replicaNodes,
+  type ServiceChecks,
+  serviceFindings,
+  stoppedServiceFindings,
+} from './service-findings.js'
 import { checkStop } from './stop.js'
 
 /**
@@ -36,7 +42,8 @@ export async function checkHealth(
     'the configurations agree',
     ...(replicas.size > 0 ? [`the coordination services ${state.isProbed ? 'are ready' : UNPROBED}`] : []),
   ]
-  return healthResult([...findings, ...serviceFindings(view, state, replicas)], checked.join(', '))
+  const ofServices = [...serviceFindings(view, state, replicas), ...fencingFindings(view, state)]
+  return healthResult([...findings, ...ofServices], checked.join(', '))
 }
 
 interface Look {

@@ -24,6 +24,7 @@ export type FindingKind =
   | 'encryption'
   | 'services'
   | 'storage'
+  | 'fencing'
 
 export interface Finding {
   readonly status: Exclude<HealthStatus, 'ok'>

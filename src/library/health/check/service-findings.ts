@@ -3,6 +3,7 @@
 
 import { REPLICATED_SERVICES } from '../../../base/service-traits.js'
 import { HOST_REPORTS_KEY, parseHostReports } from '../../../base/wire/host-report.js'
+import { FENCING_CHOICE } from '../../../engine/config/amf/fencing-declaration.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import type { ExplainSession } from '../explain/session.js'
 import { type ClusterView, nodesByText, nodesOf, wordFor } from './cluster-view.js'
@@ -25,6 +26,8 @@ export interface ServiceProblems {
   readonly isBlocked: boolean
   /** False if the queried node has no replica that it could ask, as beside a daemon without a coordination server. */
   readonly isProbed: boolean
+  /** As in a member's report, for an embedded node. */
+  readonly lacksFencing?: boolean
 }
 
 /** The checks that the queried node can run on its replicas. Neither method rejects. */
@@ -110,6 +113,12 @@ export function serviceFindings(
   })
   const named = others.flatMap(({ nodeIds }) => nodeIds)
   return [...own, ...others, ...unwritable, ...withoutReplica(view, [...replicas.values()].flat(), named), ...unknown]
+}
+
+export function fencingFindings({ reports }: ClusterView, own: ServiceProblems): Finding[] {
+  if (![own, ...reports.values()].some(({ lacksFencing }) => lacksFencing === true)) return []
+  const summary = 'the availability manager has nodes without fencing, which corosync-amf check names'
+  return [{ status: 'warning', kind: 'fencing', nodeIds: [], summary, remedy: `${FENCING_CHOICE}, and load it` }]
 }
 
 /** A server that was stopped cleanly leaves no trace on its host, except that its replicas are missing. */

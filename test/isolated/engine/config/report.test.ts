@@ -195,6 +195,19 @@ describe('corosync -t', () => {
     return { status, stdout, stderr }
   }
 
+  it('refuses an amf.conf without a choice of fencing, and only warns under a hold', () => {
+    const file = join(folder, 'amf.conf')
+    const run = (line: string, environment = {}) => {
+      writeFileSync(file, `${line}\nservice = s {\nnodes = n1\ncomponent = c {\nrun = /bin/true\n}\n}\n`)
+      const variables = { STATE_DIRECTORY: folder, COROSYNC_AMF_CONFIG_FILE: file, ...environment }
+      const { status, stderr } = check(`${GOOD}\namf {\nmode: enabled\n}\n`, false, variables)
+      return [status, /(\w+) +\[MAIN *\] .*n1 has no fencing/.exec(stderr)?.[1]]
+    }
+    assert.deepEqual(run(''), [8, 'error'])
+    assert.deepEqual(run('', { COROSYNC_MAX_FEATURE_LEVEL: '8' }), [0, 'warning'])
+    assert.deepEqual(run('fencing = none'), [0, undefined])
+  })
+
   it('warns of a key file that is not used', () => {
     const key = join(folder, 'authkey')
     writeFileSync(key, 'x')

@@ -66,7 +66,7 @@ export class Assumptions {
 
   get #reliesOnLease(): boolean {
     const { fencing, quorum } = this.#world.site
-    return fencing === 'none' && quorum !== 'split'
+    return (fencing === 'none' || fencing === 'undeclared') && !this.#world.needsConfirmation && quorum !== 'split'
   }
 
   /** True if no start is due without a further fault. */

@@ -1,7 +1,7 @@
 // The types of component that the campaign runs: their keys in amf.conf, and how their programs behave.
 
 import type { AmfModel, Component } from '../../../../src/engine/config/amf/model.js'
-import { FENCING_KEYS, type Site } from './sites.js'
+import { declarationOf, FENCING_KEYS, type Site } from './sites.js'
 import { FLOATING_IP } from './system-calls.js'
 
 export interface ComponentType {
@@ -125,6 +125,7 @@ export function modelOf(
   type: ComponentType,
   { nodes, fencing }: Site,
   { edition, suffix = '', hasAddress, onlyNode, namesAll, stopMs }: Revision,
+  level: number,
   read: (text: string) => AmfModel,
 ): AmfModel {
   const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
@@ -150,8 +151,14 @@ export function modelOf(
   const scripts = ['start', 'stop', 'monitor'].map(action => `${action} = /app/slow-db ${action}`)
   const db = type.hasNeighbour === 'slow' ? [...scripts, `stop_timeout = ${LONG_TIMEOUT_MS}`] : ['run = /app/db', stop]
   const neighbour = block('service', 'db', [...placement(), block('component', 'db', db)])
-  const hosts = (fencing === 'none' && !namesAll ? [] : nodes).map(node => block('node', node, FENCING_KEYS[fencing]))
-  const model = read([...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000'].join('\n'))
+  const hosts = (FENCING_KEYS[fencing].length === 0 && !namesAll ? [] : nodes).map(node =>
+    block('node', node, FENCING_KEYS[fencing]),
+  )
+  const model = read(
+    [...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000', declarationOf(fencing, level)].join(
+      '\n',
+    ),
+  )
   for (const { components } of model.applications[0]!.groups[0]!.units) {
     Object.assign(components.at(-1)!, ...type.keys.map(line => NEWER_KEYS[line]))
     // Only the long form allows scripts without a monitor.

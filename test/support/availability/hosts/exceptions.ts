@@ -9,7 +9,7 @@ import type { Host } from './host.js'
 import { lockAndRepair } from './operator.js'
 import type { World } from './world.js'
 
-type Absence = `absent node ${'in doubt' | 'in maintenance mode' | 'that may be quorate'}`
+type Absence = `absent node ${'in doubt' | 'in maintenance mode' | 'that may be quorate' | 'without fencing'}`
 type Doubt =
   | 'copy without evidence'
   | 'possible move'
@@ -68,6 +68,7 @@ function lastingAbsence(host: Host): Absence | undefined {
   // At level 5, the nodes of a primary component join with this rule too.
   if ([...state.nodes.values()].some(({ quorum }) => quorum === 'split')) return 'absent node that may be quorate'
   if (maintenance !== undefined) return 'absent node in maintenance mode'
+  if (host.world.needsConfirmation && !host.world.isIdleOn(host)) return 'absent node without fencing'
   return hasReportedDoubt(host) ? 'absent node in doubt' : undefined
 }
 

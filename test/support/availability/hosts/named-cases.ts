@@ -563,6 +563,21 @@ export const NAMED_CASES = {
     STOP,
     UP,
   ),
+  undeclaredFencing: named(
+    'without a choice of fencing, no standby takes over from a partitioned node that cannot stop its service',
+    'container/undeclared/partition-n1/n1:ok,fail,ok',
+  ),
+  undeclaredPowerLoss: named(
+    'without a choice of fencing, a service fails over when the operator runs the advised confirm-down',
+    'daemon/undeclared/power-n1,after,follow-advice',
+    'advised confirm-down',
+    UP,
+  ),
+  storedWithoutFencing: named(
+    'a model from an earlier release keeps failing over without a choice of fencing',
+    'daemon/undeclared/upgrade,after,power-n1',
+    UP,
+  ),
   adviceForAbsence: named(
     'after one of two nodes loses power, the service fails over when the operator runs the advised confirm-down',
     'daemon/two/power-n1,after,follow-advice',

@@ -18,7 +18,7 @@ interface Part {
 
 /** One for each type of the manual. The others vary the monitor, the workload, or the neighbours in amf.conf. */
 const BASIC_TYPES: readonly TypeName[] = ['run-monitor', 'container', 'address', 'ocf', 'systemd']
-const BASIC_SITES: readonly SiteName[] = ['none', 'fence']
+const BASIC_SITES: readonly SiteName[] = ['none', 'undeclared', 'fence']
 
 function eventsOf(type: ComponentType, site: Site, earlier?: EventName): readonly EventName[] {
   return namesOf(EVENTS).filter(name => {

@@ -1,6 +1,7 @@
 // The clusters on which the campaign runs: their nodes, their quorum, and their fencing.
 
 import type { QuorumRule } from '../../../../src/library/availability/manager/state.js'
+import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 
 export interface Site {
   readonly nodes: readonly string[]
@@ -10,9 +11,16 @@ export interface Site {
 
 export const FENCING_KEYS = {
   none: [],
+  /** No fencing, and no `fencing = none` either. */
+  undeclared: [],
   fence: ['fence = /app/fence', 'fence_test_interval = 0', 'fence_timeout = 800'],
   watchdog: ['watchdog = /dev/watchdog', 'watchdog_timeout = 2000'],
 } as const
+
+/** The line for the top level of amf.conf. Below its feature level, it cannot be loaded, and is implied. */
+export function declarationOf(fencing: Site['fencing'], level: number): string {
+  return fencing === 'none' && hasRule(level, 'declaredFencing') ? 'fencing = none\n' : ''
+}
 
 const THREE = { nodes: ['n1', 'n2', 'n3'], quorum: 'majority' } as const
 const WITH_DEVICE = { nodes: ['n1', 'n2'], quorum: 'follow' } as const
@@ -29,6 +37,8 @@ export const SITES = {
   'device-fence': { ...WITH_DEVICE, fencing: 'fence' },
   two: { ...TWO, fencing: 'none' },
   'two-fence': { ...TWO, fencing: 'fence' },
+  undeclared: { ...THREE, fencing: 'undeclared' },
+  'device-undeclared': { ...WITH_DEVICE, fencing: 'undeclared' },
 } as const satisfies Record<string, Site>
 
 export type SiteName = keyof typeof SITES

@@ -7,6 +7,7 @@ import { loadAmfModel } from '../../../../src/library/availability/agent/model-s
 import { type AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
 import type { AmfState, MaintenanceState, Presence } from '../../../../src/library/availability/manager/state.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
+import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { Scheduler } from '../../simulation/scheduler.js'
 import { Assumptions } from './assumptions.js'
 import { Checker } from './checker.js'
@@ -54,6 +55,8 @@ export class World {
   /** Every stop notice that a guard has sent. */
   readonly notices: Uint8Array[] = []
   losesNotices = false
+  /** By the manual, the service waits for `confirm-down` after the loss of its node, which has no fencing. */
+  needsConfirmation = false
   #progressAt = 0
   #revision: Revision = { edition: -1 }
   #commits = 0
@@ -74,6 +77,8 @@ export class World {
     return scheduler.run(async () => {
       await new Promise<void>(resolve => process.after(0, resolve))
       this.log = this.#createLog(process, level)
+      const isAddress = this.type.keys.length === 0
+      this.needsConfirmation = this.site.fencing === 'undeclared' && hasRule(level, 'declaredFencing') && !isAddress
       for (const host of this.hosts) host.restore()
       this.administer((_, service) => service.load(this.nextModel()))
       if (!(await this.until(() => this.active === this.hosts[0], SETTLE_MAX_MS))) throw new Error('no first start')
@@ -115,7 +120,7 @@ export class World {
   nextModel(change: Partial<Revision> = {}): AmfModel {
     this.#revision = { ...this.#revision, edition: this.#revision.edition + 1, ...change }
     this.wasRestricted ||= change.onlyNode !== undefined
-    return modelOf(this.type, this.site, this.#revision, loadAmfModel)
+    return modelOf(this.type, this.site, this.#revision, this.log.level, loadAmfModel)
   }
 
   get state(): AmfState {

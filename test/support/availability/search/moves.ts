@@ -120,7 +120,7 @@ function mayWatchdogFire(turn: Turn): boolean {
 function mayLeaseExpire(turn: Turn): boolean {
   const { host, view, setup } = turn
   if (view.isJoined || host.job !== undefined || isWatchdogDue(turn)) return false
-  return setup.fencing !== 'none' || mayOutlastLease(turn)
+  return !setup.reliesOnLease || mayOutlastLease(turn)
 }
 
 function timer(purpose: string, when: Move['when'] = () => true): Move {

@@ -7,7 +7,7 @@ import type { Scenario } from './explore.js'
 import { COMMON_FAULTS, FAULTS } from './faults.js'
 import { type Fencing, NODES, SERVICES, type ServiceName } from './services.js'
 
-const FENCINGS: readonly Fencing[] = ['none', 'fence', 'watchdog']
+const FENCINGS: readonly Fencing[] = ['none', 'undeclared', 'fence', 'watchdog']
 const OLDER_LEVELS = ['5', '6']
 const SERVICE_NAMES = Object.keys(SERVICES) as ServiceName[]
 /** n1 is active first, and n2 is its standby. */
@@ -81,6 +81,7 @@ const SEQUENCES = [
   'ocf/none/lock@n3,agent dies@n2,misconfigured@n2,swap',
   'no-monitor|run-cleanup/none/agent dies@n1,stop fails@n1,stop by hand@n1,repair@n1',
   'redis-grep/none/crash@n1',
+  'mount|run/undeclared/partition@n1,stop fails@n1',
   'redis-grep/none/restart by hand@n1,swap,late event@n1',
   'docker/none/maintenance,agent and guard die@n1,late event@n1',
   'redis-grep/none/restart by hand@n1,swap,stop returns early@n1,agent and guard die@n1',

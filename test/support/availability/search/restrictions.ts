@@ -85,18 +85,22 @@ export function isException(turn: Turn, before: Host): boolean {
   return losesEvidenceOfCopy(turn, before) || hasTwoDoubts(turn) || isUnnoticedExit(turn, before)
 }
 
-/** Exception: a node stays away unfenced, and has reported a failed cleanup or a copy, or is about to. */
-function staysAwayInDoubt({ fencing, service }: Setup, host: Host, view: NodeView): boolean {
+/**
+ * Exception: a node stays away unfenced, and has reported a failed cleanup or a copy, or is about to. Without a choice
+ * of fencing, it is enough that it may run the service.
+ */
+function staysAwayInDoubt({ fencing, service, canReset, reliesOnLease }: Setup, host: Host, view: NodeView): boolean {
   if (fencing === 'fence' || (host.hasLink && host.agent !== 'none' && !view.isLeaving)) return false
   if (service.isRemote || view.copy !== undefined) return true
-  return fencing === 'none' && (view.presence === 'termination_failed' || (!host.hasGuard && host.workload !== 'none'))
+  if (!canReset && !reliesOnLease && !view.isIdle) return true
+  return !canReset && (view.presence === 'termination_failed' || (!host.hasGuard && host.workload !== 'none'))
 }
 
 /** Exception: a reachable node has no evidence for as long as its fault or a lock lasts, and no reset follows. */
-function staysWithoutEvidence({ fencing }: Setup, host: Host): boolean {
+function staysWithoutEvidence({ canReset }: Setup, host: Host): boolean {
   if (host.address === 'foreign' || host.byHand === 'copy' || host.defect?.startsWith('monitor')) return true
   const isReset =
-    fencing !== 'none' && host.progress === 'up' && !host.isUnproven && (host.defect ?? 'stop fails') === 'stop fails'
+    canReset && host.progress === 'up' && !host.isUnproven && (host.defect ?? 'stop fails') === 'stop fails'
   return host.isFenceBroken || (host.mayLackEvidence && !isReset)
 }
 

@@ -1,4 +1,4 @@
-// The switch points of feature levels 7 and 8, each with a scenario in which the search finds its mutant. A scenario
+// The switch points of feature levels 7 to 9, each with a scenario in which the search finds its mutant. A scenario
 // names the faults, but not their timing.
 
 import { type Change, force, set } from '../../mutants/edits.js'
@@ -52,5 +52,11 @@ export const SEARCH_RULES: readonly SearchRule[] = [
     change: force('late-repair-succeeds', false),
     scenario: 'docker/none/crash@n1,late repair@n1',
     violation: /^operator/,
+  },
+  {
+    words: 'a lost node is trusted to stop although the model does not say so',
+    change: force('guard-is-trusted-only-if-declared', true),
+    scenario: 'mount/undeclared/partition@n1,stop fails@n1',
+    violation: /^safe/,
   },
 ]

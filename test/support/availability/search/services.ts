@@ -5,7 +5,7 @@ import { builtInMonitor, OCF_NOT_RUNNING } from '../../../../src/engine/config/a
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
 import { loadAmfModel } from '../../../../src/library/availability/agent/model-source.js'
 import type { Policy } from '../../../../src/library/availability/agent/state/component-state.js'
-import { FENCING_KEYS } from '../hosts/sites.js'
+import { declarationOf, FENCING_KEYS } from '../hosts/sites.js'
 import { type Outcome, type Outcomes, TOOLS, type Tool } from '../tool-exit-codes.js'
 
 export type Fencing = keyof typeof FENCING_KEYS
@@ -121,7 +121,7 @@ export function isTracked({ outcomes }: Service): boolean {
   return outcomes.stopped.start.leavesProcesses
 }
 
-export function modelOf(service: Service, fencing: Fencing): AmfModel {
+export function modelOf(service: Service, fencing: Fencing, level: number): AmfModel {
   const block = (head: string, ...lines: readonly unknown[]): string =>
     `${head} {\n${lines.filter(Boolean).join('\n')}\n}\n`
   const server = block(
@@ -134,7 +134,8 @@ export function modelOf(service: Service, fencing: Fencing): AmfModel {
   )
   const address = service.hasAddress && block('component = address', 'address = 192.0.2.100/24')
   const nodes = NODES.map(node => block(`node = ${node}`, ...FENCING_KEYS[fencing]))
-  const model = loadAmfModel(nodes.join('') + block('service = web', `nodes = ${NODES.join(' ')}`, address, server))
+  const web = block('service = web', `nodes = ${NODES.join(' ')}`, address, server)
+  const model = loadAmfModel(declarationOf(fencing, level) + nodes.join('') + web)
   // Only the long form allows scripts without a monitor.
   for (const { components } of model.applications[0]!.groups[0]!.units)
     if (service.monitor === 'none') Reflect.deleteProperty(components.at(-1)!, 'monitor')

@@ -188,6 +188,9 @@ export interface Cluster {
 export class Setup {
   readonly service: Service
   readonly fencing: Fencing
+  readonly canReset: boolean
+  /** A takeover from a lost node rests on assumption 1. */
+  readonly reliesOnLease: boolean
   /** Below level 6, the manager keeps no evidence, and does not restart a component in place after a doubt. */
   readonly isLevel5: boolean
   /** Starts continue after a failed cleanup. */
@@ -204,8 +207,10 @@ export class Setup {
     this.fencing = fencing
     this.isLevel5 = !hasRule(level, 'runStates')
     this.hasRetries = hasRule(level, 'doubtRetries')
-    const model = models.get(service + fencing) ?? modelOf(this.service, fencing)
-    models.set(service + fencing, model)
+    this.canReset = fencing === 'fence' || fencing === 'watchdog'
+    this.reliesOnLease = !this.canReset && (fencing === 'none' || !hasRule(level, 'declaredFencing'))
+    const model = models.get(service + fencing + level) ?? modelOf(this.service, fencing, level)
+    models.set(service + fencing + level, model)
     const tables = managerTables.get(code.AmfManager) ?? new Map<string, ManagerStates>()
     const key = JSON.stringify([model, level])
     this.managers = tables.get(key) ?? new ManagerStates(code, model, level)

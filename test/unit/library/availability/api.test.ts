@@ -8,7 +8,7 @@ import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { ComponentProbes } from '../../../../src/library/availability/agent/components/component-probes.js'
 import { ServiceReplica } from '../../../../src/library/coordination/lifecycle/service-replica.js'
-import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { V0_1_LEVEL, V0_2_LEVEL, V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
 import { fakeCluster, runUntil, settled, turn } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -126,6 +126,25 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
         ask(availability.replaceModel(model(`${key} = 1`))),
         new RegExp(`with ${key} is not available`),
       )
+  })
+
+  it('refuses a changed model without a choice of fencing, and the key for that choice below its level', async t => {
+    const { cluster, ask } = oneNode()
+    const model = (program: string) => ({
+      services: [{ name: 's', nodes: ['n1'], components: [{ name: 'c', run: [program] }] }],
+    })
+    const availability = await ask(cluster.availability({ model: model('/a') }))
+    assert.equal(await ask(availability.replaceModel(model('/a'))), false)
+    for (const call of ['replaceModel', 'previewModel'] as const)
+      await assert.rejects(ask<unknown>(availability[call](model('/b'))), /n1 has no fencing.*fencing: 'none'/)
+    const level = t.mock.getter(ServiceReplica.prototype, 'level', () => V0_5_LEVEL)
+    const log = t.mock.method(cluster.context, 'log', () => {})
+    const declared = { ...model('/b'), fencing: 'none' } as const
+    await assert.rejects(ask(availability.replaceModel(declared)), /with fencing = none is not available until/)
+    assert.equal(await ask(availability.replaceModel(model('/b'))), true)
+    assert.match(`${log.mock.calls.map(call => call.arguments)}`, /warning,.*n1 has no fencing.*upgrade/)
+    level.mock.restore()
+    assert.equal(await ask(availability.replaceModel(declared)), true)
   })
 
   it('replaces the model, and reports whether it changed', async () => {

@@ -1,6 +1,7 @@
 // The availability manager's figures for the metrics. In: the local replica, after each change. Out: plain data. The
 // counters start with this process.
 
+import { unfencedNodes } from '../../../../engine/config/amf/fencing-declaration.js'
 import type { AvailabilityReading } from '../../../../runtime/observe/availability-reading.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { possibleCopiesOf } from '../../manager/copies/run-state.js'
@@ -63,6 +64,7 @@ function readingOf(service: ObservedService, counts: ReadonlyMap<string, number>
       fences: counts.get(dn) ?? 0,
     })),
     violations: service.replica.violations.count,
+    ...(unfencedNodes(state.model).length > 0 && { lacksFencing: true as const }),
     fenceTests: fenceTestsOf(context).map(({ node, from, problem }) => ({ node, from, isOk: problem === undefined })),
   }
 }

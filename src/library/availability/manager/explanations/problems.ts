@@ -1,12 +1,13 @@
 // What needs an operator's attention. The check, the metrics and the notifications share these definitions. In: the
 // context. Out: the health of each service instance, and a list of problems.
 
+import { missingFencing, unfencedNodes } from '../../../../engine/config/amf/fencing-declaration.js'
 import type { ManagerContext } from '../context.js'
 import { possibleCopiesOf } from '../copies/run-state.js'
 import { unstoppableCopiesOf } from '../copies/unstoppable.js'
 import { fenceTestLines } from '../fence-tests.js'
 import { fitnessProblemOf, holdsAddresses } from '../fitness.js'
-import type { CatalogInstance } from '../model/catalog.js'
+import { type CatalogInstance, nodeDnOf } from '../model/catalog.js'
 import { explainAmf } from './explain.js'
 import { nameInDn, unitsWith, wantedAssignments } from './overview.js'
 
@@ -21,6 +22,7 @@ export type ProblemKind =
   | 'disk_full'
   | 'cleanup_failed'
   | 'fence_test_failed'
+  | 'fencing_missing'
 
 const CRITICAL: readonly ProblemKind[] = ['service_down', 'cleanup_failed', 'address_conflict']
 
@@ -95,8 +97,10 @@ export function problemsOf(context: ManagerContext, instanceDn?: string): readon
     const isConflict = context.copies.hasForeignAddress(unit) && others.some(each => holdsAddresses(context, each))
     problems.push({ kind: isConflict ? 'address_conflict' : 'unit_unfit', dn: unit.dn })
   }
+  const unfenced = unfencedNodes(context.state.model).map(nodeDnOf)
   for (const dn of only ? new Set(units.map(({ nodeDn }) => nodeDn)) : catalog.nodes.keys()) {
     if (fenceTestLines(context, dn).length > 0) problems.push({ kind: 'fence_test_failed', dn })
+    if (unfenced.includes(dn)) problems.push({ kind: 'fencing_missing', dn })
   }
   for (const [dn, { owner, isDiskFull }] of context.state.nodes) {
     if (isDiskFull && owner !== undefined) problems.push({ kind: 'disk_full', dn })
@@ -113,7 +117,18 @@ export function explainProblem(context: ManagerContext, { kind, dn }: Problem): 
   if (kind === 'disk_full') {
     return [`Free space on the state volume of node ${nameInDn(dn)}. When a majority cannot write, nothing fails over.`]
   }
+  if (kind === 'fencing_missing') return missingFencingLines(context)
   return kind === 'fence_test_failed' ? fenceTestLines(context, dn) : (explainAmf(context.state, dn) ?? [])
+}
+
+/** Empty if the model in force says how each node is stopped. */
+export function missingFencingLines({ state }: ManagerContext): readonly string[] {
+  const missing = missingFencing(state.model)
+  if (missing === undefined) return []
+  const meanwhile = state.requiresFencing
+    ? "Until you load that, a takeover from such a node needs 'corosync-amf confirm-down'."
+    : 'Until you load that, takeovers continue at that risk. During an upgrade, finish that first.'
+  return [`In the loaded configuration, ${missing}.`, meanwhile]
 }
 
 export function checkAmf(context: ManagerContext, instanceDn?: string): AvailabilityCheck {

@@ -3,7 +3,7 @@
 
 import type { ManagerContext } from '../context.js'
 import { mayReleaseEarly, waitOf, withDependents } from '../early-release.js'
-import { mayBeSplit, quorumRuleOf } from '../fencing.js'
+import { mayBeSplit, quorumRuleOf, trustsGuard } from '../fencing.js'
 import { addressesOfUnit } from '../fitness.js'
 import type { CatalogUnit } from '../model/catalog.js'
 import type { TakeoverParts } from '../state.js'
@@ -27,9 +27,12 @@ function linesOfNode(context: ManagerContext, dn: string, units: readonly Catalo
   const { takeover, hasWatchdog } = node
   const { name, fence } = context.catalog.nodes.get(dn)!
   const start = `If node ${name} is lost, a takeover starts`
-  const needsProof = mayBeSplit(context) || (fence !== undefined && !hasWatchdog)
+  const needsProof = mayBeSplit(context) || (!trustsGuard(context, dn) && !hasWatchdog)
   if (needsProof && fence === undefined) {
-    return [`${start} only after 'corosync-amf confirm-down ${name}'. A fence agent or a quorum device avoids that.`]
+    const remedy = mayBeSplit(context)
+      ? 'A fence agent or a quorum device'
+      : "A fence agent, a watchdog or 'fencing = none'"
+    return [`${start} only after 'corosync-amf confirm-down ${name}'. ${remedy} avoids that.`]
   }
   const ring = part(takeover.ringChangeMs, 'at most to form a new ring', 'totem.token')
   const detection = [ring, ...devicePart(takeover, 'at most')]

@@ -117,8 +117,9 @@ class Describer {
 
   model(description: ModelDescription): AmfModel {
     const needed = ['nodes', 'applications']
-    const optional = { acceptSplitBrain: false, fenceDelayMs: 0, notify: {} }
+    const optional = { fencing: '', acceptSplitBrain: false, fenceDelayMs: 0, notify: {} }
     const { applications, nodes, ...own } = this.#complete('the model', this.#least, description, needed, optional)
+    if (own.fencing !== undefined) this.#checkWord('fencing', own.fencing, ['none'])
     return {
       ...own,
       ...(own.notify && { notify: this.#complete('notify', DEFAULT_NOTIFY, own.notify, ['path']) }),

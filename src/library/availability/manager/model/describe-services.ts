@@ -14,6 +14,8 @@ export interface ServicesDescription {
   readonly services: readonly ServiceDescription[]
   /** Needed only for nodes with fencing, and for nodes that run no service. */
   readonly nodes?: readonly FencedNodeDescription[]
+  /** `none` accepts the risk of a takeover from a node without fencing. Otherwise each node needs fencing. */
+  readonly fencing?: 'none'
   readonly acceptSplitBrain?: boolean
   readonly fenceDelayMs?: number
   readonly startupTimeoutMs?: number
@@ -104,7 +106,7 @@ const PAIRS = 'object of strings or numbers'
 // biome-ignore format: a table
 const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
   '':        { services: { of: 'service' }, nodes: { of: 'node' }, acceptSplitBrain: 'boolean', fenceDelayMs: 'number',
-               startupTimeoutMs: 'number', notify: COMMAND, notifyTimeoutMs: 'number' },
+               fencing: 'string', startupTimeoutMs: 'number', notify: COMMAND, notifyTimeoutMs: 'number' },
   service:   { name: 'string', nodes: 'list of strings', components: { of: 'component' }, restarts: 'number',
                retryAfterMs: 'number', standbyCheck: COMMAND, standbyCheckIntervalMs: 'number',
                standbyCheckTimeoutMs: 'number' },

@@ -36,6 +36,7 @@ chmodSync(PROGRAM, 0o755)
 
 const UNITS = [1, 2, 3]
 const MODEL = `safAmfCluster = c {
+fencing = none
 ${UNITS.map(id => `safAmfNode = n${id} {\n}`).join('\n')}
 safApp = a {
 safSg = g {

@@ -17,7 +17,7 @@ const OLD_LEVEL = RULE_LEVELS.earlyRelease - 1
 
 /** Both services are active on n1. */
 function started(text = SERVICES, facts: AgentFacts = {}, level: number = FEATURE_LEVEL): ManagerSide {
-  const side = new ManagerSide(text, {}, level)
+  const side = new ManagerSide(text.replace(/^(safAmfCluster.*\n)?/, '$&fencing = none\n'), {}, level)
   side.join(1, { ...FACTS, ...facts })
   side.join(2, { quorum: facts.quorum ?? 'majority' })
   side.obey()

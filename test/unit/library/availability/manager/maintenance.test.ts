@@ -15,7 +15,8 @@ import { AmfWorld } from '../../../../support/availability/amf-world.js'
 
 const GROUP = 'safSg=web,safApp=web'
 const HOST = { machine: 'first', network: '1' }
-const SERVICE = 'service = web {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/web\n}\n}\n'
+const OTHER_SERVICE = 'service = db {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/db\n}\n}\n'
+const SERVICE = `fencing = none\n${OTHER_SERVICE.replaceAll('db', 'web')}`
 const FILE = `${SERVICE}node = n1 {\nfence = /bin/fence\n}\n`
 
 const turn = (world: AmfWorld, isOn: boolean): AmfAnswer => world.submit({ do: 'maintenance', name: GROUP, isOn })
@@ -106,7 +107,7 @@ describe('the maintenance mode of a service', () => {
     assert.match(lock.reason!, /web is in maintenance mode/)
     const changed = world.submit({ do: 'replace', model: readModel(FILE.replace('/bin/web', '/bin/new')) })
     assert.match(changed.reason!, /changes web/)
-    assert.ok(world.submit({ do: 'replace', model: readModel(FILE + SERVICE.replaceAll('web', 'db')) }).isDone)
+    assert.ok(world.submit({ do: 'replace', model: readModel(FILE + OTHER_SERVICE) }).isDone)
     world.run(1000)
     assert.deepEqual([world.activeUnits('db'), phaseOf(world)], ['db-n1', 'on'])
   })
@@ -168,7 +169,7 @@ describe('the maintenance mode of a service', () => {
   for (const quorum of ['majority', 'follow', 'split'] as const) {
     it(`can be resumed after a premature "maintenance off", which cancels the pending fencing (${{ majority: 'majority quorum', follow: 'following votequorum', split: 'both partitions may be quorate' }[quorum]})`, () => {
       const world = maintained(quorum)
-      const other = SERVICE.replaceAll('web', 'db').replace('n1 n2', 'n2')
+      const other = OTHER_SERVICE.replace('n1 n2', 'n2')
       world.submit({ do: 'replace', model: readModel(FILE + other) })
       world.run(1000)
       world.leave('n1')

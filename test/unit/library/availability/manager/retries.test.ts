@@ -16,7 +16,7 @@ import { ManagerSide } from '../../../../support/availability/manager-side.js'
 const COMPONENTS = ['disk', 'a', 'proxy'].map(
   name => `component = ${name} {\nstart = /${name}\nstop = /s\nmonitor = /m\n}\n`,
 )
-const SERVICE = `service = s {\nnodes = n1 n2 n3\n${COMPONENTS.join('')}}\n`
+const SERVICE = `fencing = none\nservice = s {\nnodes = n1 n2 n3\n${COMPONENTS.join('')}}\n`
 const [UNIT, INSTANCE] = ['safSu=s-n1,safSg=s,safApp=s', 'safSi=s,safApp=s']
 const CLEANUP = ['n1 cleanup a']
 const FAILED_ATTEMPT = [...CLEANUP, 'n1 instantiate a', ...CLEANUP]

@@ -22,7 +22,7 @@ import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
 
-const SERVICE = 'service = s {\nnodes = n1 n2\ncomponent = a {\nrun = /a\n}\n}\n'
+const SERVICE = 'fencing = none\nservice = s {\nnodes = n1 n2\ncomponent = a {\nrun = /a\n}\n}\n'
 const FENCED = `${SERVICE}node = n1 {\nfence = f\n}\n`
 const INSTANCE = 'safSi=s,safApp=s'
 const STANDARD_AGENT = 'from fencing import *\nfence_action(None)\n'
@@ -44,7 +44,7 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     const model = readModel(`notify = /n a\n${FENCED.replace('= f\n', '= f\nfence_test_interval = 0\n')}`)
     const services = [{ name: 's', nodes: ['n1', 'n2'], components: [{ name: 'a', run: ['/a'] }] }]
     const nodes = [{ name: 'n1', fence: 'f', fenceTestIntervalMs: 0 }]
-    assert.deepEqual(loadAmfModel({ services, nodes, notify: ['/n', 'a'] }), model)
+    assert.deepEqual(loadAmfModel({ fencing: 'none', services, nodes, notify: ['/n', 'a'] }), model)
     assert.deepEqual(loadAmfModel(model), model)
     assert.deepEqual([newerKeysOf(model), newerKeysOf(readModel(FENCED))], [['notify', 'fence_test_interval'], []])
     assert.throws(() => new ManagerSide(FENCED).submit(2, { do: 'fence-tested', node: 'n1', result: {} }), /unknown/)

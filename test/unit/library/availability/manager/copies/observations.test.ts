@@ -15,7 +15,8 @@ import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replica
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 
-const SERVICE = 'service = s {\nnodes = n1 n2 n3\ncomponent = a {\nstart = /a\nstop = /b\nmonitor = /c\n}\n}\n'
+const SERVICE =
+  'fencing = none\nservice = s {\nnodes = n1 n2 n3\ncomponent = a {\nstart = /a\nstop = /b\nmonitor = /c\n}\n}\n'
 const FENCED = `${SERVICE}${[1, 2, 3].map(node => `node = n${node} {\nfence = fence_x\n}\n`).join('')}`
 const ADDRESS = SERVICE.replace(/start.*\/c/s, 'address = 192.0.2.1/24')
 const [N1, N3, INSTANCE] = ['safAmfNode=n1', 'safAmfNode=n3', 'safSi=s,safApp=s']
@@ -393,7 +394,7 @@ describe('a planned move or restart of a service', () => {
   })
 
   it('is refused if a dependent service could not start again', () => {
-    const side = started(SERVICE + SERVICE.replace('= s', '= web').replace('= a', '= b'))
+    const side = started(SERVICE + SERVICE.replace(/.*= s /s, 'service = web ').replace('= a', '= b'))
     const web = side.context.catalog.instances.get('safSi=web,safApp=web')!
     Object.assign(web, { needed: [{ dn: INSTANCE, toleranceMs: 0 }] })
     side.submit(3, { do: 'copies', observed: { [side.component('b', 3)]: UNKNOWN } })
@@ -455,7 +456,7 @@ describe('the output of corosync-amf explain', () => {
   const explained = (side: ManagerSide): string => explainAmf(side.manager.state!, INSTANCE)!.join(' ')
 
   it("names another service's failed cleanup if that makes a takeover wait for confirm-down", () => {
-    const side = started(SERVICE + SERVICE.replace('= s', '= db').replace('= a', '= b'))
+    const side = started(SERVICE + SERVICE.replace(/.*= s /s, 'service = db ').replace('= a', '= b'))
     side.fails = order => order === 'n1 cleanup b'
     side.crash('b', 1)
     side.obey()

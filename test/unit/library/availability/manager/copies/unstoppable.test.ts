@@ -9,7 +9,7 @@ import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 
 const SERVICE =
-  'service = s {\nnodes = n1 n2\ncomponent = c {\nrun = /c\nmonitor = /m\n}\n}\nnode = n2 {\nfence = f\n}\n'
+  'fencing = none\nservice = s {\nnodes = n1 n2\ncomponent = c {\nrun = /c\nmonitor = /m\n}\n}\nnode = n2 {\nfence = f\n}\n'
 
 function reported(level: number = FEATURE_LEVEL) {
   const side = new ManagerSide(SERVICE, {}, level).start()

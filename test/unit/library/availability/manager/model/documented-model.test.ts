@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { unfencedNodes } from '../../../../../../src/engine/config/amf/fencing-declaration.js'
 import { loadAmfModel, type ModelSource } from '../../../../../../src/library/availability/agent/model-source.js'
 import { exampleOf } from '../../../../../support/tools/page-examples.js'
 
@@ -18,10 +19,21 @@ describe('the example availability models in the manual', () => {
     })
   }
 
+  it('say how a lost node is stopped, and use fence agents for a shared disk', () => {
+    const guides = ['floating-address', 'stateful-failover'].map(name => exampleOf(`docs/how-to/${name}.md`, 'service'))
+    for (const text of [...guides, exampleOf(PAGE, 'short-file'), exampleOf(PAGE, 'model-file')])
+      assert.deepEqual(unfencedNodes(loadAmfModel(text)), [])
+    for (const recipe of ['db', 'files', 'agents']) {
+      const { nodes } = loadAmfModel(exampleOf('docs/how-to/failover-recipes.md', recipe))
+      assert.deepEqual(
+        nodes.map(({ fence }) => fence?.path),
+        Array(2).fill('/usr/sbin/fence_ipmilan'),
+      )
+    }
+  })
+
   it('yield a parsed model that can be loaded again unchanged', () => {
-    const model = loadAmfModel(
-      exampleOf('docs/how-to/failover-recipes.md', 'agents') + exampleOf('docs/how-to/fencing.md', 'node'),
-    )
+    const model = loadAmfModel(exampleOf('docs/how-to/failover-recipes.md', 'agents'))
     assert.deepEqual(loadAmfModel(model), model)
   })
 
