@@ -61,7 +61,7 @@ monitor = ${command('monitor', monitorWord)} -a ${PASSWORD}\nmonitor_interval = 
   async function whole(): Promise<void> {
     let last = ''
     const isWhole = async () => {
-      const { code, stdout } = await tool(1, 'check', 'web')
+      const { code, stdout } = await tool(1, 'check', '--timeout', `${TOOL_MS / 1000}`, 'web')
       last = stdout
       return code === 0
     }

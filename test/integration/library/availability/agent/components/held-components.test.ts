@@ -126,7 +126,7 @@ describe('a component that a previous availability agent left in maintenance mod
     assert.deepEqual(held.names, [])
   })
 
-  it('keeps its stop command when its on-disk record is restored', () => {
+  it('gets the stop command of its model, and not that of the copy, when its on-disk record is restored', () => {
     const { dn, cleanups, held } = leftBehind('', true)
     const { cleanup } = cleanups.heldRecords()[0]!
     const command = { path: '/bin/true', arguments: [], environment: {}, timeoutMs: 1 }
@@ -134,7 +134,7 @@ describe('a component that a previous availability agent left in maintenance mod
     const copies = held.copiesOf([dn])
     rmSync(cleanup.file)
     held.restore(copies)
-    assert.deepEqual(cleanups.heldRecords()[0]?.cleanup.command, command)
+    assert.equal(cleanups.heldRecords()[0]?.cleanup.command?.path, '/bin/false')
   })
 
   it('can be checked by its monitor before the new agent takes it over', async () => {
