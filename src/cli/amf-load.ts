@@ -62,6 +62,7 @@ export async function loadModelFile(
   const warn = (line: string): void => terminal.err(`${PROGRAM}: warning: ${line}`)
   const model = loadAmfModel(path, warn)
   const service = amfServiceOf(cluster)
+  await service.checkFencing(model, line => warn(`${file}: ${line}`))
   await service.checkLevel(model)
   await warnOfHotStandbysOnPair(cluster, terminal, model)
   const names = await service.lookUpNames(model, line => warn(`${path}: ${line}`))
