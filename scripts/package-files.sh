@@ -32,7 +32,7 @@ stage_program() {
   local program=$root$programdir
   mkdir -p "$program"/{conf,dist/programs}
   cp -r bin package.json "$program/"
-  install -m 755 packaging/kill-leftovers "$program/"
+  install -m 755 packaging/{kill-leftovers,may-restart} "$program/"
   cp conf/*.html conf/corosync.conf.example.one-node "$program/conf/"
   cp -r --parents dist/{exports,types,src/sim/timeline/page} "$program/"
   # A daemon that runs as root must not take the first Node.js on the caller's PATH.

@@ -92,10 +92,12 @@ is_new_host() {
 }
 
 install_files() {
-  local configuration=$sysconfdir/corosync/corosync.conf is_new=false
+  local configuration=$sysconfdir/corosync/corosync.conf is_new=false has_old_defaults=false
   local settings=("$sysconfdir/logrotate.d/corosync" "$initconfigdir"/corosync{,-notifyd})
   [ -z "$initddir" ] || settings+=("$initddir"/corosync{,-notifyd})
   if is_new_host; then is_new=true; fi
+  # The releases that encrypt by default have this file.
+  $is_new || [ -e "$programdir/may-restart" ] || has_old_defaults=true
   node scripts/package-install.mjs install "$destdir" "$programdir" build/root "${settings[@]}"
   if $is_new; then
     install -m 644 "build/root$programdir/conf/corosync.conf.example.one-node" "$destdir$configuration"
@@ -110,6 +112,7 @@ install_files() {
   elif [ -n "$CC" ]; then
     echo "$name: run ldconfig as root, so that programs find the libraries in $libdir"
   fi
+  ! $has_old_defaults || node "$programdir/bin/upgrade-check.cjs" || true
   echo "$name: no service was started or restarted; see $docdir/how-to/install.md"
 }
 

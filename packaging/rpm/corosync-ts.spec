@@ -4,7 +4,9 @@
 %bcond_with libraries
 
 %global program /usr/lib/%{name}
-%global units corosync.service corosync-notifyd.service corosync-services.service corosync-node.service
+%global daemon_units corosync.service corosync-notifyd.service corosync-services.service
+%global units %{daemon_units} corosync-node.service
+%global no_restart corosync-ts-no-restart.conf
 
 # The files are final: no stripping, no debug package, no rewritten interpreter lines.
 %global __os_install_post %{nil}
@@ -92,6 +94,20 @@ find '%{buildroot}' -name '*.node' -exec chmod 755 {} +
 # Builds the compile cache for this host's Node.js. Without it, the commands start more slowly.
 %{interpreter} %{program}/bin/compile.cjs || :
 
+%triggerun -- corosync-ts < 0.6.0
+# The script of the old package restarts the units next, unless systemd refuses that until the transaction ends.
+touch /run/corosync-ts-old-defaults
+if ! %{program}/may-restart && [ -d /run/systemd/system ]; then
+    for unit in %{daemon_units}; do
+        mkdir -p "/run/systemd/system/$unit.d"
+        printf '[Unit]\nRefuseManualStart=yes\n' >"/run/systemd/system/$unit.d/%{no_restart}"
+    done
+fi
+
+%triggerun -- corosync < 3.2
+touch /run/corosync-ts-old-defaults
+%{program}/may-restart || :
+
 %preun
 if [ "$1" -eq 0 ]; then
     # rpm does not track these generated files.
@@ -103,10 +119,15 @@ fi
 %postun
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload || :
-    if [ "$1" -ge 1 ]; then systemctl try-restart %{units} || :; fi
+    if [ "$1" -ge 1 ]; then
+        # After a downgrade, the check is gone.
+        if [ ! -e %{program}/may-restart ] || %{program}/may-restart; then systemctl try-restart %{daemon_units} || :; fi
+        systemctl try-restart corosync-node.service || :
+    fi
 fi
 
 %posttrans
+rm -f /run/systemd/system/corosync*.service.d/%{no_restart}
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 
 %files

@@ -182,6 +182,14 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
     assert.equal((await daemon.ended).code, 0)
   })
 
+  it('prints the line that keeps a cluster unencrypted when it replaces a release with that default', t => {
+    const kept = textOf(configuration)
+    t.after(() => fs.writeFileSync(configuration, kept))
+    fs.writeFileSync(configuration, kept.replace('secauth: on', ''))
+    fs.rmSync(`${program}/may-restart`)
+    assert.match(succeeds('make install'), /changes its meaning.*\n {2}secauth: off\n/s)
+  })
+
   it('installs nothing below DESTDIR if that would overwrite a file that it did not install', () => {
     const destdir = join(folder, 'the destination')
     const other = `${destdir}${prefix}/sbin/corosync`

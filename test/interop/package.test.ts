@@ -30,8 +30,8 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   const isThere = (path: string) => copy.has(path)
 
   /** Installs a package that has only one conffile: `path`, as a copy of /conffile. */
-  async function installStandIn(name: string, path: string): Promise<void> {
-    const control = `Package: ${name}\nVersion: 0.0.1\nArchitecture: all\nMaintainer: test\nDescription: stand-in\n`
+  async function installStandIn(name: string, path: string, version = '0.0.1'): Promise<void> {
+    const control = `Package: ${name}\nVersion: ${version}\nArchitecture: all\nMaintainer: test\nDescription: stand-in\n`
     const script = `cd $(mktemp -d); install -D /conffile ".$2"; mkdir -m 755 DEBIAN
       printf %s "$1" >DEBIAN/control; echo "$2" >DEBIAN/conffiles; dpkg-deb --build . /stand-in.deb`
     await succeeds('sh', '-ec', script, 'sh', control, path)
@@ -270,6 +270,63 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds(...DPKG, '--configure', 'corosync-ts')
     await purge('corosync-ts')
     assert.match(await succeeds('cat', CONFIGURATION), /cluster_name: production/)
+  })
+
+  describe('with a file that knet would now encrypt,', () => {
+    const CALLS = '/service-calls'
+    const silent = `sed 's/127.0.0.1/10.77.0.1/' /conffile >${CONFIGURATION}`
+
+    /** Installs the package, and returns its output and the actions that it has requested for the daemon. */
+    async function upgrade(): Promise<{ output: string; actions: string }> {
+      await succeeds('sh', '-c', `: >${CALLS}`)
+      const output = await succeeds(
+        'env',
+        `PATH=/recorders:${process.env.PATH}`,
+        ...DPKG,
+        '--install',
+        '/corosync-ts.deb',
+      )
+      const calls = (await succeeds('cat', CALLS)).split('\n').filter(line => /corosync(\.service| )/.test(line))
+      return { output, actions: calls.map(line => /(re)?start/.exec(line)?.[0]).join() }
+    }
+
+    before(async () => {
+      const script = `mkdir /recorders; cd /recorders; echo 'echo "$*" >>${CALLS}' | install /dev/stdin invoke-rc.d
+        cp invoke-rc.d deb-systemd-invoke; echo : | install /dev/stdin systemctl`
+      await succeeds('sh', '-ec', script)
+    })
+
+    for (const init of ['init scripts', 'systemd']) {
+      it(`restarts no daemon of an earlier release through ${init} until the printed line is set`, async t => {
+        if (init === 'systemd') await succeeds('mkdir', '-p', '/run/systemd/system')
+        t.after(() => succeeds('rm', '-rf', '/run/systemd/system'))
+        await installStandIn('corosync-ts', '/etc/default/corosync')
+        await succeeds('sh', '-ec', `: >/etc/default/corosync; ${silent}`)
+        for (const attempt of [1, 2]) {
+          const { output, actions } = await upgrade()
+          assert.match(output, /no encryption\n.*aes256.*\n {2}secauth: off\n.*NOT started/s)
+          assert.equal(actions, '', `attempt ${attempt}`)
+        }
+        await succeeds('sh', '-ec', exampleOf('docs/how-to/migrate.md', 'secauth-off'))
+        assert.equal((await upgrade()).actions, 'restart')
+        // This release encrypts by default already.
+        await succeeds('sh', '-ec', silent)
+        assert.equal((await upgrade()).actions, 'restart')
+        await purge('corosync-ts')
+      })
+    }
+
+    it('starts no daemon in place of corosync 3.1, but does in place of 3.2.0', async () => {
+      for (const [version, actions] of [
+        ['3.1.9-2', ''],
+        ['3.2.0-1', 'start'],
+      ]) {
+        await installStandIn('corosync', '/etc/default/corosync', version)
+        await succeeds('sh', '-ec', `: >/etc/default/corosync; ${silent}`)
+        assert.equal((await upgrade()).actions, actions, version)
+        await purge('corosync-ts', 'corosync')
+      }
+    })
   })
 
   it('creates no configuration on a host that already had corosync without a configuration', async () => {

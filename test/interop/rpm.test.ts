@@ -23,12 +23,19 @@ describe('the RPM package', { skip: interopSkip() }, () => {
   let libraries: string[]
 
   /** Builds /NAME.rpm, whose files are empty configuration files. */
-  async function buildStandIn(name: string, version: string, tags: string[], files: string[] = []): Promise<void> {
+  async function buildStandIn(
+    name: string,
+    version: string,
+    tags: string[],
+    files: string[] = [],
+    scripts: string[] = [],
+  ): Promise<void> {
     const spec = [
       `Name: ${name}\nVersion: ${version}\nRelease: 1\nSummary: stand-in\nLicense: MIT`,
       ...tags,
       '%description\n%install',
       ...files.map(file => `install -D -m 644 /dev/null %{buildroot}${file}`),
+      ...scripts,
       '%files',
       ...files.map(file => (file.startsWith('/etc/') ? `%config(noreplace) ${file}` : file)),
     ].join('\n')
@@ -115,6 +122,32 @@ describe('the RPM package', { skip: interopSkip() }, () => {
     await copy.succeeds(...ZYPPER, 'install', '--allow-unsigned-rpm', '--force-resolution', rpm)
     assert.deepEqual(await installed(), ['corosync-ts', 'nodejs', 'pacemaker', 'system'])
     assert.match(await copy.succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
+  })
+
+  it('keeps the script of 0.5.0 from restarting a daemon whose file knet would now encrypt', async t => {
+    // The stand-in for systemctl records the units that systemd would restart.
+    const systemctl = `[ "$1" = try-restart ] || exit 0; shift
+      for unit; do grep -qsx RefuseManualStart=yes /run/systemd/system/$unit.d/*.conf || echo $unit >>/restarted; done`
+    const script = `cp ${CONFIGURATION} /kept.conf; mv /usr/bin/systemctl /systemctl; mkdir -p /run/systemd/system
+      echo "$0" | install /dev/stdin /usr/bin/systemctl`
+    await copy.succeeds('sh', '-ec', script, systemctl)
+    const restore = `mv /kept.conf ${CONFIGURATION}; mv /systemctl /usr/bin; rm -r /run/systemd/system`
+    t.after(() => copy.succeeds('sh', '-ec', restore))
+    const postun = ['%postun', '[ "$1" -eq 0 ] || systemctl try-restart corosync.service corosync-node.service']
+    await buildStandIn('corosync-ts', '0.5.0', ['Provides: corosync = 3.1.7'], [], postun)
+
+    async function upgrade(totem: string): Promise<[output: string, restarted: string]> {
+      await copy.succeeds('rpm', '--upgrade', '--oldpackage', '/corosync-ts.rpm')
+      const edit = `sed 's/127.0.0.1/10.77.0.1/; s/version: 2/&\\n${totem}/' /kept.conf >${CONFIGURATION}; : >/restarted`
+      await copy.succeeds('sh', '-ec', edit)
+      const output = await copy.succeeds('rpm', '--upgrade', rpm)
+      assert.equal(await copy.succeeds('find', '/run/systemd/system', '-type', 'f'), '')
+      return [output, await copy.succeeds('cat', '/restarted')]
+    }
+    const [output, restarted] = await upgrade('')
+    assert.match(output, /\n {2}secauth: off\n.*NOT started/s)
+    assert.equal(restarted, 'corosync-node.service\n')
+    assert.deepEqual(await upgrade('secauth: off'), ['', 'corosync.service\ncorosync-node.service\n'])
   })
 
   it('enables the coordination server when its C libraries are installed', async () => {
