@@ -24,7 +24,10 @@ describe('the encryption option', () => {
     // An empty or missing variable is no choice.
     for (const encryption of [undefined, null, '']) await assert.rejects(start(mixed, { encryption }), NEEDS_KEY)
     await assert.rejects(start(mixed, {}, { secauth: 'off' }), NEEDS_KEY)
-    await assert.rejects(start(mixed, {}, { transport: 'knet', crypto_hash: 'sha256', key: key.repeat(2) }), NEEDS_KEY)
+    await assert.rejects(
+      start(mixed, {}, { transport: 'knet', crypto_cipher: 'none', crypto_hash: 'sha256', key: key.repeat(2) }),
+      NEEDS_KEY,
+    )
   })
 
   it('is only suggested for a corosync.conf, and not on loopback', async () => {
