@@ -90,23 +90,24 @@ cp -a '%{staged}/.' '%{buildroot}'
 # rpm looks for the libraries that a file needs only if it is executable.
 find '%{buildroot}' -name '*.node' -exec chmod 755 {} +
 
+%pre
+# Notes for may-restart that the replaced daemon did not encrypt by default. The releases that do have that script.
+if [ "$1" -ge 2 ]; then
+    [ -e %{program}/may-restart ] || touch /run/corosync-ts-old-defaults
+else
+    case $(/usr/sbin/corosync -v 2>/dev/null) in *"version '3."[01].*) touch /run/corosync-ts-old-defaults ;; esac
+fi
+
 %post
 # Builds the compile cache for this host's Node.js. Without it, the commands start more slowly.
 %{interpreter} %{program}/bin/compile.cjs || :
-
-%triggerun -- corosync-ts < 0.6.0
-# The script of the old package restarts the units next, unless systemd refuses that until the transaction ends.
-touch /run/corosync-ts-old-defaults
-if ! %{program}/may-restart && [ -d /run/systemd/system ]; then
+# In an upgrade, the script of the old package restarts the units next, unless systemd refuses that until %%posttrans.
+if ! %{program}/may-restart && [ "$1" -ge 2 ] && [ -d /run/systemd/system ]; then
     for unit in %{daemon_units}; do
         mkdir -p "/run/systemd/system/$unit.d"
         printf '[Unit]\nRefuseManualStart=yes\n' >"/run/systemd/system/$unit.d/%{no_restart}"
     done
 fi
-
-%triggerun -- corosync < 3.2
-touch /run/corosync-ts-old-defaults
-%{program}/may-restart || :
 
 %preun
 if [ "$1" -eq 0 ]; then

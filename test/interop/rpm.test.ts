@@ -138,6 +138,7 @@ describe('the RPM package', { skip: interopSkip() }, () => {
 
     async function upgrade(totem: string): Promise<[output: string, restarted: string]> {
       await copy.succeeds('rpm', '--upgrade', '--oldpackage', '/corosync-ts.rpm')
+      assert.equal(await copy.succeeds('find', '/run/systemd/system', '-type', 'f'), '')
       const edit = `sed 's/127.0.0.1/10.77.0.1/; s/version: 2/&\\n${totem}/' /kept.conf >${CONFIGURATION}; : >/restarted`
       await copy.succeeds('sh', '-ec', edit)
       const output = await copy.succeeds('rpm', '--upgrade', rpm)
