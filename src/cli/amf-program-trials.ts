@@ -11,8 +11,8 @@ import { AmfManager } from '../library/availability/manager/manager.js'
 import { Catalog, type CatalogGroup, type CatalogUnit } from '../library/availability/manager/model/catalog.js'
 import {
   changedPrograms,
+  isGroupServed,
   isIdleStandby,
-  isServed,
   openTrialOf,
   trialBlocker,
 } from '../library/availability/manager/model/program-trials.js'
@@ -103,7 +103,7 @@ function placementOf(context: ManagerContext, group: CatalogGroup, next: Catalog
   const subject = `the new program of ${[...names].join(' and ')} of ${group.group.name}`
   if (!context.has('programTrials'))
     return { subject, obstacle: 'the cluster still runs at the feature level of an earlier release' }
-  if (!isServed(context, group)) return { subject, obstacle: 'the service is not active' }
+  if (!isGroupServed(context, group)) return { subject, obstacle: 'the service is not active' }
   // A spare is preferred, so that the standby can still take over at once.
   const roles = ({ dn }: CatalogUnit): number => context.partsOf({ unit: dn }).length
   const standbys = changed.filter(unit => isIdleStandby(context, unit)).sort((a, b) => roles(a) - roles(b))

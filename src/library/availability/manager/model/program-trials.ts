@@ -98,7 +98,7 @@ function triedUnit(catalog: Catalog, unit: CatalogUnit, next: Catalog): TriedUni
 }
 
 /** True if each instance that should be active is, so that no standby is needed now. */
-export function isServed(context: ManagerContext, { dn: groupDn, instances }: CatalogGroup): boolean {
+export function isGroupServed(context: ManagerContext, { dn: groupDn, instances }: CatalogGroup): boolean {
   const around = [context.catalog.clusterDn, groupDn.slice(groupDn.indexOf(',') + 1), groupDn]
   return instances.every(({ dn }) => {
     const isLive = context.partsOf({ instance: dn }).some(part => part.state === 'active' && isDoneNow(context, part))
@@ -112,7 +112,7 @@ function reasonToEnd(context: ManagerContext, unit: CatalogUnit): string | undef
   if (context.stopping !== undefined) return 'another file is being loaded'
   if (!context.isFit(unit)) return `unit ${unit.unit.name} has left the service`
   if (context.isMaintained(group.dn)) return `${group.group.name} is in maintenance mode`
-  return isServed(context, group) ? undefined : `${group.group.name} has lost its active unit`
+  return isGroupServed(context, group) ? undefined : `${group.group.name} has lost its active unit`
 }
 
 /** True if the unit's programs are running, and it has no active work. */
