@@ -18,7 +18,7 @@ export interface NodeRecord {
   expected: number
   /** A mask of NodeFlag bits, except QDEVICE_EXTRA_INFO. */
   flags: number
-  /** What the node's quorum device has published. It has no effect on votes. */
+  /** The bytes that the node's quorum device has published. They have no effect on votes. */
   extraInfo: Uint8Array
 }
 
