@@ -53,7 +53,7 @@ export async function knetDaemon(t: TestContext, opensslConf = '', env: NodeJS.P
   const write = ({ totem = '', link = '', node = '', logging = '' }: Lines): void =>
     writeFileSync(
       file,
-      `totem {\nversion: 2\nkeyfile: ${folder}/key\n${totem}\n` +
+      `totem {\nversion: 2\nsecauth: off\nkeyfile: ${folder}/key\n${totem}\n` +
         `interface {\nlinknumber: 0\nmcastport: ${port}\n${link}\n}\n}\n` +
         `nodelist {\nnode {\nnodeid: 1\nname: one\nring0_addr: 127.0.0.1\n${node}\n}\n}\n` +
         `uidgid {\nuid: ${process.getuid?.()}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}\n` +
