@@ -225,7 +225,7 @@ export class AmfService {
 
   /**
    * Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. A start is
-   * never refused for its fencing: a new cluster with an absent node has a level at which `fencing = none` is implied.
+   * never refused for its fencing: a new cluster may begin at level 4, at which `fencing = none` is implied.
    */
   async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
     this.accepted.offer(kind, model)

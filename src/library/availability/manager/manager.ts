@@ -342,7 +342,7 @@ export class AmfManager {
     const context = this.#context
     if (!context?.has('runStates') || context.state.observations !== undefined) return
     // A state without copies of the model is new, or comes straight from level 4. That is the level of a new cluster
-    // whose nodes 1 and 2 load the model before node 3 starts, so its model must not count as one of an old release.
+    // that does not know the release of a voter yet, so its model must not count as one of an old release.
     // rule: first-model-requires-fencing
     if (context.has('declaredFencing') && context.state.copies === undefined) context.state.requiresFencing = true
     convertToObservations(context)

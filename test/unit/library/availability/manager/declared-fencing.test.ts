@@ -66,7 +66,7 @@ describe('a new model without a choice of fencing', () => {
     assert.deepEqual(load(side, DECLARED), TAKEOVER)
   })
 
-  it('counts as new if the cluster has started at level 4, because a voter was absent', () => {
+  it('counts as new if the cluster has started at level 4, because the release of a voter was unknown', () => {
     assert.deepEqual(loseActive(running(SERVICE, V0_1_LEVEL)), [])
   })
 })
