@@ -48,6 +48,8 @@ export class ClusterContext {
   unlistedGroups: () => readonly string[] = () => []
   /** Set once this handle uses the availability manager. */
   availabilityReading: (() => AvailabilityReading | undefined) | undefined
+  /** True for an embedded node whose ring runs while this thread is blocked. */
+  hasRingThread = false
   /** Set for an embedded node. */
   nodePauses: NodePauses | undefined
   /** A test cluster replaces these timers before any feature starts. */

@@ -405,6 +405,7 @@ async function onRing(
     }
   })
   cluster.context.logger = log
+  cluster.context.hasRingThread = connection instanceof WorkerConnection
   cluster.context.nodePauses = connection?.pauses
   healthSourceOf(cluster).monitor = connection?.monitor
   engineControlOf(cluster).peers = connection?.peers

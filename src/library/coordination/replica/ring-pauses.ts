@@ -50,7 +50,7 @@ export class RingPauses implements PauseSource {
   }
 
   static of({ context, cmap, engine, replicaStats }: ClusterHandle): RingPauses {
-    const stats = engine === 'dgram' ? undefined : replicaStats
+    const stats = engine === 'dgram' && !context.hasRingThread ? undefined : replicaStats
     const log = (message: string): void => context.log('notice', message)
     return context.feature(RING_PAUSES, () => new RingPauses({ timers: context.timers, cmap, stats, log }))
   }
