@@ -86,7 +86,7 @@ describe(`an upgrade from ${PREVIOUS_RELEASE}`, { skip: interopSkip() }, () => {
       } else {
         assert.match(await site.ask(1, 'write lost'), /^error [56]$/)
         await site.logs(1, /A lone node of two waits.*"vsftype: none"/)
-        assert.match(site.clientLog(1), /TRY_AGAIN: this node is alone. A lone node of two waits/)
+        await site.clientWarns(1, /this node is alone. A lone node of two waits/)
       }
       cluster.heal()
       await allHaveText()

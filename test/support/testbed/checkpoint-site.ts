@@ -90,8 +90,8 @@ export class CheckpointSite {
     return stdout + stderr
   }
 
-  clientLog(node: number): string {
-    return this.#running.get(node)!.client.stderr
+  async clientWarns(node: number, pattern: RegExp): Promise<void> {
+    await this.#until(`node ${node} to warn ${pattern}`, () => pattern.test(this.#running.get(node)!.client.stderr))
   }
 
   /** One attempt; see checkpoint-process.ts. */

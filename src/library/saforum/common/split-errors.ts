@@ -5,7 +5,7 @@ import { loneNodeAdvice, refusalText, splitProtection } from '../../../engine/co
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { readSetup } from '../../core/nodelist/shared-state-setup.js'
-import { SA_AIS_ERR_INVALID_PARAM, SA_AIS_ERR_TRY_AGAIN } from './ais.js'
+import { SA_AIS_ERR_INVALID_PARAM, SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from './ais.js'
 import { warn } from './warnings.js'
 
 /** The ring in which each code was last examined. */
@@ -13,7 +13,7 @@ const EXPLAINED_RINGS = new FeatureKey<Map<unknown, number>>()
 
 /** Warns at most once in each ring. `service` is the prefix of the service's functions. */
 export function explainSplitProtection(cluster: ClusterHandle, service: string, rc: unknown): void {
-  const isLone = rc === SA_AIS_ERR_TRY_AGAIN && cluster.members.length === 1
+  const isLone = (rc === SA_AIS_ERR_TRY_AGAIN || rc === SA_AIS_ERR_TIMEOUT) && cluster.members.length === 1
   if (!isLone && rc !== SA_AIS_ERR_INVALID_PARAM) return
   const explained = cluster.context.feature(EXPLAINED_RINGS, () => new Map())
   if (explained.get(rc) === cluster.ring.seq) return
@@ -23,7 +23,7 @@ export function explainSplitProtection(cluster: ClusterHandle, service: string, 
     setup => {
       const protection = setup && splitProtection(setup, kind)
       if (isLone && protection === 'majority')
-        warn(`SA_AIS_ERR_TRY_AGAIN: this node is alone. ${loneNodeAdvice(setup!, kind)}.`)
+        warn(`An SA Forum call has failed, because this node is alone. ${loneNodeAdvice(setup!, kind)}.`)
       if (!isLone && protection === 'refusal')
         warn(`SA_AIS_ERR_INVALID_PARAM: the service cannot start: ${refusalText(setup!, kind)}.`)
     },
