@@ -7,6 +7,8 @@ import { type AmfModel, allComponents, type ComponentCommand } from './model.js'
 export const MASK = '***'
 /** A shorter value would mask ordinary text. */
 const SECRET_LENGTH_MIN = 3
+/** A long value is masked in parts, because the size of a regular expression is limited. */
+const PART = /.{1,4096}/gs
 
 const SECRET_NAME =
   /pass(?!ive)|pwd$|(?:^|[_-])(?:pw|pin)$|secret|token|credential|community|auth(?:orization)?$|(?:api|access|auth|private|[_-]|^)key$|hexadecimal.kg|cookie/i
@@ -20,7 +22,7 @@ const PORTS_OR_PATH = /^(?:\d{1,5}|[\d.]+(?::[\d.]+)+(?:\/\w+)?|\/.*)$/
 const NO_SECRET = /^(?:true|false|yes|off|none|\$\{?\w+\}?)$/i
 const IN_URL = /:\/\/[^\s:/@]*:([^\s/]+)@/g
 /** As in a connection string, mount options, a query, JSON or an HTTP header. */
-const IN_TEXT = /([\w.-]+)["']?\s*[=:]\s*(?:(?:Bearer|Basic|Token) +)?(?:"([^"]*)"|'([^']*)'|([^\s,;&"']+))/g
+const IN_TEXT = /(?<![\w.-])([\w.-]+)["']?\s*[=:]\s*(?:(?:Bearer|Basic|Token) +)?(?:"([^"]*)"|'([^']*)'|([^\s,;&"']+))/g
 
 type Named = readonly [name: string, value: string]
 
@@ -69,7 +71,7 @@ export function secretsOfCommand({
 }
 
 function inWords(words: readonly string[]): readonly string[] {
-  const program = words[0]?.replace(/.*\//, '') ?? ''
+  const program = words[0]?.split('/').at(-1) ?? ''
   const hasShortOptions = !LOCAL_PROGRAM.test(program) && !PLAIN_PROGRAM.test(program)
   return words.flatMap((word, i) => {
     const option = words[i - 1] ?? ''
@@ -111,7 +113,8 @@ function isSecretName(name: string): boolean {
 }
 
 function usable(values: readonly string[]): readonly string[] {
-  return [...new Set(values)].filter(value => value.length >= SECRET_LENGTH_MIN && !NO_SECRET.test(value))
+  const parts = values.flatMap(value => value.match(PART) ?? [])
+  return [...new Set(parts)].filter(value => value.length >= SECRET_LENGTH_MIN && !NO_SECRET.test(value))
 }
 
 /** Matches every secret, the longest first. */

@@ -43,6 +43,12 @@ describe('the secrets of a model', () => {
     assert.deepEqual([secretsOf(lines), secretsOf('systemd = web')], [[], []])
   })
 
+  it('are found beside a very long argument, and may be very long', () => {
+    const long = 'x'.repeat(200_000)
+    const secrets = secretsOf(`run = /c ${long} --token ${long}`)
+    assert.match(maskSecrets(long, secrets), /^\*+$/)
+  })
+
   it('are masked literally, the longest first', () => {
     assert.equal(maskSecrets('a.c abc a.c$1', ['a.c', 'a.c$1']), '*** abc ***')
   })
