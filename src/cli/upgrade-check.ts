@@ -4,7 +4,7 @@
 import { configurationSource } from '../daemon/configuration-source.js'
 import { parseCommandLine } from '../daemon/options.js'
 import { type ChangedEncryption, changedEncryption } from '../engine/config/changed-encryption.js'
-import type { Algorithms } from '../engine/config/clear-text.js'
+import type { CryptoChoice } from '../engine/config/clear-text.js'
 import { asSystemError } from '../engine/config/errors.js'
 import { resolveHost } from '../runtime/executive/host.js'
 
@@ -41,6 +41,6 @@ function changeText(path: string, { before, now, line }: ChangedEncryption): str
   ].join('\n')
 }
 
-function algorithmsText({ cipher, hash }: Algorithms): string {
+function algorithmsText({ cipher, hash }: CryptoChoice): string {
   return hash === 'none' ? 'no encryption' : `cipher ${cipher}, hash ${hash}`
 }

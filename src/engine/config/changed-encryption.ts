@@ -3,15 +3,15 @@
 
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
-import { type Algorithms, algorithmsOf, ineffectiveSecauth, isSilent, type TotemValues } from './clear-text.js'
+import { algorithmsOf, type CryptoChoice, ineffectiveSecauth, isSilent, type TotemValues } from './clear-text.js'
 import { type LoadOptions, loadConfiguration } from './load.js'
 import { createReadState, readMainFile } from './read.js'
 import { generationOf } from './wire-choice.js'
 
 export interface ChangedEncryption {
-  readonly before: Algorithms
+  readonly before: CryptoChoice
   /** Undefined if the file is now refused. */
-  readonly now: Algorithms | undefined
+  readonly now: CryptoChoice | undefined
   /** The line of the totem section that has the earlier meaning in all releases. */
   readonly line: string
 }

@@ -7,7 +7,7 @@ import { strayText } from './stray-text.js'
 /** Returns the value of `totem.<name>`. */
 export type TotemValues = (name: string) => string | undefined
 
-export interface Algorithms {
+export interface CryptoChoice {
   readonly cipher: string
   readonly hash: string
 }
@@ -35,7 +35,7 @@ export function isSilent(given: TotemValues): boolean {
  * The algorithms of a file with a nodelist. As in corosync 3.2.0, knet encrypts unless the file turns that off. Without
  * `byDefault`, only secauth or a cipher turns it on, as up to corosync 3.1.
  */
-export function algorithmsOf(given: TotemValues, byDefault = true): Algorithms {
+export function algorithmsOf(given: TotemValues, byDefault = true): CryptoChoice {
   const [secauth, cipher, hash] = [given('secauth'), given('crypto_cipher'), given('crypto_hash')]
   const isImplied = isKnet(given) && (byDefault || cipher !== undefined) && cipher !== 'none' && hash !== 'none'
   const isOn = secauth === undefined ? isImplied : secauth === 'on'

@@ -2,7 +2,14 @@
 // even if the transport cannot use it, because the C engine reports a bad key first.
 
 import { textBytes } from '../../base/wire/text.js'
-import { type Algorithms, algorithmsOf, ineffectiveSecauth, isKnet, isSilent, type TotemValues } from './clear-text.js'
+import {
+  algorithmsOf,
+  type CryptoChoice,
+  ineffectiveSecauth,
+  isKnet,
+  isSilent,
+  type TotemValues,
+} from './clear-text.js'
 import { defaultFile } from './default-files.js'
 import { asSystemError, errorText } from './errors.js'
 import { weaknessOfKey } from './key-strength.js'
@@ -78,12 +85,12 @@ function lacksDefaultKey(files: KeyFiles): boolean {
   }
 }
 
-function withKey(settings: Settings, algorithms: Algorithms, because: string, files: KeyFiles): CryptoRequest {
+function withKey(settings: Settings, algorithms: CryptoChoice, because: string, files: KeyFiles): CryptoRequest {
   const key = readKey(settings, because, files, { help: missingKeyHelp(settings, because) })
   return { model: settings.text('totem.crypto_model'), ...algorithms, key, because }
 }
 
-function legacyAlgorithms(settings: Settings): Algorithms {
+function legacyAlgorithms(settings: Settings): CryptoChoice {
   const isOn = isSecauthOn(settings)
   return {
     cipher: settings.given('totem.crypto_cipher') ?? (isOn ? 'aes256' : 'none'),
@@ -92,7 +99,7 @@ function legacyAlgorithms(settings: Settings): Algorithms {
 }
 
 /** The algorithms of a file with a nodelist. Fails rather than send clear text if the file seems to ask otherwise. */
-function chosenAlgorithms(settings: Settings, { withoutDefaultEncryption }: CryptoOptions): Algorithms {
+function chosenAlgorithms(settings: Settings, { withoutDefaultEncryption }: CryptoOptions): CryptoChoice {
   const given = totemValues(settings)
   const mistake = ineffectiveSecauth(given)
   if (mistake !== undefined)
