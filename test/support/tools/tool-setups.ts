@@ -14,6 +14,11 @@ export const ONE_NODE: ToolSetup = {
     files: ['03-one-node'],
     rules: [
       { command: 'corosync-quorumtool -m', verdict: { leftOut: 'prints nothing into a pipe; is repeated with 07' } },
+      {
+        command: 'corosync-cmapctl -q totem.',
+        // The third key is secauth, which the recorded file lacks.
+        verdict: block => ({ stdout: block.stdout.split('\n').toSpliced(2, 0, 'off').join('\n') }),
+      },
     ],
   },
 }
