@@ -1,5 +1,5 @@
 // Finds out whether a file means another encryption than it did before knet encrypted by default: in corosync 3.0 and
-// 3.1, and in corosync-ts 0.5.0. In: the file and the host. Out: both meanings, and the line that keeps the earlier one.
+// 3.1, and in corosync-ts 0.5.0. In: the file and the host. Out: both meanings, and the line that keeps the old one.
 
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
