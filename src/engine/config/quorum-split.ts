@@ -4,7 +4,8 @@
 
 import type { SharedStateSetup } from './shared-state.js'
 
-export const WIRE_KEY = 'totem.wire'
+/** The wire in use, which the file alone does not determine (wire-choice.ts). It is absent on wire 3. */
+export const WIRE_KEY = 'runtime.totem.wire'
 
 /** Votequorum turns the tie-breaker off for any other value of `auto_tie_breaker_node`. */
 const TIE_BREAKER_NODE = /^\s*(lowest|highest|0*[1-9]\d*(\s+0*[1-9]\d*)*)\s*$/
@@ -19,7 +20,7 @@ export function quorumSplitCause(setup: SharedStateSetup): string | undefined {
   // Half of the last quorate ring is enough.
   if (text('provider') !== 'corosync_votequorum') return 'With YKD'
   // Votequorum of 1.4 has no device, tie-breaker or last_man_standing.
-  const isOld = (setup.map.get(WIRE_KEY)?.value ?? (setup.list === 'nodelist' ? '3' : '1.4')) === '1.4'
+  const isOld = setup.map.get(WIRE_KEY)?.value === '1.4'
   const asksForTieBreaker =
     !isOld && isOn('auto_tie_breaker') && TIE_BREAKER_NODE.test(text('auto_tie_breaker_node') || 'lowest')
   if (isOn('two_node') && !asksForTieBreaker) return 'With two_node'

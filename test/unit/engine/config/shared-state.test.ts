@@ -9,7 +9,7 @@ import {
   memberListEntries,
   sharedStateSetup,
 } from '../../../../src/engine/config/shared-state.js'
-import { configured, fakeHost, firstProblem } from '../../../support/engine/config-host.js'
+import { configured, fakeHost, firstProblem, loadText } from '../../../support/engine/config-host.js'
 
 const VOTES = 'provider: corosync_votequorum\n'
 const TWO_NODE = `${VOTES}two_node: 1\n`
@@ -74,6 +74,16 @@ describe('the choice between majority and cluster quorum as the commit rule of e
       assert.equal(kinds.map(kind => ruleOf(kind) ?? 'refused').join(' '), rules)
     })
   }
+
+  it('depends on the wire in use, which the state directory can select', () => {
+    const text = oldFile(0, `${VOTES}expected_votes: 5\nlast_man_standing: 1\n`).replace('wire: 1.4', 'nodeid: 7')
+    const outcomes = [[], ['ringid_7']].map(files => {
+      const result = loadText(text, fakeHost(), { list: () => files })
+      assert.ok(result.ok)
+      return [result.configuration.wire, commitRule(sharedStateSetup(result.configuration), 'sa locks')]
+    })
+    assert.deepEqual(outcomes, [['1.4', 'quorum'], ['3', undefined]])
+  })
 })
 
 describe('the corosync -t check of quorum.shared_state', () => {
