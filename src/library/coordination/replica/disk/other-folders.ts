@@ -77,5 +77,5 @@ export function otherFoldersText(folder: string, others: readonly string[], node
       : `If this host is a clone of another, empty ${dirname(folder)}. ` +
         `Otherwise leave only the folder that it used last there, and set that folder's id, such as "nodeid: ${formerId}"`
   const cause = `its folder is ${folder}, but it found ${others.join(' and ')} at its start`
-  return `${cause}, and vsftype: ykd allows only one. Stop this node. ${remedy}`
+  return `${cause}, and the primary component allows only one. Stop this node. ${remedy}`
 }
