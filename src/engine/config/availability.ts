@@ -11,6 +11,7 @@ import { readAmfModel } from './amf/read-model.js'
 import { stepsToEncrypt } from './crypto.js'
 import { errorText } from './errors.js'
 import type { LoadOptions } from './load.js'
+import { splitCause } from './quorum-split.js'
 import type { Settings } from './settings.js'
 import {
   allowsPrimaryComponent,
@@ -18,7 +19,6 @@ import {
   hasPrimaryComponent,
   PRIMARY_ADVICE,
   type SharedStateSetup,
-  splitCause,
 } from './shared-state.js'
 import type { AvailabilityConfiguration, ConfigProblem, Configuration, Place } from './types.js'
 

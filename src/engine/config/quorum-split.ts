@@ -12,20 +12,49 @@ const TIE_BREAKER_NODE = /^\s*(lowest|highest|0*[1-9]\d*(\s+0*[1-9]\d*)*)\s*$/
 /** The expected votes on a ring of 1.4, if the file has none. */
 const OLD_EXPECTED_VOTES = 1024
 
+/** The settings that give a minority quorum, each with its name for messages. The three decisions below read them. */
+function minoritySettings({
+  map,
+}: SharedStateSetup): Record<'provider' | 'twoNode' | 'oneVote' | 'testDevice', string | undefined> {
+  const value = (key: string): unknown => map.get(`quorum.${key}`)?.value
+  const provider = value('provider') ?? ''
+  // With YKD, half of the last quorate ring is enough.
+  const otherProvider = provider === '' ? 'Without a quorum provider' : 'With YKD'
+  return {
+    provider: provider === 'corosync_votequorum' ? undefined : otherProvider,
+    twoNode: Number(value('two_node') ?? 0) !== 0 ? 'With two_node' : undefined,
+    oneVote: value('expected_votes') === 1 ? 'With expected_votes: 1' : undefined,
+    testDevice: value('device.net.algorithm') === 'test' ? 'With the device algorithm "test"' : undefined,
+  }
+}
+
+/**
+ * The setting with which services that follow the quorum expect a split: they prepare for a merge, and the availability
+ * manager asks for fencing. All nodes must agree on it, so it ignores the votes and the wire.
+ */
+export function splitCause(setup: SharedStateSetup): string | undefined {
+  const { provider, twoNode, oneVote, testDevice } = minoritySettings(setup)
+  return provider ?? twoNode ?? oneVote ?? testDevice
+}
+
+/** Whether a minority of the nodes can be quorate, even if a device keeps the others from it. */
+export function letsMinorityContinue(setup: SharedStateSetup): boolean {
+  const device = (key: string): unknown => setup.map.get(`quorum.device.${key}`)?.value
+  return splitCause(setup) !== undefined || device('net.algorithm') === 'lms' || Number(device('votes')) > 1
+}
+
 /** The setting that lets both sides of a partition be quorate, if there is one. A primary component does not count. */
 export function quorumSplitCause(setup: SharedStateSetup): string | undefined {
   const text = (key: string): string => String(setup.map.get(`quorum.${key}`)?.value ?? '')
   const isOn = (key: string): boolean => Number(text(key)) !== 0
-  if (text('provider') === '') return 'Without a quorum provider'
-  // Half of the last quorate ring is enough.
-  if (text('provider') !== 'corosync_votequorum') return 'With YKD'
+  const { provider, twoNode, testDevice } = minoritySettings(setup)
+  if (provider !== undefined) return provider
   // Votequorum of 1.4 has no device, tie-breaker or last_man_standing.
   const isOld = setup.map.get(WIRE_KEY)?.value === '1.4'
   const asksForTieBreaker =
     !isOld && isOn('auto_tie_breaker') && TIE_BREAKER_NODE.test(text('auto_tie_breaker_node') || 'lowest')
-  if (isOn('two_node') && !asksForTieBreaker) return 'With two_node'
-  if (!isOld && text('device.model') !== '')
-    return text('device.net.algorithm') === 'test' ? 'With the device algorithm "test"' : undefined
+  if (twoNode !== undefined && !asksForTieBreaker) return twoNode
+  if (!isOld && text('device.model') !== '') return testDevice
 
   const listed = setup.list === 'nodelist' && !isOld ? listedVotes(setup) : undefined
   // Such a file has only this node's votes. It is usually the same on all nodes.

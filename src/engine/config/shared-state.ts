@@ -4,7 +4,7 @@
 
 import type { ServiceKind } from '../../base/service-traits.js'
 import type { MapValue } from './map.js'
-import { quorumSplitCause } from './quorum-split.js'
+import { quorumSplitCause, splitCause } from './quorum-split.js'
 import type { Configuration } from './types.js'
 
 export const SHARED_STATE_KEY = 'quorum.shared_state'
@@ -132,18 +132,6 @@ export function loneNodeAdvice(setup: SharedStateSetup, kind: ServiceKind): stri
     `A ${waits}, because both sides of a partition would otherwise continue, and lose writes. ` +
     `Add a third node, or ${arbiter}. If the nodes fence each other, ${ALLOW_SPLIT}`
   )
-}
-
-/**
- * The setting with which services that follow the quorum expect a split: they prepare for a merge, and the availability
- * manager asks for fencing. All nodes must agree on it. `quorumSplitCause` also counts the votes.
- */
-export function splitCause(setup: SharedStateSetup): string | undefined {
-  if (!hasProvider(setup)) return 'Without a quorum provider'
-  if (setting(setup, 'quorum.provider') !== 'corosync_votequorum') return 'With YKD'
-  if (Number(setting(setup, 'quorum.two_node') ?? 0) !== 0) return 'With two_node'
-  if (setting(setup, 'quorum.expected_votes') === 1) return 'With expected_votes: 1'
-  return setting(setup, 'quorum.device.net.algorithm') === 'test' ? 'With the device algorithm "test"' : undefined
 }
 
 /** Whether the quorum section lets one of two nodes keep quorum. */

@@ -3,7 +3,8 @@
 
 import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
 import { textBytes } from '../../base/wire/text.js'
-import { commitRule, type SharedStateSetup, splitCause } from '../config/shared-state.js'
+import { letsMinorityContinue } from '../config/quorum-split.js'
+import { commitRule, type SharedStateSetup } from '../config/shared-state.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { CpgService } from '../services/cpg/service.js'
 import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
@@ -76,9 +77,4 @@ function votersOf(map: LiveMap): readonly number[] {
     .keys(NODE_LIST)
     .filter(key => key.endsWith('.nodeid') && map.getString(key.replace(/nodeid$/, 'shared_state')) !== 'no')
     .map(key => Number(map.get(key)?.value))
-}
-
-function letsMinorityContinue(setup: SharedStateSetup): boolean {
-  const device = (key: string): unknown => setup.map.get(`quorum.device.${key}`)?.value
-  return splitCause(setup) !== undefined || device('net.algorithm') === 'lms' || Number(device('votes')) > 1
 }

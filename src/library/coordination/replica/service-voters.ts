@@ -4,7 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { traitsOf } from '../../../base/service-traits.js'
-import { quorumSplitCause } from '../../../engine/config/quorum-split.js'
+import { quorumSplitCause, splitCause } from '../../../engine/config/quorum-split.js'
 import {
   commitRule,
   hasPrimaryComponent,
@@ -12,7 +12,6 @@ import {
   loneNodeAdvice,
   lossText,
   refusalText,
-  splitCause,
 } from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'

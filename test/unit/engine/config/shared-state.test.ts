@@ -82,7 +82,10 @@ describe('the choice between majority and cluster quorum as the commit rule of e
       assert.ok(result.ok)
       return [result.configuration.wire, commitRule(sharedStateSetup(result.configuration), 'sa locks')]
     })
-    assert.deepEqual(outcomes, [['1.4', 'quorum'], ['3', undefined]])
+    assert.deepEqual(outcomes, [
+      ['1.4', 'quorum'],
+      ['3', undefined],
+    ])
   })
 })
 
