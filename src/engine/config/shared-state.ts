@@ -130,7 +130,8 @@ export function loneNodeAdvice(setup: SharedStateSetup, kind: ServiceKind): stri
   const arbiter = `${setup.list === 'nodelist' ? 'use' : 'write a nodelist with'} a quorum device or auto_tie_breaker`
   return (
     `A ${waits}, because both sides of a partition would otherwise continue, and lose writes. ` +
-    `Add a third node, or ${arbiter}. If the nodes fence each other, ${ALLOW_SPLIT}`
+    `Add a third node, or ${arbiter}. If the nodes fence each other, ${ALLOW_SPLIT}. ` +
+    'Apply the change, then restart the coordination servers'
   )
 }
 

@@ -4,7 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { traitsOf } from '../../../base/service-traits.js'
-import { quorumSplitCause, splitCause } from '../../../engine/config/quorum-split.js'
+import { splitCause } from '../../../engine/config/quorum-split.js'
 import {
   commitRule,
   hasPrimaryComponent,
@@ -12,6 +12,7 @@ import {
   loneNodeAdvice,
   lossText,
   refusalText,
+  splitProtection,
 } from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
@@ -39,8 +40,8 @@ export interface ServiceVoters {
   /** Set if any service of this node has a primary component, because all share one folder. */
   readonly folderGuard?: FolderGuard | undefined
   readonly loneNodeAdvice?: string | undefined
-  /** True if the service follows the quorum only as long as no two sides can have it. */
-  readonly needsSingleQuorum?: boolean
+  /** Whether the service has started with a protection against a split. Undefined if no reload can change that. */
+  readonly isProtected?: boolean | undefined
 }
 
 /** Rejects with INVALID_PARAM if the configuration does not allow the service. */
@@ -59,7 +60,9 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
     throw new ClusterError(CsError.INVALID_PARAM, message)
   }
   const advice = loneNodeAdvice(setup, kind)
-  if (rule === 'majority') return { configured, followsQuorum: false, loneNodeAdvice: advice }
+  const isProtected = splitProtection(setup, kind) !== undefined
+  if (rule === 'majority')
+    return { configured, followsQuorum: false, loneNodeAdvice: advice, isProtected: isProtected || undefined }
   const component = hasPrimaryComponent(setup, 'sa data')
     ? PrimaryComponent.of(cluster, hasPrimaryComponent(setup))
     : undefined
@@ -73,7 +76,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
     primary,
     folderGuard: primary ?? component?.managerGuard,
     loneNodeAdvice: advice,
-    needsSingleQuorum: (kind === 'sa data' || kind === 'sa locks') && quorumSplitCause(setup) === undefined,
+    isProtected: kind === 'sa data' || kind === 'sa locks' ? isProtected : undefined,
   }
 }
 
@@ -86,25 +89,25 @@ export async function isServiceConfigured(cluster: ClusterHandle, service: strin
 }
 
 /**
- * Passes quorum decisions to the driver, and watches for pauses. Call it before the driver joins, and the returned
+ * Passes quorum decisions to the driver, and watches for pauses and reloads. Call it before the driver joins, and the returned
  * function after it closes.
  */
 export async function followQuorum(
   cluster: ClusterHandle,
   driver: ReplicaDriver<unknown>,
-  { configured, followsQuorum, primary, needsSingleQuorum }: ServiceVoters,
+  { configured, followsQuorum, primary, isProtected }: ServiceVoters,
 ): Promise<() => void> {
-  if (!followsQuorum) return () => {}
+  const watch = isProtected === undefined ? undefined : SplitWatch.of(cluster)
+  if (!followsQuorum) return (await watch?.listen(true, () => {})) ?? ((): void => {})
   if (configured instanceof ReplicaNodes) configured.driver = driver
-  const watch = needsSingleQuorum ? SplitWatch.of(cluster) : undefined
   let last: Parameters<DecisionListener> | undefined
   const decide: DecisionListener = (ringSeq, isQuorate, members) => {
     last = [ringSeq, isQuorate, members]
     const { voters = [] } = driver.algorithm
     const isMinority = voters.length > 0 && countVoters(voters, new Set(members)) < majorityOf(voters)
-    driver.quorumChanged(ringSeq, isQuorate && !(watch?.canSplit && isMinority))
+    driver.quorumChanged(ringSeq, isQuorate && !(watch?.canSplit && !isProtected && isMinority))
   }
-  const unwatchSplit = await watch?.listen(() => last && decide(...last))
+  const unwatchSplit = await watch?.listen(isProtected === true, () => last && decide(...last))
   const unlisten = await QuorumDecisions.of(cluster).listen(decide)
   const unwatch = RingPauses.of(cluster).watch()
   const unfollow = await primary?.follow(driver)

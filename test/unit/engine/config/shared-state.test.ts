@@ -78,7 +78,7 @@ describe('the choice between majority and cluster quorum as the commit rule of e
   it('depends on the wire in use, which the state directory can select', () => {
     const text = oldFile(0, `${VOTES}expected_votes: 5\nlast_man_standing: 1\n`).replace('wire: 1.4', 'nodeid: 7')
     const outcomes = [[], ['ringid_7']].map(files => {
-      const result = loadText(text, fakeHost(), { list: () => files })
+      const result = loadText(text, fakeHost(), { list: path => (path.endsWith('.d') ? [] : files) })
       assert.ok(result.ok)
       return [result.configuration.wire, commitRule(sharedStateSetup(result.configuration), 'sa locks')]
     })
@@ -125,7 +125,10 @@ describe('the corosync -t check of quorum.shared_state', () => {
 
   it('says that a lone node of two waits, and names the remedies', () => {
     for (const text of [nodelist(2, TWO_NODE), oldFile(2), oldFile(0)]) {
-      assert.match(said(text), /A lone node of two waits.* a third node, .* quorum device .*"vsftype: none"/)
+      assert.match(
+        said(text),
+        /A lone node of two waits.* a third node, .* quorum device .*"vsftype: none".* then restart/,
+      )
       assert.doesNotMatch(said(splitting(text)), /lone node/)
     }
     assert.doesNotMatch(said(nodelist(2, DEVICE)), /lone node/)
