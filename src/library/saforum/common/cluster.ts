@@ -14,11 +14,14 @@ import type { SaSession } from './session.js'
 const SA_SESSIONS = new FeatureKey<Set<SaSession>>()
 
 let chosen: ClusterHandle | undefined
+let connected: ClusterHandle | undefined
 const own = new RefCounted(async () => {
   const cluster = await connectHandle(ClusterHandle)
   const connection = { cluster, isOver: false, users: 0, hasState: false, close: () => cluster.close() }
+  connected = cluster
   cluster.once('end', () => {
     connection.isOver = true
+    if (connected === cluster) connected = undefined
   })
   return connection
 })
@@ -41,6 +44,11 @@ export function saUseCluster(cluster: ClusterHandle | undefined): void {
 
 export function chosenCluster(): ClusterHandle | undefined {
   return chosen
+}
+
+/** The cluster that `acquireCluster` would return, if that needs no new connection. */
+export function currentCluster(): ClusterHandle | undefined {
+  return chosen ?? connected
 }
 
 /** Closes the daemon connection that has no users and is kept open only because this process holds replicated state. */

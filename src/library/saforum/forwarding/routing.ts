@@ -11,7 +11,8 @@ import {
   type SaDispatchFlagsT,
   type SaVersionT,
 } from '../common/ais.js'
-import { acquireCluster, chosenCluster, endingWith } from '../common/cluster.js'
+import { acquireCluster, chosenCluster, currentCluster, endingWith } from '../common/cluster.js'
+import { explainSplitProtection } from '../common/split-errors.js'
 import type { SaReply } from '../server-functions/connection.js'
 import { namedArguments, SA_PARAMETERS } from './arguments.js'
 import { FORWARDED_SERVICES } from './bulk-calls.js'
@@ -109,9 +110,24 @@ function routed(service: string, name: string): SaFunction {
   }
 }
 
+/** Adds the reason to the failures of a lone node, wherever the session runs. It does not delay the result. */
+function explained(name: string, call: SaFunction): SaFunction {
+  const explain = ({ rc }: SaReply): void => {
+    // `codeOf` or the remote session explains INVALID_PARAM.
+    const cluster = rc === SA_AIS_OK || rc === SA_AIS_ERR_INVALID_PARAM ? undefined : currentCluster()
+    if (cluster !== undefined) explainSplitProtection(cluster, name, rc)
+  }
+  return (...args) => {
+    const reply = call(...args)
+    // The caller gets a rejection.
+    reply.then(explain, () => {})
+    return reply
+  }
+}
+
 export const ROUTED_API = Object.fromEntries(
   Object.entries(LOCAL_API).map(([name, value]) => {
     const service = FORWARDED_SERVICES.find(prefix => name.startsWith(prefix))
-    return [name, service === undefined ? value : routed(service, name)]
+    return [name, service === undefined ? value : explained(name, routed(service, name))]
   }),
 ) as StatefulApi

@@ -192,7 +192,7 @@ export class RemoteSaSession {
     const filters = detachedCopy(fields.filters) as SaEvtEventFilterT[] | undefined
     const { checkpointId, ...reply } = await started
     if (reply.rc !== SA_AIS_OK) {
-      explainSplitProtection(this.#options.cluster, this.#options.service, reply.rc)
+      explainSplitProtection(this.#options.cluster, name, reply.rc)
       if (invocation !== undefined) this.#invocations.delete(invocation)
       return reply
     }
