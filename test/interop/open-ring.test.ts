@@ -130,7 +130,7 @@ monitor = ${command('monitor', monitorWord)} -a ${PASSWORD}\nmonitor_interval = 
     for (let i = 0; i <= 2 * UNDOS_MAX && !isGivenUp(); i++) await load(3, model('foreign'))
     await restart(1)
     await cluster.logs(1, /starting no application that differs/)
-    await eventually(async () => /did not start .*missing on n1/.test((await tool(1, 'explain', 'web-n1')).stdout))
+    await eventually(async () => /the model is missing on n1/.test((await tool(1, 'explain', 'web-n1')).stdout))
     assert.doesNotMatch(runs(), /foreign/)
     copy(model('foreign'), 1, 2)
     await whole()
@@ -150,5 +150,29 @@ monitor = ${command('monitor', monitorWord)} -a ${PASSWORD}\nmonitor_interval = 
     copy(model('next'), 2)
     assert.match((await load(3, model('next'))).stdout, /is in force/)
     assert.equal(starts('next'), 1)
+  })
+
+  it('starts no second copy beside a node that has returned without the monitor of a new service', async () => {
+    const script = `#!/bin/sh\nown=${path('db')}-$(readlink /proc/self/ns/net | tr -dc 0-9)
+case $1 in start) : >$own;; stop) rm -f $own;; *) [ -e $own ] || exit 7;; esac\n`
+    writeFileSync(path('db'), script, { mode: 0o755 })
+    const commands = ['start', 'stop', 'monitor'].map(each => `${each} = ${path('db')} ${each}\n`).join('')
+    const added = `${model('next')}service = db {\nnodes = n1 n2\ncomponent = db {\n${commands}monitor_stopped_codes = 7\n}\n}\n`
+    const db = async (node: number, action: string) =>
+      (await cluster.host(node).run(path('db'), [action], TOOL_MS)).code
+    const shows = (pattern: RegExp) => eventually(async () => pattern.test((await tool(3, 'check')).stdout))
+    await cluster.stop(2)
+    copy(added, 1, 3)
+    assert.match((await load(3, added)).stdout, /is in force/)
+    await db(2, 'start')
+    start(2, THIS_BUILD)
+    await shows(/the model is missing on n2/)
+    await restart(1)
+    await whole()
+    await shows(/n2 must probe .*db/)
+    assert.deepEqual([await db(1, 'monitor'), await db(2, 'monitor')], [7, 0])
+    copy(added, 2)
+    assert.equal((await tool(3, 'check', '--timeout', `${TOOL_MS / 1000}`, 'db')).code, 0)
+    assert.deepEqual([await db(1, 'monitor'), await db(2, 'monitor')], [0, 7])
   })
 })

@@ -1,6 +1,7 @@
 // The availability manager's agent on one node. It executes the manager's orders for local components, and stops them
 // all when other nodes may take over. In: a cluster, the node's name in the model. Out: order results, errors.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { LogLevel } from '../../../base/log-types.js'
 import type { AmfModel, Component } from '../../../engine/config/amf/model.js'
 import { secretsOfModel } from '../../../engine/config/amf/secrets.js'
@@ -23,6 +24,7 @@ import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
 import { ForeignModels } from './acceptance/foreign-models.js'
 import { addressLeaseOf } from './addresses/address-lifetime.js'
 import type { CleanupFailure } from './components/component-cleanups.js'
+import type { ProbeRound } from './components/findings.js'
 import { NodeComponents } from './components/node-components.js'
 import { Fencer } from './fencing/fencer.js'
 import { NodeWatchdog } from './fencing/node-watchdog.js'
@@ -92,7 +94,7 @@ export class AmfAgent {
   /** The last logged reason why this agent could not join. */
   #refusal: string | undefined
   /** The model that was last checked for components that already run. Orders wait until that is done. */
-  #probeId: string | undefined
+  #probed: ProbeRound | undefined
   #isProbing = false
   /** The last catalog for whose stop timeouts the other nodes are known to wait. */
   #coveredCatalog: Catalog | undefined
@@ -131,7 +133,13 @@ export class AmfAgent {
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(host, cluster, openService)
     this.#components = new NodeComponents(host, node, this, path, sharing)
     this.#orders = new OrderRunner(host, this, this.#components)
-    this.#fitness = new FitnessReporter(host, node, this, this.#components.addresses, () => this.mayReport)
+    this.#fitness = new FitnessReporter(
+      host,
+      node,
+      this,
+      this.#components.addresses,
+      () => this.mayReport && !this.#foreign.isChecking,
+    )
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
     this.#names = new NameReporter(host, node, this)
     this.#fencer = new Fencer(host, node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
@@ -184,6 +192,10 @@ export class AmfAgent {
 
   checkStart(dn: string): void {
     this.#foreign.checkStart(dn)
+  }
+
+  refusedUnit(dn: string): CatalogUnit | undefined {
+    return this.#service.accepted.refusedUnit(dn)
   }
 
   acceptsComponent(dn: string, test: (component: Component) => boolean): Promise<boolean> {
@@ -462,7 +474,7 @@ export class AmfAgent {
       return
     }
     this.#warnOfLevel(this.manager.state.model)
-    if (!this.#isProbing && probeIdOf(this.manager.state) !== this.#probeId) this.#probeAgain()
+    if (!this.#isProbing && !isDeepStrictEqual(this.#probeRound, this.#probed)) this.#probeAgain()
     if (this.#isProbing) return
     this.#maintenance.review()
     this.#orders.review(this.manager.ordersOf(this.#service.self), isCovered && !this.#foreign.isChecking)
@@ -493,13 +505,17 @@ export class AmfAgent {
     if (this.#hasWarnedOfLevel) this.warn('no node is fenced until every voter runs this release with amf.mode enabled')
   }
 
+  get #probeRound(): ProbeRound {
+    return { id: probeIdOf(this.manager.state!), unprobed: this.#service.accepted.unprobedOn(nodeDnOf(this.#node)) }
+  }
+
   async #probeAgain(): Promise<void> {
     this.#isProbing = true
-    this.#probeId = probeIdOf(this.manager.state!)
-    this.#components.findings.probeId = undefined
+    this.#probed = this.#probeRound
+    this.#components.findings.round = undefined
     const failures = await this.#components.endAll(await this.#components.probes.probe())
     this.#isProbing = false
-    this.#components.findings.probeId = this.#probeId
+    this.#components.findings.round = this.#probed
     // Below level 6, the manager learns of a failure from the next join.
     if (failures.length > 0 && !hasRule(this.#service.replica.level, 'runStates')) this.#hasJoined = false
     this.#review()
@@ -537,8 +553,8 @@ export class AmfAgent {
       // From now on the manager schedules the retries of failed cleanups.
       this.#host.clearTimer(this.#nextCleanup)
       this.#failures = []
-      this.#probeId = undefined
-      this.#components.findings.probeId = undefined
+      this.#probed = undefined
+      this.#components.findings.round = undefined
       this.#lease.begin(start.since, start.times)
       this.#review()
     } else this.#nextJoin = this.#host.setTimeout(() => this.#review(), AGAIN_MS).unref()
@@ -564,7 +580,8 @@ export class AmfAgent {
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
     const mayProbe = isAlone && isSameOwner(owner, this.#service.self)
     // The probe below skips the components that a running probe is stopping.
-    const probed = this.#isProbing || !mayProbe || this.manager.state === undefined ? '' : probeIdOf(this.manager.state)
+    const round = this.#isProbing || !mayProbe || this.manager.state === undefined ? undefined : this.#probeRound
+    const probed = round?.unprobed.length === 0 ? round.id : ''
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (mayProbe) await this.#whileStopping(this.#components.probes.probe())
     await this.#whileStopping(this.#endAllOnce())

@@ -7,6 +7,7 @@ import type { ManagerContext } from '../manager/context.js'
 import { addressesOfUnit, hasActiveRole, reportsFitness } from '../manager/fitness.js'
 import { AmfManager } from '../manager/manager.js'
 import { type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
+import { missingCopiesText } from '../manager/model/required-copies.js'
 import type { NodeAddresses } from './addresses/node-addresses.js'
 import { runToEnd } from './components/component-commands.js'
 import type { ManagerAccess } from './components/node-components.js'
@@ -58,7 +59,11 @@ export class FitnessReporter {
       this.#checks.clear()
       return
     }
-    const units = context.unitsOn(this.#nodeDn).filter(unit => reportsFitness(context, unit))
+    // Other nodes wait for the check of the addresses in force, which only reads the interfaces.
+    const units = context.unitsOn(this.#nodeDn).flatMap(own => {
+      const refused = context.has('unitFitness') ? this.#access.refusedUnit?.(own.dn) : undefined
+      return refused ?? (reportsFitness(context, own) ? own : [])
+    })
     for (const dn of this.#checks.keys()) if (units.every(unit => unit.dn !== dn)) this.#checks.delete(dn)
     this.#addresses.watch(units.flatMap(addressesOfUnit))
     for (const unit of units) this.#report(context, unit)
@@ -72,14 +77,17 @@ export class FitnessReporter {
     const links = this.#linksOf(context, unit)
     const taken = links.find(({ isTaken }) => isTaken)
     const link = (taken ?? links.find(each => each.problem))?.problem ?? undefined
-    const check = this.#checkProblemOf(context, unit)
+    const lacksModel = this.#access.refusedUnit?.(unit.dn) !== undefined && !hasActiveRole(context, unit)
+    const check = lacksModel ? missingCopiesText([unit.unit.node]) : this.#checkProblemOf(context, unit)
+    if (lacksModel) this.#checks.delete(unit.dn)
     const problem = link ?? check ?? undefined
     const isChecking = problem === undefined && check === undefined
     const { fitness } = context.unit(unit)
+    const isUnmarked = lacksModel && context.has('requiredCopies') && !fitness?.lacksModel
     // Other nodes wait for the result for the addresses, so it does not wait for the standby check.
     const isNews = isChecking
       ? addresses.length > 0 && (fitness === undefined || context.copies.hasForeignAddress(unit))
-      : fitness === undefined || fitness.isChecking || fitness.problem !== problem
+      : fitness === undefined || fitness.isChecking || fitness.problem !== problem || isUnmarked
     if (links.some(each => each.problem === undefined) || !isNews || this.#submitting.has(unit.dn)) return
     this.#submitting.add(unit.dn)
     const answer = await this.#access
@@ -91,6 +99,7 @@ export class FitnessReporter {
         isTaken: taken !== undefined,
         check: check ?? undefined,
         isChecking,
+        ...(lacksModel && { lacksModel }),
       })
       .catch(() => undefined)
     this.#submitting.delete(unit.dn)

@@ -163,7 +163,7 @@ export class AmfService {
 
   /** Rejects unless the model may replace the current one. A program may pass the one in force again. */
   async checkLevel(model: AmfModel, warn?: (line: string) => void): Promise<void> {
-    await this.#checkKeys(model)
+    await this.checkKeys(model)
     if (missingFencing(model) === undefined && model.fencing === undefined) return
     const { state } = await this.sync()
     if (!isDeepStrictEqual(state?.model, asReplicated(model))) await this.checkFencing(model, warn)
@@ -181,7 +181,7 @@ export class AmfService {
   }
 
   /** Rejects if the model has settings that some nodes would ignore. */
-  async #checkKeys(model: AmfModel): Promise<void> {
+  async checkKeys(model: AmfModel): Promise<void> {
     if (newerKeysOf(model).length === 0) return
     // The level of a new cluster is known only after its first election.
     await this.sync()
@@ -229,7 +229,7 @@ export class AmfService {
    */
   async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
     this.accepted.offer(kind, model)
-    await this.#checkKeys(model)
+    await this.checkKeys(model)
     const report = names ?? (await this.#lookUpAtStart(model))
     const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind, ...report })
     const loaded = this.manager.state?.next ?? this.manager.state?.model

@@ -28,7 +28,10 @@ const COMMAND_RULES = new Map<AmfCommand['do'], FeatureRule>([
   ['programs-tried', 'programTrials'],
 ])
 
-const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCommand, { do: 'answer' }>, FeatureRule>([
+const FIELD_RULES = new Map<
+  keyof JoinRequest | 'lookups' | 'lacksModel' | keyof Extract<AmfCommand, { do: 'answer' }>,
+  FeatureRule
+>([
   ['leaseMs', 'absentAgents'],
   ['renewsInMemory', 'absentAgents'],
   ['takeover', 'hostFacts'],
@@ -50,6 +53,8 @@ const FIELD_RULES = new Map<keyof JoinRequest | 'lookups' | keyof Extract<AmfCom
   ['stopHash', 'earlyRelease'],
   ['triesPrograms', 'programTrials'],
   ['needsCopy', 'requiredCopies'],
+  ['unprobed', 'requiredCopies'],
+  ['lacksModel', 'requiredCopies'],
 ])
 
 /** Throws if the level lacks the command, and deletes the fields that it lacks. */

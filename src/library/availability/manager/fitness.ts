@@ -19,13 +19,16 @@ export interface FitnessReport {
   readonly check?: string | undefined
   /** The standby check has no result yet. */
   readonly isChecking?: boolean
+  /** `check` says that the node has not accepted the unit's application. Any unit can have this problem. */
+  readonly lacksModel?: true
 }
 
 export function addressesOfUnit({ unit }: CatalogUnit): readonly FloatingAddress[] {
   return unit.components.flatMap(({ address }) => address ?? [])
 }
 
-export function reportsFitness({ catalog }: ManagerContext, unit: CatalogUnit): boolean {
+export function reportsFitness({ catalog, state }: ManagerContext, unit: CatalogUnit): boolean {
+  if (state.units.get(unit.dn)?.fitness?.lacksModel) return true
   const hasAddress = unit.unit.components.some(({ address }) => address !== undefined)
   return hasAddress || catalog.groups.get(unit.groupDn)!.group.standbyCheck !== undefined
 }
@@ -90,7 +93,10 @@ export function applyFitness(context: ManagerContext, report: FitnessReport, own
   if (report.addresses && !isDeepStrictEqual(report.addresses, addressesOfUnit(unit)))
     return 'the report is out of date'
   const problem = report.link ?? (hasActiveRole(context, unit) ? undefined : report.check)
-  context.unit(unit).fitness = problem === undefined ? { ...(report.isChecking && { isChecking: true }) } : { problem }
+  context.unit(unit).fitness =
+    problem === undefined
+      ? { ...(report.isChecking && { isChecking: true }) }
+      : { problem, ...(report.lacksModel && { lacksModel: true }) }
   context.copies.addressesChecked(unit, problem !== undefined && report.isTaken === true)
   return undefined
 }

@@ -36,7 +36,8 @@ export function hasOrders(state: AmfState, groups: ReadonlySet<string>): boolean
 }
 
 function mayClearCopy(context: ManagerContext, unit: CatalogUnit): boolean {
-  const isProbing = unit.components.some(each => context.copies.of(each)?.isProbeDue)
+  const isProbing =
+    !context.unit(unit).fitness?.lacksModel && unit.components.some(each => context.copies.of(each)?.isProbeDue)
   return isProbing || possibleCopiesOf(context, unit.components).length > 0
 }
 

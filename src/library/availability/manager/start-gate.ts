@@ -61,6 +61,8 @@ export function blockerAfterStop(
   }
   // rule: move-awaits-probes
   const busy = others.find(each => isBeingResolved(context, each))
+  const fitness = busy && context.state.units.get(busy.unitDn)!.fitness
+  if (fitness?.lacksModel) return { reason: `node ${unitOf(busy!).node} cannot probe for a copy: ${fitness.problem}` }
   return busy && { reason: `node ${unitOf(busy).node} is still probing for a copy, or stopping one`, isPending: true }
 }
 

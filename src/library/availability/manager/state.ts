@@ -204,7 +204,12 @@ export interface UnitState {
    */
   hasRecovered?: true
   /** The last report of the unit's current agent (fitness.ts). */
-  fitness?: { readonly problem?: string; readonly isTaken?: true; readonly isChecking?: true }
+  fitness?: {
+    readonly problem?: string
+    readonly isTaken?: true
+    readonly isChecking?: true
+    readonly lacksModel?: true
+  }
 }
 
 /** `failed`: the new monitor has failed, and the current one has then succeeded. */

@@ -5,8 +5,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel, Component } from '../../../../engine/config/amf/model.js'
 import type { ClusterHandle } from '../../../core/handle.js'
+import { hasProbe } from '../../manager/copies/probe-rounds.js'
 import { AmfManager } from '../../manager/manager.js'
-import { Catalog, unitDnOf } from '../../manager/model/catalog.js'
+import { Catalog, type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
 import { catalogOf } from '../../manager/model/name-lookups.js'
 import { asReplicated } from '../../manager/plain-text.js'
 import type { Host } from '../host/host.js'
@@ -175,9 +176,34 @@ export class AcceptedModels {
 
   /** False if the application of the component differs from the accepted ones. */
   mayStart(dn: string): boolean {
+    return this.#acceptsUnit(unitDnOf(dn))
+  }
+
+  /** The unit as it is in force, if its application differs from the accepted ones. Run none of its commands. */
+  refusedUnit(dn: string): CatalogUnit | undefined {
+    return this.#acceptsUnit(dn) ? undefined : this.#source.manager().catalog!.units.get(dn)
+  }
+
+  /** The components of that node whose probe in force it cannot run. Its own monitor may look for another program. */
+  unprobedOn(nodeDn: string): readonly string[] {
+    const [{ catalog }, { catalog: own }] = [this.#source.manager(), this.manager]
+    if (catalog === undefined || own === undefined || catalog === own) return []
+    const probeOf = (from: Catalog, dn: string): unknown => {
+      const each = from.components.get(dn)!
+      const { monitor, environment } = each.component
+      return hasProbe(from, each) && [monitor?.path, monitor?.arguments, environment]
+    }
+    return [...catalog.units.values()]
+      .flatMap(unit => (unit.nodeDn === nodeDn ? unit.components : []))
+      .filter(each => each.component.address === undefined && hasProbe(catalog, each))
+      .map(({ dn }) => dn)
+      .filter(dn => !isDeepStrictEqual(probeOf(catalog, dn), probeOf(own, dn)))
+  }
+
+  #acceptsUnit(dn: string): boolean {
     const { state, catalog } = this.#source.manager()
     if (state === undefined || catalog === undefined || this.accepts(state.model)) return true
-    const unit = catalog.units.get(unitDnOf(dn))
+    const unit = catalog.units.get(dn)
     const application = state.model.applications.find(({ name }) => unit?.groupDn.endsWith(`,safApp=${name}`))
     return (
       application !== undefined && hasAcceptedApplication(application, catalog.nodes.get(unit!.nodeDn)!, this.#models)

@@ -17,6 +17,13 @@ const REPORT_AGAIN_MS = 100
 /** Below feature level 6, the report of a probe is repeated for as long as a copy exists. */
 const REPEAT_COPIES_MS = 1000
 
+export interface ProbeRound {
+  /** The result of `probeIdOf` before the probe. */
+  readonly id: string
+  /** The components whose probe this node has not accepted. */
+  readonly unprobed: readonly string[]
+}
+
 export class Findings {
   readonly #host: Host
   readonly #nodeDn: string
@@ -25,7 +32,7 @@ export class Findings {
   readonly #unstoppable: UnstoppableCopies
   #isReporting = false
   /** Identifies the last probe, once the stop commands of the components that it has found have run. */
-  probeId: string | undefined
+  round: ProbeRound | undefined
 
   constructor(
     host: Host,
@@ -80,13 +87,16 @@ export class Findings {
   async report(): Promise<void> {
     const context = AmfManager.contextOf(this.#access.manager)
     if (!context?.has('possibleCopies') || this.#isReporting || !this.#access.mayReport) return
-    const { fields, probeId } = this
+    const { fields } = this
+    const { id, unprobed = [] } = this.round ?? {}
+    // An older manager knows only complete probes.
+    const isProbed = id === probeIdOf(context.state) && (unprobed.length === 0 || context.has('requiredCopies'))
     const lingering = context.has('runStates') ? [] : fields.copies!
     const report = {
       ...fields,
       ...this.#tracking,
       unstoppable: this.#unstoppable.found,
-      ...(probeId === probeIdOf(context.state) && { probed: probeId, lingering }),
+      ...(isProbed && { probed: id, lingering, ...(unprobed.length > 0 && { unprobed }) }),
     }
     if (!context.copies.isNews(this.#nodeDn, report)) return
     this.#isReporting = true

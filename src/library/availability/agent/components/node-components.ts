@@ -11,7 +11,7 @@ import { ClosedError, ClusterError } from '../../../core/errors.js'
 import { leavesProcesses } from '../../manager/copies/tracking.js'
 import { mayRestoreAddress } from '../../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../../manager/manager.js'
-import { isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
+import { type CatalogUnit, isPreinstantiable, nodeDnOf, unitDnOf } from '../../manager/model/catalog.js'
 import { needsRestart } from '../../manager/model/model-diff.js'
 import { copyAgainst } from '../../manager/start-gate.js'
 import { cleanupTimeOf } from '../../manager/times.js'
@@ -54,6 +54,8 @@ export interface ManagerAccess {
   warn(words: string): void
   /** Throws if this node has not accepted the application of the component. */
   checkStart?(dn: string): void
+  /** The unit as it is in force, if this node has not accepted its application. */
+  refusedUnit?(dn: string): CatalogUnit | undefined
   /** False unless the component passes the test in a model that this node accepts. Ask before a trial. */
   acceptsComponent?(dn: string, test: (component: Component) => boolean): Promise<boolean>
 }

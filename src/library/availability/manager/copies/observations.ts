@@ -63,13 +63,13 @@ export class Observations implements CopyRecords {
     return this.#context.managedUnitsOn(nodeDn).some(unit => this.isInDoubt(unit) && isUrgent(unit))
   }
 
-  isNews(nodeDn: string, { observed = {}, probed, tracking, unstoppable }: CopyReport): boolean {
+  isNews(nodeDn: string, { observed = {}, probed, unprobed = [], tracking, unstoppable }: CopyReport): boolean {
     if (changedFindings(this.#context, nodeDn, unstoppable).length > 0) return true
     if (this.#newTracking(nodeDn, tracking).length > 0) return true
     if (!this.#context.state.nodes.get(nodeDn)!.reportsProbes) return true
     return this.#monitoredOn(nodeDn).some(each => {
       const [known, next] = [this.of(each), observed[each.dn]]
-      if (known?.isProbeDue && probed !== undefined) return true
+      if (probed !== undefined && (known?.isProbeDue === true) !== unprobed.includes(each.dn)) return true
       if (next === undefined || known?.stop === 'stuck' || !isReportable(this.#context.catalog, each, next))
         return false
       const decoded = decodeObservation(next, this.#context.featureLevel)
@@ -104,7 +104,8 @@ export class Observations implements CopyRecords {
       for (const each of this.#newTracking(nodeDn, report.tracking))
         noteTracking(context, each, report.tracking![each.dn]!)
       for (const each of components) if (this.#isNewFailure(each, report.observed?.[each.dn])) context.failCleanup(each)
-      if (report.probed === probeIdOf(context.state)) this.#setProbesDue(components, false)
+      if (report.probed !== probeIdOf(context.state)) continue
+      for (const each of components) this.#setProbesDue([each], report.unprobed?.includes(each.dn) === true)
     }
   }
 

@@ -19,6 +19,8 @@ export interface CopyReport {
   readonly copies?: readonly string[] | undefined
   /** The result of `probeIdOf` before the node's probe, once that has finished. */
   readonly probed?: string | undefined
+  /** The components that this probe has left out, because the node lacks the model. Their probes stay due. */
+  readonly unprobed?: readonly string[] | undefined
   /** The components whose monitor has not failed since that probe has stopped them. */
   readonly lingering?: readonly string[] | undefined
 }

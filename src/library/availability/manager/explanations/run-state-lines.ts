@@ -29,7 +29,8 @@ export function copyLines(context: ManagerContext, blockers: Blockers, unit: Cat
     `${node} may have a copy of ${blockers.words(each.dn)}: ${copyEvidence(context.copies.of(each)!)}. No other node starts it until it has stopped there.`,
     ...remedies,
   ])
-  return [...probes, ...copies]
+  const { lacksModel, problem } = context.unit(unit).fitness ?? {}
+  return [...probes, ...(lacksModel && probes.length > 0 ? [`It cannot, because ${problem}.`] : []), ...copies]
 }
 
 /** The warnings of copies that block nothing. */

@@ -16,12 +16,13 @@ export function missingCopies(state: AmfState, model: AmfModel): string | undefi
   return missingCopiesText(lackingNodes(state, model, ({ needsCopy }) => needsCopy === true))
 }
 
-/** After a full stop, the file of another host must not replace the stored model before the first agent reports. */
+/** After a full stop, no operator sees a refusal, so absent nodes count too, with the copy that they last had. */
 export function missingCopiesAtStart(state: AmfState, model: AmfModel): string | undefined {
-  const nodes = [...state.nodes].filter(([, { needsCopy }]) => needsCopy)
-  return isLoaded(state, model) || nodes.some(([, node]) => hasCopy(state, node, model))
-    ? undefined
-    : missingCopiesText(nodes.map(([dn]) => nameOf(dn)))
+  const holders = (state.copies ?? []).filter(({ digest }) => digest === digestOf(model)).map(({ nodeId }) => nodeId)
+  const lacking = [...state.nodes].filter(
+    ([, { needsCopy, lastNodeId }]) => needsCopy && !holders.includes(lastNodeId!),
+  )
+  return isLoaded(state, model) ? undefined : missingCopiesText(lacking.map(([dn]) => nameOf(dn)))
 }
 
 /** An agent accepts a model that its own program passes to `replaceModel`. */

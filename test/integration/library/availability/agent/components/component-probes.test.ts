@@ -143,7 +143,7 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
       side.join(2, { probed: 'older' })
       await probe()
       assert.equal(observed()?.isProbeDue, true)
-      node.findings.probeId = probeIdOf(side.manager.state!)
+      node.findings.round = { id: probeIdOf(side.manager.state!), unprobed: [] }
       node.review()
       await eventually(() => !observed()?.isProbeDue)
     })

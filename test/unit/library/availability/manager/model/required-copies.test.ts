@@ -60,15 +60,19 @@ describe('a new model on a ring without authentication', () => {
     assert.equal(load(), undefined)
   })
 
-  it('replaces the stored one after a full stop only if it is the file of one of its nodes', () => {
-    for (const [node, isLoaded] of [
-      [3, false],
-      [1, true],
+  it('replaces the stored one after a full stop only if it is the file of all its nodes', () => {
+    for (const [editedBefore, starting, answers] of [
+      [[], [3, 1, 2], ['n1, n2', 'n2', undefined]],
+      [[1], [1], ['n2']],
+      [[1, 2], [1], [undefined]],
     ] as const) {
-      const { side } = running()
+      const { side, copy } = running()
+      for (const each of [1, 2, 3]) copy(each, readModel(fileOf('/own')))
+      for (const each of editedBefore) copy(each)
       for (const each of [1, 2]) side.submit(each, { do: 'leave' })
       side.manager.restarted()
-      assert.equal(side.submit(node, { do: 'load', model: NEXT, kind: 'file' }).isDone, isLoaded)
+      const start = (node: number) => lackingIn(side.submit(node, { do: 'load', model: NEXT, kind: 'file' }).reason)
+      assert.deepEqual(starting.map(start), answers)
     }
   })
 
