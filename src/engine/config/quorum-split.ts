@@ -1,6 +1,6 @@
 // Decides whether both sides of a partition can be quorate (docs/how-to/two-nodes.md). In: the file's node list and
-// quorum section. Out: the setting that allows it. It mirrors the rules of ../services/votequorum/, but must also run in
-// clients, which have only the configuration map.
+// quorum section. Out: the setting that allows it. It mirrors the rules of ../services/votequorum/, but must also run
+// in clients, which have only the configuration map.
 
 import type { SharedStateSetup } from './shared-state.js'
 

@@ -89,8 +89,8 @@ export async function isServiceConfigured(cluster: ClusterHandle, service: strin
 }
 
 /**
- * Passes quorum decisions to the driver, and watches for pauses and reloads. Call it before the driver joins, and the returned
- * function after it closes.
+ * Passes quorum decisions to the driver, and watches for pauses and reloads. Call it before the driver joins, and the
+ * returned function after it closes.
  */
 export async function followQuorum(
   cluster: ClusterHandle,

@@ -1,5 +1,5 @@
 // Runs the trials of programs on this node's units (manager/model/program-trials.ts). In: the manager's state. Out: a
-// report for each unit. A trial that the manager has ended is cancelled.
+// report for each unit. A trial that the manager has closed is cancelled.
 
 import { isDeepStrictEqual } from 'node:util'
 import { AmfManager } from '../../manager/manager.js'

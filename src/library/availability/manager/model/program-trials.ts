@@ -1,6 +1,6 @@
 // The trial of changed programs in place of a standby, by which `load` finds a typo before it stops the active process.
 // In: the next model, a request, and the agents' results. Out: the units that are out of service for the trial, and
-// their components that must stop. lifecycle.ts stops those, and starts them again when the trial has ended.
+// their components that must stop. lifecycle.ts stops those, and starts them again after the trial.
 //
 // The manager never knows the processes of a trial as components, so they get no role, and their failures no recovery.
 
@@ -50,7 +50,7 @@ export interface OpenTrial extends Pick<ProgramTrialRequest, 'id' | 'model'> {
 
 export interface EndedTrial extends Pick<ProgramTrialRequest, 'id'> {
   readonly reason: string
-  /** The unit on which a program has failed. Absent if the trial has ended for another reason. */
+  /** The unit on which a program has failed. Absent if the trial was cancelled. */
   readonly failedUnit?: string
 }
 
