@@ -88,9 +88,10 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['-C', 'all'],
 ]
 
-/** Masks values that depend on time or randomness. */
+/** Masks values that depend on time or randomness, and the counters of the message that corosync 3.2.0 has added. */
 function masked(listing: string): string {
   return listing
+    .replaceAll(/^runtime\.services\.votequorum\.4\..*\n/gm, '')
     .replaceAll(/^(logging\.logfile .*) = .*$/gm, '$1')
     .replaceAll(/^(runtime\.services\.\S+[rt]x .*) = .*$/gm, '$1')
     .replaceAll(/^(resources\.\S+\.(?:current|last_updated) .*) = .*$/gm, '$1')
