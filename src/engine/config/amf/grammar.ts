@@ -84,10 +84,9 @@ export function parseAmf(text: string): AmfObject {
     const isOpening = content.endsWith('{') && (value === undefined || isClass)
     if (!isOpening) {
       if (value === undefined) {
-        // The rest of the line may have a password.
         throw new AmfSyntaxError(
           line,
-          `'${content.replace(/\s.*/, ' ...')}' is not an attribute`,
+          `'${firstWord(content)}' is not an attribute`,
           'write KEY = VALUE, or CLASS = NAME {',
         )
       }
@@ -113,4 +112,9 @@ export function parseAmf(text: string): AmfObject {
 
 function nameOf(value: string): string {
   return value.replace(/\{$/, '').trimEnd()
+}
+
+/** The part of a malformed line that an error may quote. The rest may have a password, as in `-pVALUE`. */
+export function firstWord(text: string): string {
+  return text.replace(/^(-\w)\S.*|\s.*/, '$1 ...')
 }

@@ -1,7 +1,7 @@
 // Typed access to the attributes, blocks and child objects of one object in amf.conf. In: the object, and the keys to
 // read. Out: values or defaults. `finish` then reports every key that was not read as unknown.
 
-import type { AmfObject } from './grammar.js'
+import { type AmfObject, firstWord } from './grammar.js'
 import { splitWords } from './words.js'
 
 export interface AmfProblem {
@@ -185,7 +185,7 @@ export class ObjectReader {
       if (this.#asked.has(key)) continue
       const near = [...this.#asked].find(each => each.toLowerCase() === key.toLowerCase())
       const help = near === undefined ? `${describeObject(this.object)} may have: ${this.#known}` : `write ${near}`
-      this.report(`unknown key: '${key}'`, help, line)
+      this.report(`unknown key: '${firstWord(key)}'`, help, line)
     }
   }
 

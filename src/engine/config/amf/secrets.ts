@@ -20,6 +20,9 @@ const SHORT_OPTION = /^-[apPw]$/
 const PLAIN_PROGRAM = /^(?:mkdir|cp|ls|ps|ss|netstat|lsof|fuser|kill|tail|flock|nc|ncat|ping|systemd-run|ip|mount|tee)$/
 const PORTS_OR_PATH = /^(?:\d{1,5}|[\d.]+(?::[\d.]+)+(?:\/\w+)?|\/.*)$/
 const NO_SECRET = /^(?:true|false|yes|off|none|\$\{?\w+\}?)$/i
+/** The options of curl, and of the Samba tools. */
+const USER_OPTION = /^(?:-[uU]|--(?:proxy-)?user)$/
+const AFTER_USER = /^(?:-[uU]|--(?:proxy-)?user=)[^:%]*[:%](.*)/s
 const IN_URL = /:\/\/[^\s:/@]*:([^\s/]+)@/g
 /** As in a connection string, mount options, a query, JSON or an HTTP header. */
 const IN_TEXT = /(?<![\w.-])([\w.-]+)["']?\s*[=:]\s*(?:(?:Bearer|Basic|Token) +)?(?:"([^"]*)"|'([^']*)'|([^\s,;&"']+))/g
@@ -75,7 +78,8 @@ function inWords(words: readonly string[]): readonly string[] {
   const hasShortOptions = !LOCAL_PROGRAM.test(program) && !PLAIN_PROGRAM.test(program)
   return words.flatMap((word, i) => {
     const option = words[i - 1] ?? ''
-    if (/^(?:-u|--user)$/.test(option) && word.includes(':')) return word.slice(word.indexOf(':') + 1)
+    const password = AFTER_USER.exec(USER_OPTION.test(option) ? `-u${word}` : word)?.[1]
+    if (password !== undefined) return password
     if (/^(?:--?[\w-]{2,}|auth)$/i.test(option) && !word.startsWith('-') && isSecretName(option)) return word
     const short = SHORT_OPTION.test(option) && !word.startsWith('-') ? word : /^-[pP](.+)/.exec(word)?.[1]
     const isSecret =

@@ -17,6 +17,9 @@ describe('the secrets of a model', () => {
     'monitor = /usr/bin/docker exec db check --password=hunter2',
     'monitor = /check --requirepass hunter2',
     'monitor = /usr/bin/curl -u admin:hunter2 localhost',
+    'monitor = /usr/bin/curl --user=admin:hunter2 localhost',
+    'monitor = /usr/bin/curl -uadmin:hunter2 localhost',
+    'monitor = /usr/bin/smbclient -U admin%hunter2 -L localhost',
     'monitor = /usr/bin/curl https://admin:hunter2@localhost/',
     'monitor = /usr/bin/curl "http://localhost/?user=a&token=hunter2"',
     'monitor = /usr/bin/curl -H "Authorization: Bearer hunter2" localhost',
@@ -64,6 +67,9 @@ describe('the secrets of a model', () => {
     'run = /c -a >hunter2',
     'run = /c\n-a hunter2',
     'run = PASS=hunter2 /c',
+    'run = /c\nmonitor: /m -phunter2 --host=db',
+    'run = /c\n-phunter2 --host=db',
+    'run = /c\n-phunter2',
   ]) {
     it(`are not quoted by the error for: ${JSON.stringify(line)}`, () => {
       const reading = readAmfModel(fileWith(line))
