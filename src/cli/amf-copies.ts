@@ -6,7 +6,7 @@ import { escapeControls } from '../base/printable.js'
 import type { AmfModel } from '../engine/config/amf/model.js'
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
 import { type AmfService, COPY_WAIT_MS } from '../library/availability/agent/manager-service.js'
-import { differingFiles } from '../library/availability/manager/model/model-copies.js'
+import { differingFiles, digestOf } from '../library/availability/manager/model/model-copies.js'
 import { missingCopiesText } from '../library/availability/manager/model/required-copies.js'
 import { ClusterError } from '../library/core/errors.js'
 import { Failure } from './tool.js'
@@ -43,4 +43,12 @@ export async function awaitFirstCopies(service: AmfService, file: string): Promi
   const reason = missingCopiesText(lacking.map(id => `node id ${id}`))
   if (reason !== undefined)
     throw new Failure(`corosync-amf: ${file} is the first configuration of this cluster, but ${reason}`)
+}
+
+/** Empty unless a refused model is already the amf.conf of a node. */
+export function copiesAdvice({ manager }: AmfService, model: AmfModel): string {
+  const copies = manager.state?.copies?.filter(({ kind, digest }) => kind === 'file' && digest === digestOf(model))
+  if (!copies?.length) return ''
+  const ids = copies.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
+  return `. It is also the amf.conf of node ${ids.join(', ')}: restore that, or a restart of all nodes may load it`
 }

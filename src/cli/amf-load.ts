@@ -29,7 +29,7 @@ import type { Cluster } from '../library/cluster/cluster.js'
 import { quorumFailureOf } from '../library/core/errors.js'
 import { readNodeKeys } from '../library/core/nodelist/node-keys.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
-import { awaitFirstCopies, checkCopies } from './amf-copies.js'
+import { awaitFirstCopies, checkCopies, copiesAdvice } from './amf-copies.js'
 import { killLines } from './amf-kills.js'
 import { warnOfHotStandbysOnPair } from './amf-pair.js'
 import { tryPrograms } from './amf-program-trials.js'
@@ -86,8 +86,11 @@ export async function loadModelFile(
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
   const hasAddress = allComponents(model).some(({ address }) => address !== undefined)
   const mayRefuse = (isShort || hasAddress) && !isForced
-  const refusalText = `${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`
-  if (mayRefuse && findings.some(finding => !before.includes(finding))) throw new Failure(refusalText)
+  const refused = (): Failure => {
+    const text = `${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`
+    return new Failure(text + copiesAdvice(service, model))
+  }
+  if (mayRefuse && findings.some(finding => !before.includes(finding))) throw refused()
   if (current === undefined) {
     if (!isDryRun) await service.replace(model, names)
     if (!isDryRun) await awaitFirstCopies(service, file)
@@ -106,7 +109,7 @@ export async function loadModelFile(
   const msLeftOf = (limitS: number): number => Math.max(0, Math.round(limitS * MS_PER_S - (performance.now() - began)))
   const judge = ({ failures, warnings }: TrialOutcome, refuses: boolean): void => {
     for (const line of [...warnings, ...failures]) warn(escapeControls(`${file}: ${line}`))
-    if (refuses && failures.length > 0) throw new Failure(refusalText)
+    if (refuses && failures.length > 0) throw refused()
   }
   if (!isDryRun) {
     judge(await tryMonitors(service, catalog, preview.updated, trialTimeoutS * MS_PER_S), mayRefuse)

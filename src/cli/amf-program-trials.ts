@@ -36,14 +36,16 @@ export async function tryPrograms(service: AmfService, model: AmfModel, timeoutM
     }
     return undefined
   }
-  if (changedGroups(AmfManager.contextOf(service.manager)!, next).length === 0) return { failures: [], warnings: [] }
+  const current = AmfManager.contextOf(service.manager)!
+  const untried = replacementWarnings(current.catalog, next)
+  if (changedGroups(current, next).length === 0) return { failures: [], warnings: untried }
   const context = await until(each => !changedGroups(each, next).some(group => isWorthWaiting(each, group, next)))
   if (context === undefined)
     return { failures: [`the changed programs were not tried: ${signal.reason}`], warnings: [] }
   const placements = changedGroups(context, next).map(group => placementOf(context, group, next))
-  const warnings = placements.flatMap(each =>
-    'obstacle' in each ? `${each.subject} was not tried: ${each.obstacle}` : [],
-  )
+  const warnings = placements
+    .flatMap(each => ('obstacle' in each ? `${each.subject} was not tried: ${each.obstacle}` : []))
+    .concat(untried)
   const tried = placements.filter(each => 'unit' in each)
   if (tried.length === 0) return { failures: [], warnings }
   const unverified = (reason: string): string[] =>
@@ -72,6 +74,19 @@ export async function tryPrograms(service: AmfService, model: AmfModel, timeoutM
       warnings.push(`${unit.name} is not back in service after the trial (corosync-amf explain ${unit.name})`)
   }
   return { failures, warnings }
+}
+
+/** A renamed service counts as a new one, which has no standby, while the old one is stopped. */
+function replacementWarnings(catalog: Catalog, next: Catalog): string[] {
+  const onlyIn = (one: Catalog, other: Catalog): string[] =>
+    [...one.groups.values()]
+      .filter(({ units }) =>
+        units.some(unit => !other.groups.has(unit.groupDn) && changedPrograms(other, unit, one).length > 0),
+      )
+      .map(({ group }) => group.name)
+  const removed = onlyIn(catalog, next).join(', ')
+  const reason = `it is a new service, which has no standby, and ${removed} is stopped`
+  return removed === '' ? [] : onlyIn(next, catalog).map(name => `the program of ${name} was not tried: ${reason}`)
 }
 
 function changedUnits({ catalog }: ManagerContext, { units }: CatalogGroup, next: Catalog): readonly CatalogUnit[] {

@@ -152,6 +152,14 @@ monitor = ${command('monitor', monitorWord)} -a ${PASSWORD}\nmonitor_interval = 
     assert.equal(starts('next'), 1)
   })
 
+  it('says to restore the copies of a file that it refuses', async () => {
+    const broken = model('next').replace(`run = ${path('command')}`, `run = ${path('mistyped')}`)
+    copy(broken, 1, 2, 3)
+    const { stderr } = await load(3, broken)
+    copy(model('next'), 1, 2, 3)
+    assert.match(stderr, /nothing has changed.*also the amf\.conf of node 1, 2.*: restore that/)
+  })
+
   it('starts no second copy beside a node that has returned without the monitor of a new service', async () => {
     const script = `#!/bin/sh\nown=${path('db')}-$(readlink /proc/self/ns/net | tr -dc 0-9)
 case $1 in start) : >$own;; stop) rm -f $own;; *) [ -e $own ] || exit 7;; esac\n`

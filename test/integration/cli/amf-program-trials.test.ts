@@ -164,6 +164,13 @@ describe('corosync-amf load with a changed hot standby', { skip: unless('binding
     assert.match(`${alone.code} ${alone.stderr}`, /^0 .*was not tried: the service has no standby/)
   })
 
+  it('warns that the program of a renamed service is not tried', async () => {
+    await start('n1 n2')
+    services++
+    const { code, stderr } = await load(hot('c', program('renamed')))
+    assert.match(`${code} ${stderr}`, new RegExp(`^0 .*s${services} was not tried: .* s${services - 1} is stopped`))
+  })
+
   it('restarts the old standby when the load is killed, and tries the file of the next one', async t => {
     const isUndisturbed = await start('n1 n2')
     const { tool, pid } = await hangingLoad(t)
