@@ -30,7 +30,7 @@ async function valueAfterHandover(t: TestContext, project: string, port: number,
   try {
     const run = [process.execPath, join(project, 'failover/server.js'), `${port}`, '127.0.0.1']
     const components = [{ name: 'server', run, hotStandby: true }]
-    const model = { services: [{ name: 's', nodes: ['n1'], components }] }
+    const model = { fencing: 'none' as const, services: [{ name: 's', nodes: ['n1'], components }] }
     const availability = await cluster.availability({ node: 'n1', model })
     await eventually(async () => (await availability.check()).status === 'ok')
     const socket = createConnection(port, '127.0.0.1').on('error', () => {})

@@ -47,8 +47,8 @@ export class Holders {
     const stopObserving = stage.exclusion?.add({ ...grant, who: worker.name, process: worker.process, isShared: false })
     held.signal.addEventListener('abort', () => {
       const line = `${worker.name} loses ${name}: ${held.signal.reason.message}`
-      const isByTtl = ttlMs !== undefined && /longer than|have released/.test(line)
-      const isEarly = line.includes('longer than') && stage.now < grant.askedAt + ttlMs! - 1
+      const isByTtl = ttlMs !== undefined && /held for longer than|have released/.test(line)
+      const isEarly = line.includes('held for longer than') && stage.now < grant.askedAt + ttlMs! - 1
       site.check(!isEarly, `before the end of the TTL, ${line}`)
       stage.report(isByTtl ? 'losses by TTL' : 'other losses', line)
       site.check(!site.isTolerable || isByTtl || worker.isClosing, `in a tolerable fault, ${line}`)

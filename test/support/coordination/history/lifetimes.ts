@@ -23,6 +23,8 @@ export class Lifetimes {
   /** When each client has last called for its ephemeral entry, if that was acknowledged. */
   readonly #announcedAt = new Map<Client, number>()
   #keys = 0
+  /** On a saturated link, the slowest write. A replica accepts its last clock reading even if it is that late. */
+  #lagMs = 0
   #inexactAt = Number.NEGATIVE_INFINITY
 
   constructor(stage: Stage) {
@@ -44,6 +46,7 @@ export class Lifetimes {
     const calledAt = stage.now
     await (stage.prng.chance(0.5) ? map.set(key, 1, { ttlMs }) : map.increment(key, 1, { ttlMs }))
     stage.tell(`${client.name} has set ${key} for ${ttlMs} ms, after ${stage.now - calledAt} ms`)
+    if (stage.setup.engine?.largeState !== undefined) this.#lagMs = Math.max(this.#lagMs, stage.now - calledAt)
     if (calledAt <= client.host.suspendedUntil) return
     const latest = calledAt <= this.#inexactAt ? Number.POSITIVE_INFINITY : stage.now + ttlMs
     this.#expiring.add({ key, earliest: calledAt + ttlMs, latest })
@@ -67,7 +70,8 @@ export class Lifetimes {
     stage.count(entry === undefined ? 'expired entries' : 'remaining times')
     const leftMs = entry === undefined ? 0 : (entry.ttlMs ?? Number.POSITIVE_INFINITY)
     const [earlyMs, lateMs] = [earliest - (stage.now + leftMs), calledAt + leftMs - latest]
-    assert.ok(earlyMs <= SLACK_MS, `for ${client.name}, entry ${key} expires ${earlyMs} ms early`)
+    const slackMs = Math.max(SLACK_MS, this.#lagMs)
+    assert.ok(earlyMs <= slackMs, `for ${client.name}, entry ${key} expires ${earlyMs} ms early`)
     if (entry === undefined) this.#expiring.delete(expiring)
     else assert.ok(lateMs <= SLACK_MS, `for ${client.name}, entry ${key} expires ${lateMs} ms late`)
   }

@@ -21,7 +21,10 @@ describe('locks in a new cluster in which not all nodes have started', () => {
     const other = b.lock('y')
     await quiesce(cpg)
     assert.equal(await settled(cpg, begin(a)), true)
-    assert.ok((await settled(cpg, lock)).fence < (await settled(cpg, other)).fence)
+    // Each node repeats its request on its own timer, so either may be granted first.
+    const fences = [(await settled(cpg, lock)).fence, (await settled(cpg, other)).fence]
+    assert.notEqual(fences[0], fences[1])
+    assert.ok(Math.max(...fences) < (await settled(cpg, a.lock('z'))).fence)
     assert.equal(await settled(cpg, begin(b)), false)
   })
 
