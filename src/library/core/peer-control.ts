@@ -45,6 +45,6 @@ export interface PeerControl {
   limitIsolation(ms: number): void
   /** Resolves when ring traffic of another node has arrived during the isolation. */
   readonly ringTraffic: Promise<void>
-  /** Looks up the name of a listed peer without waiting for the backoff. */
-  lookUpNow(nodeId: number): void
+  /** Looks up the name of a listed peer without waiting for the backoff. `source` is where it has greeted from. */
+  lookUpNow(nodeId: number, source?: string): void
 }

@@ -92,8 +92,8 @@ export class LocalPeers implements PeerControl {
     this.#post({ kind: 'limitIsolation', ms })
   }
 
-  lookUpNow(nodeId: number): void {
-    this.#post({ kind: 'lookUpNow', nodeId })
+  lookUpNow(nodeId: number, source?: string): void {
+    this.#post({ kind: 'lookUpNow', nodeId, source: source && canonical(source) })
   }
 
   take(message: FromPeers): void {

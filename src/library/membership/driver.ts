@@ -272,7 +272,7 @@ export class MembershipDriver {
       addressOf: nodeId => peers.addressOf(nodeId),
       seeds: () => seeds.addresses().filter(address => this.editor.isNumeric(address)),
       hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
-      lookUp: nodeId => peers.lookUpNow(nodeId),
+      lookUp: (nodeId, source) => peers.lookUpNow(nodeId, source),
       resolve: name => names.resolve(name),
       block: nodeIds => peers.block(nodeIds),
       connect: () => {

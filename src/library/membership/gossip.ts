@@ -74,7 +74,7 @@ export interface GossipOutput {
   /** A node that is not in the ring runs at this numeric address. */
   hint(nodeId: number, address: string): void
   /** A message suggests that the name of this node has a new address. */
-  lookUp(nodeId: number): void
+  lookUp(nodeId: number, source?: string): void
   readonly resolve: Resolve
   /** The addresses of these nodes belong to another cluster now, so the engine must not form a ring with them. */
   block(nodeIds: readonly number[]): void
@@ -385,7 +385,7 @@ export class ListGossip {
     if (nodeId === self || message.clusterName !== clusterName) return
     const isListed = findNode(this.#list, nodeId) !== undefined
     const isAtAddress = isListed && output.addressOf(nodeId) === source
-    if (isListed && !isAtAddress) output.lookUp(nodeId)
+    if (isListed && !isAtAddress) output.lookUp(nodeId, source)
     if (isAtAddress) this.#followRestore(id)
     // rule: ignore-other-cluster
     if (areForeign(id, this.#list.id)) {

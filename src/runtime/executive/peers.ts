@@ -40,7 +40,7 @@ export type ToPeers =
   | { readonly kind: 'answered'; readonly address: string; readonly isAdmitted: boolean }
   | { readonly kind: 'connect' }
   | { readonly kind: 'limitIsolation'; readonly ms: number }
-  | { readonly kind: 'lookUpNow'; readonly nodeId: number }
+  | { readonly kind: 'lookUpNow'; readonly nodeId: number; readonly source?: string | undefined }
   /** The result of a lookup; empty if it has failed. */
   | {
       readonly kind: 'answer'
@@ -202,7 +202,7 @@ export class Peers implements PeerListener {
         this.#isolation.limit(clock(), message.ms)
         break
       case 'lookUpNow':
-        this.#names.lookUpNow(clock(), message.nodeId)
+        this.#names.lookUpNow(clock(), message.nodeId, message.source)
         break
       case 'answer':
         this.#names.answered(clock(), message.name, message.addresses, message.failure)

@@ -174,8 +174,15 @@ export class LiveNames {
     this.work(now)
   }
 
-  lookUpNow(now: number, nodeId: number): void {
-    for (const place of this.#placesOf(nodeId)) this.#trigger(now, place)
+  /**
+   * A greeting from `source` counts as a packet, because a starting node sends no others. Example: a late hint takes
+   * node 2 back to its old address after its name has changed. No later answer differs, so none would move it again.
+   */
+  lookUpNow(now: number, nodeId: number, source?: string): void {
+    const places = this.#placesOf(nodeId)
+    if (source !== undefined && places.some(({ isName, answer }) => isName && answer.includes(source)))
+      this.unknownSender(now, source, nodeId)
+    for (const place of places) this.#trigger(now, place)
     this.work(now)
   }
 

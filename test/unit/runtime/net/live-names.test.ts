@@ -55,6 +55,7 @@ function site(dns: Record<string, string[]>, members: number[], isLive = true) {
     addresses: () => [2, 3].map(nodeId => names.addressesOf(nodeId)[0]),
     ring: (...ids: number[]) => names.ringChanged(now, ids),
     hint: (nodeId: number, address: string) => names.hint(now, nodeId, address),
+    greeting: (nodeId: number, from: string) => names.lookUpNow(now, nodeId, from),
     packet: (nodeId: number, from: string) => {
       names.unknownSender(now, from, nodeId)
       pass(0)
@@ -234,6 +235,19 @@ describe('a node address that overrides the DNS answer (an address hint)', () =>
     s.pass(PROOF_MS)
     s.packet(2, A)
     assert.deepEqual(s.addresses(), [A, B])
+  })
+
+  it('is dropped when the node greets from the address that its name had got before that hint', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1])
+    dns.two = [C]
+    s.pass(BACKOFF_MAX_MS)
+    s.hint(2, A)
+    s.pass(60_000)
+    s.greeting(2, '10.0.0.9')
+    assert.deepEqual(s.addresses(), [A, B])
+    s.greeting(2, C)
+    assert.deepEqual(s.addresses(), [C, B])
   })
 
   it('is taken away from any other member that had the same address', () => {
