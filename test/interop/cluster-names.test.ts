@@ -4,25 +4,25 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import type { Cluster } from '../../src/index.js'
+import type { Cluster, NodeDescription } from '../../src/index.js'
 import { addressed, changingCluster, KEY } from '../support/library/changing-cluster.js'
 import { eventually } from '../support/processes/eventually.js'
 import { WAIT } from '../support/releases/nodes.js'
-import { loadRelease, PREVIOUS_RELEASE, previousBuild } from '../support/releases/release.js'
+import { loadRelease, PREVIOUS_RELEASE, previousBuild, RELEASES } from '../support/releases/release.js'
 import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
 const NODE = fileURLToPath(new URL('../support/health/monitored-node.js', import.meta.url))
 const LIST = addressed(1, 2, 3)
 
-async function twoReleases(t: TestContext, encryption: { key: string } | false) {
+async function twoReleases(t: TestContext, encryption: { key: string } | false, more: Partial<NodeDescription> = {}) {
   const { library } = await loadRelease(previousBuild(PREVIOUS_RELEASE))
   const older: Cluster[] = []
   t.after(() => Promise.all(older.map(node => node.close())))
   const site = await changingCluster(t, { encryption, handOverMs: 0 })
   const start = async (isOlder: boolean, nodeId: number, clusterName = 'shop') => {
     const volume = `${clusterName}-${nodeId}`
-    if (!isOlder) return site.startIn(volume, nodeId, LIST, { clusterName })
-    const options = { ...site.describe(nodeId, LIST, { clusterName }), stateDir: site.volume(volume) }
+    if (!isOlder) return site.startIn(volume, nodeId, LIST, { clusterName, ...more })
+    const options = { ...site.describe(nodeId, LIST, { clusterName, ...more }), stateDir: site.volume(volume) }
     return older[older.push(await library.startNode(options)) - 1]!
   }
   const found = async (isOlder: boolean) => {
@@ -58,7 +58,8 @@ describe('cluster names and the previous release', { skip: interopSkip(), timeou
   }
 
   it('allow a cluster with one name to be upgraded and rolled back node by node', async t => {
-    const { start, found } = await twoReleases(t, { key: KEY })
+    const quorum = { max_feature_level: RELEASES[PREVIOUS_RELEASE].level }
+    const { start, found } = await twoReleases(t, { key: KEY }, { quorum })
     const nodes = await found(true)
     let count = 0
     for (const isOlder of [false, true]) {

@@ -180,7 +180,8 @@ case $1 in start) : >$own;; stop) rm -f $own;; *) [ -e $own ] || exit 7;; esac\n
     await shows(/n2 must probe .*db/)
     assert.deepEqual([await db(1, 'monitor'), await db(2, 'monitor')], [7, 0])
     copy(added, 2)
-    assert.equal((await tool(3, 'check', '--timeout', `${TOOL_MS / 1000}`, 'db')).code, 0)
+    // The agent notices the file only at its next look.
+    await eventually(async () => (await tool(3, 'check', '--timeout', `${TOOL_MS / 1000}`, 'db')).code === 0)
     assert.deepEqual([await db(1, 'monitor'), await db(2, 'monitor')], [0, 7])
   })
 })
