@@ -111,7 +111,10 @@ monitor = ${command('monitor', monitorWord)} -a ${PASSWORD}\nmonitor_interval = 
   it('runs no monitor that a node of the previous release wants to try, and undoes its load', async () => {
     const count = starts('stored')
     assert.match((await load(3, model('stored', 'foreign'))).stderr, /not be verified on n\d: the model is missing/)
-    await cluster.logs(1, /undoing a load, because the model is missing on n1/)
+    // The node that is slower may find the load undone already.
+    await eventually(() =>
+      [1, 2].some(node => cluster.log(node).includes(`undoing a load, because the model is missing on n${node}`)),
+    )
     await whole()
     assert.deepEqual([starts('foreign'), starts('stored')], [0, count])
     assert.doesNotMatch(runs(), /foreign/)
