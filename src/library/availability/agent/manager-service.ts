@@ -207,8 +207,7 @@ export class AmfService {
   #missingCopies(model: AmfModel): string | undefined {
     const { state } = this.manager
     if (state === undefined) return undefined
-    if (hasRule(this.replica.level, 'requiredCopies')) return missingCopies(state, model)
-    return this.accepted.isRingOpen ? missingCopiesBeside(state, model, this.self) : undefined
+    return this.accepted.isRingOpen ? missingCopiesBeside(state, model, this.self) : missingCopies(state, model)
   }
 
   /** Looks up the host names in the model's monitors, and warns of those that resolve to a floating address. */

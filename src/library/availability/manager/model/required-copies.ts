@@ -6,9 +6,14 @@ import { type AmfNodeState, type AmfOwner, type AmfState, isSameOwner } from '..
 import { nodeDnOf } from './catalog.js'
 import { digestOf } from './model-copies.js'
 
-/** Below feature level 9, no agent reports `needsCopy`, so a sender on such a ring checks all nodes but its own. */
+/**
+ * For a sender on such a ring. An agent reports `needsCopy` and `triesPrograms` only from its first heartbeat at
+ * feature level 9, so the sender also checks the other nodes that have not reported yet.
+ */
 export function missingCopiesBeside(state: AmfState, model: AmfModel, sender: AmfOwner): string | undefined {
-  return missingCopiesText(lackingNodes(state, model, ({ owner }) => !isSameOwner(sender, owner)))
+  const isChecked = ({ owner, needsCopy, triesPrograms }: AmfNodeState): boolean =>
+    needsCopy === true || (!triesPrograms && !isSameOwner(sender, owner))
+  return missingCopiesText(lackingNodes(state, model, isChecked))
 }
 
 /** Absent nodes block no load. They start nothing that has changed until they have the model. */

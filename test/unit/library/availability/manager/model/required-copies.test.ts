@@ -82,4 +82,12 @@ describe('a new model on a ring without authentication', () => {
     assert.equal(lackingIn(missingCopiesBeside(side.manager.state!, NEXT, { nodeId: 3, pid: 3 })), 'n2')
     assert.equal(load(), undefined)
   })
+
+  it('is refused by its sender after the switch to level 9, until the agents have reported that they need no copy', () => {
+    const lacking = (facts: { triesPrograms?: true }) => {
+      const { manager } = new ManagerSide(fileOf('/own'), facts, FEATURE_LEVEL).start()
+      return lackingIn(missingCopiesBeside(manager.state!, NEXT, { nodeId: 3, pid: 3 }))
+    }
+    assert.deepEqual([lacking({}), lacking({ triesPrograms: true })], ['n1, n2', undefined])
+  })
 })
