@@ -5,6 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../base/cs-errors.js'
 import { blockingCodeOf } from '../base/wire/released-sentences.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
+import { amfServiceOf } from '../library/availability/agent/manager-service.js'
+import { NO_MODEL } from '../library/availability/api.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { ClusterError, ConnectionError, NoQuorumError } from '../library/core/errors.js'
 import { connect } from '../library/startup/connect.js'
@@ -41,8 +43,8 @@ export async function withManager<Result>(use: (cluster: Cluster) => Promise<Res
 }
 
 /**
- * Like `withManager`, but retries while the daemon, the agent or the quorum is missing. `use` must be safe to repeat,
- * and gets the time that earlier attempts have taken.
+ * Like `withManager`, but retries while the daemon, the agent, the model or the quorum is missing. `use` must be safe to
+ * repeat, and gets the time that earlier attempts have taken.
  */
 export async function withStartingManager(
   use: (cluster: Cluster, waitedMs: number) => Promise<void>,
@@ -54,7 +56,11 @@ export async function withStartingManager(
   let printed: string | undefined
   for (;;) {
     try {
-      return await withManager(cluster => use(cluster, waitedMs()))
+      return await withManager(async cluster => {
+        // An agent joins the manager's group before it loads the first model.
+        if ((await amfServiceOf(cluster).sync()).state === undefined) throw new NotReady(`${PROGRAM}: ${NO_MODEL}`)
+        return use(cluster, waitedMs())
+      })
     } catch (error) {
       if (!isStarting(error) || waitedMs() + RETRY_MS >= timeoutMs) throw error
       const reason = error.message.replace(`${PROGRAM}: `, '')

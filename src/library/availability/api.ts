@@ -387,7 +387,7 @@ const OTHER_MODEL =
   'in force until it is replaced (corosync-amf load, or replaceModel()).'
 const MEMORY_ONLY =
   'maintenance mode needs the state on disk: after a stop of all nodes, they would not know that a service still runs'
-const NO_MODEL = 'there is nothing to manage yet: no model has been loaded into the cluster'
+export const NO_MODEL = 'there is nothing to manage yet: no model has been loaded into the cluster'
 
 function warningsTo({ context }: ClusterHandle): (line: string) => void {
   return line => context.log('warning', `${line}.`)

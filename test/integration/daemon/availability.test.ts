@@ -198,4 +198,20 @@ describe('a daemon that manages applications', { skip, timeout: 300_000 }, () =>
       await daemon.end()
     }
   })
+
+  it('is awaited by "corosync-amf maintenance off" until it has a model', async t => {
+    const env = { COROSYNC_IPC_PREFIX: PREFIX, COROSYNC_SERVICES_SOCKET: '' }
+    const daemon = await start('', join(FOLDER, 'absent.conf'))
+    const off = new Child(process.execPath, [AMF, 'maintenance', 'off', '--timeout', '240'], { env })
+    t.after(() => off.stop())
+    try {
+      await off.until(/waiting for the cluster to start: there is nothing to manage yet/)
+      const load = new Child(process.execPath, [AMF, 'load', MODEL], { env })
+      assert.equal((await load.ended).code, 0, load.stderr)
+      assert.equal((await off.ended).code, 0, off.stderr)
+    } finally {
+      await daemon.child.stop()
+      await daemon.end()
+    }
+  })
 })
