@@ -43,8 +43,8 @@ export async function withManager<Result>(use: (cluster: Cluster) => Promise<Res
 }
 
 /**
- * Like `withManager`, but retries while the daemon, the agent, the model or the quorum is missing. `use` must be safe to
- * repeat, and gets the time that earlier attempts have taken.
+ * Like `withManager`, but retries while the daemon, the agent, the model or the quorum is missing. `use` must be safe
+ * to repeat, and gets the time that earlier attempts have taken.
  */
 export async function withStartingManager(
   use: (cluster: Cluster, waitedMs: number) => Promise<void>,
