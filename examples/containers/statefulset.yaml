@@ -45,10 +45,10 @@ kind: StatefulSet
 metadata:
   name: app
   annotations:
-    # update.sh runs this in a ready pod before it replaces that pod. An image of 0.3.0 replies with 404.
+    # update.sh runs this in a ready pod before it replaces that pod.
     corosync-ts/restart-check: |
       node -e "fetch('http://127.0.0.1:8080/restart-check').then(async reply => {
-        console.log(await reply.text()); process.exitCode = reply.ok || reply.status === 404 ? 0 : 1 })"
+        console.log(await reply.text()); process.exitCode = reply.ok ? 0 : 1 })"
 spec:
   serviceName: app-peers
   replicas: 3
