@@ -14,9 +14,9 @@ import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { majorityOf } from './consensus/voters.js'
 import { encodeSnapshot } from './machine/queue.js'
 import type { GivenSnapshot, ReplicaOutput, ReplicationAlgorithm, StateMachine } from './machine/types.js'
+import { MajorityReplica } from './majority/replica.js'
 import { OptimisticReplica } from './optimistic/replica.js'
 import type { ReplicaDirectory } from './storage/directory.js'
-import { UpgradingReplica } from './upgrade/replica.js'
 
 export interface AlgorithmOptions<Result> {
   readonly machine: StateMachine<Result, GivenSnapshot>
@@ -59,8 +59,7 @@ export function createAlgorithm<Result>(
   const self = { nodeId: cluster.nodeId, pid: process.pid }
   const common = { self, incarnation: randomInt(FIRST_WITNESS), machine, quorum, output }
   if (service === undefined && !isMajority(cluster, quorum)) return new OptimisticReplica(common)
-  // This replica switches to the majority algorithm once no replica of an older release needs the optimistic one.
-  return new UpgradingReplica({
+  return new MajorityReplica({
     ...common,
     configured: cluster.nodes,
     recoveryHint,
@@ -71,7 +70,6 @@ export function createAlgorithm<Result>(
     changing: configured?.changing,
     // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.
     quorum: options.quorum === 'majority' ? 0 : quorum,
-    oldQuorum: quorum,
     directory,
     service: service && { ...service, level: FEATURE_LEVEL, version: PACKAGE_VERSION, refusal: REFUSAL },
   })

@@ -34,7 +34,7 @@ const OPTIMISTIC_STATUS = {
   featureLevel: BASE_LEVEL,
   stateId: undefined,
   restoredAt: 0,
-  memoryOnlyReason: 'a replica runs an older release',
+  memoryOnlyReason: 'the quorum is no majority',
   votersWithoutDirectory: [],
   unreportedVoters: [],
   missingVoters: [],
@@ -73,11 +73,7 @@ export interface ReplicaDriverOptions<Result> {
 export class ReplicaDriver<Result> implements Leaver {
   readonly name: string
   readonly timers: Timers
-  /**
-   * The algorithm that `create` returned. It receives membership changes and timeouts, even after a successor takes
-   * over.
-   */
-  readonly front: ReplicationAlgorithm<Result>
+  readonly algorithm: ReplicationAlgorithm<Result>
   /** Why the directory cannot be written; undefined while it can. */
   diskError: Error | undefined
   /** The time from the submission of a command to its result. */
@@ -105,8 +101,8 @@ export class ReplicaDriver<Result> implements Leaver {
     this.#cluster = cluster
     this.#options = options
     this.#groups = new ReplicaGroups(cluster, name, this, error => this.#ended(error))
-    this.front = options.create(this.#output(cluster))
-    this.#timeouts = new ReplicaTimeouts(this.front, {
+    this.algorithm = options.create(this.#output(cluster))
+    this.#timeouts = new ReplicaTimeouts(this.algorithm, {
       timers: cluster.context.timers,
       ticks: cluster.context.feature(TICKS, () => new ReplicaTicks(this.timers)),
       get quorumTimeoutMs(): number {
@@ -116,7 +112,7 @@ export class ReplicaDriver<Result> implements Leaver {
       replicas: () => this.presence.members,
       report: (level, text) => cluster.context.log(level, `The replicas '${name}' ${text}.`),
     })
-    this.#changes = new ReplicaChanges(this.front, options.onChange)
+    this.#changes = new ReplicaChanges(this.algorithm, options.onChange)
   }
 
   #output(cluster: ClusterHandle): ReplicaOutput {
@@ -128,7 +124,7 @@ export class ReplicaDriver<Result> implements Leaver {
       runSteps: step => this.#runSteps(step),
       afterWriteStarted: call => this.#groups.afterWriteStarted(call),
       changed: () => {
-        this.#wasActive ||= this.front.state === 'active'
+        this.#wasActive ||= this.algorithm.state === 'active'
         this.#timeouts.review()
         this.#changes.review()
       },
@@ -202,11 +198,6 @@ export class ReplicaDriver<Result> implements Leaver {
     return isIdle && this.#options.mayDelayElection?.(this.#hasRingGrown) === true
   }
 
-  /** The algorithm that currently accepts commands. */
-  get algorithm(): ReplicationAlgorithm<Result> {
-    return this.front.successor ?? this.front
-  }
-
   /** Resolves when the join is delivered. The state may arrive later. */
   async join(): Promise<void> {
     try {
@@ -271,7 +262,7 @@ export class ReplicaDriver<Result> implements Leaver {
    * rings.
    */
   quorumChanged(ringSeq: number, isQuorate: boolean): void {
-    this.front.quorumChanged?.(ringSeq, isQuorate)
+    this.algorithm.quorumChanged?.(ringSeq, isQuorate)
   }
 
   /**
@@ -357,7 +348,7 @@ export class ReplicaDriver<Result> implements Leaver {
 
   #close(error: Error): void {
     if (error instanceof ClusterError && !this.#options.isWitness) error.applied ??= 'unknown'
-    this.front.close(error)
+    this.algorithm.close(error)
     const forget = (): void => this.#cluster.context.departure.delete(this)
     this.release().then(forget, forget)
   }

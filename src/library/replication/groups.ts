@@ -11,10 +11,9 @@ import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions, TIME_SLICE
 import type { ClusterHandle } from '../core/handle.js'
 import { TimeSlices } from '../core/time-slices.js'
 import type { Timer } from '../core/timers.js'
+import { isStateChunk } from './consensus/messages.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { ReplicaPresence } from './presence.js'
-import { isStateChunk } from './upgrade/messages.js'
-import { routeMessage } from './upgrade/routing.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
 const SEND_WINDOW = 64
@@ -25,7 +24,6 @@ const EVENT_SLICES = new FeatureKey<TimeSlices>()
 
 /** The part of `ReplicaDriver` to which the groups pass their events. */
 export interface Algorithms {
-  readonly front: ReplicationAlgorithm<unknown>
   readonly algorithm: ReplicationAlgorithm<unknown>
   readonly survivesOverflow: boolean
   readonly delaysElection: boolean
@@ -73,13 +71,13 @@ export class ReplicaGroups {
 
   /** The majority algorithm needs safe delivery. A C daemon lacks it, so the replicas then confirm by message. */
   async join(): Promise<void> {
-    const { front } = this.#algorithms
-    if (front.confirmByMessage === undefined) return this.#join('agreed')
+    const { algorithm } = this.#algorithms
+    if (algorithm.confirmByMessage === undefined) return this.#join('agreed')
     try {
       await this.#join('safe')
     } catch (error) {
       if (!(error instanceof ClusterError) || error.number !== CsError.NOT_SUPPORTED) throw error
-      front.confirmByMessage()
+      algorithm.confirmByMessage()
       await this.#join('agreed')
     }
   }
@@ -100,17 +98,17 @@ export class ReplicaGroups {
       onEnd,
     } as SafeJoinOptions
     this.#messages = await cpg.join(this.#name, options)
-    if (this.#messages.hasDirectReceipts) this.#algorithms.front.useDirectReceipts?.()
+    if (this.#messages.hasDirectReceipts) this.#algorithms.algorithm.useDirectReceipts?.()
     this.wake()
   }
 
   readonly #onEvent = (event: SafeGroupEvent): void => {
-    const { front } = this.#algorithms
+    const { algorithm } = this.#algorithms
     if (event.type === 'message') this.#deliver(event)
-    else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
-    else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
-    else front.uncertain?.(event.nodes, event.torn)
-    this.#messages?.deferReceipts(this.#algorithms.algorithm.idleReceipts ?? 0)
+    else if (event.type === 'membership') algorithm.membershipChanged(event.members, event.left, event.joined)
+    else if (event.type === 'ring') algorithm.ringChanged?.(event.ring, event.members)
+    else algorithm.uncertain?.(event.nodes, event.torn)
+    this.#messages?.deferReceipts(algorithm.idleReceipts ?? 0)
     if (event.type === 'ring') this.#algorithms.ringChanged(event.ring.seq, event.members)
     // Any later event ends the delay, such as the first message of a replica that has a call waiting.
     if (this.#delay !== undefined) this.#endDelay()
@@ -121,10 +119,10 @@ export class ReplicaGroups {
 
   /** Every member gets the chunks of a transfer, but only a receiver retains them. */
   #deliver(event: MessageEvent): void {
-    const { front } = this.#algorithms
-    const control = this.#isSafe && isStateChunk(event.data) ? front.successor?.control : undefined
+    const { algorithm } = this.#algorithms
+    const control = this.#isSafe && isStateChunk(event.data) ? algorithm.control : undefined
     const isUnused = control !== undefined && control.activity !== 'receiving'
-    routeMessage(front, event, event.data)
+    algorithm.messageDelivered(event, event.data)
     if (isUnused) releaseBytes(event.data)
   }
 

@@ -11,8 +11,7 @@ type ReplicaLogMessages = Required<
   Pick<
     ReplicaOutput,
     | 'ignored'
-    | 'outdated'
-    | 'upgraded'
+    | 'optimistic'
     | 'tooLarge'
     | 'diskTroubled'
     | 'droppedBatch'
@@ -55,13 +54,10 @@ export function replicaLogMessages(
   return {
     ignored: ({ nodeId, pid }) =>
       warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is not a replica. The replicas ignore it.`),
-    outdated: ({ nodeId, pid }, isWaiting) =>
+    optimistic: ({ nodeId, pid }) =>
       warn(
-        isWaiting
-          ? `Process ${pid} on node ${nodeId} runs an older version of the replicas '${name}', and waits. Upgrade it.`
-          : `The replicas '${name}' acknowledge commands before they are committed, until process ${pid} on node ${nodeId} is upgraded.`,
+        `Process ${pid} on node ${nodeId} runs a replica '${name}' whose quorum is no majority, and cannot share a state with this one. Give all replicas the same quorum.`,
       ),
-    upgraded: () => note(`All replicas '${name}' now acknowledge commands only after they are committed.`),
     tooLarge: bytes =>
       warn(
         `The state of the replicas '${name}' has ${bytes} bytes. A state above 1 GiB cannot be transferred to other replicas.`,

@@ -6,15 +6,11 @@ import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engi
 import type { RingIdentity } from '../../engine/totem/types.js'
 import { ClusterError } from '../../library/core/errors.js'
 import { toMember, toMemberChange } from '../../library/core/events.js'
-import type { ReplicationAlgorithm } from '../../library/replication/machine/types.js'
-import type { MajorityReplica } from '../../library/replication/majority/replica.js'
-import type { UpgradingReplica } from '../../library/replication/upgrade/replica.js'
-import { routeMessage } from '../../library/replication/upgrade/routing.js'
+import { MajorityReplica } from '../../library/replication/majority/replica.js'
 import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
 import { Occurs } from '../fast-path-coverage.js'
 import type { SimHost } from '../host.js'
 import { SimDirectory } from '../replicas/disk.js'
-import { startUpgradingReplica } from '../replicas/upgrading.js'
 import type { ReplicaPlan } from '../scenario.js'
 import { HistoryMachine } from './history-machine.js'
 import type { Applied } from './machines.js'
@@ -40,8 +36,7 @@ class CommittedReplica implements CpgListener, SimReplica {
   readonly sender: ReplicaSender
   readonly copy: CommittedCopy
   readonly machine: HistoryMachine
-  readonly #front: UpgradingReplica<Applied>
-  readonly #majority: MajorityReplica<Applied>
+  readonly core: MajorityReplica<Applied>
   readonly #context: WorkloadContext
   readonly #checker: CommittedChecker
   readonly #isAtRest: () => boolean
@@ -85,7 +80,7 @@ class CommittedReplica implements CpgListener, SimReplica {
       context.tell(host.now, host, () => `replica ${pid} has ${this.machine.place.count}: ${words}`)
       committed.told(copy, words, this.machine.place, repeated)
     })
-    const { front, majority } = startUpgradingReplica<Applied>({
+    this.core = new MajorityReplica<Applied>({
       self: { nodeId: host.nodeId, pid },
       incarnation: pid,
       machine: {
@@ -115,23 +110,15 @@ class CommittedReplica implements CpgListener, SimReplica {
         failed: error => context.fail('R4', host, `replica ${pid} cannot continue: ${error}`),
       },
     })
-    this.#front = front
-    this.#majority = majority
     this.connection = host.node!.cpg!.connect(this)
-    if (host.index < (plan.agreed ?? 0)) front.confirmByMessage()
+    if (host.index < (plan.agreed ?? 0)) this.core.confirmByMessage()
     else {
       this.connection.deliverSafely(true, true)
-      const algorithm: ReplicationAlgorithm<Applied> = front
-      algorithm.useDirectReceipts?.()
+      this.core.useDirectReceipts()
     }
     this.sender = new ReplicaSender(context, this)
     committed.started(copy)
     this.#watch(host.now)
-  }
-
-  /** The algorithm that currently accepts commands. */
-  get core(): ReplicationAlgorithm<Applied> {
-    return this.#front.successor ?? this.#front
   }
 
   get #standing(): string {
@@ -193,7 +180,7 @@ class CommittedReplica implements CpgListener, SimReplica {
       this.waiting--
     }
     if ((this.#reads % 2 === 0 && !this.#onlyReads) || this.core.state !== 'active') this.core.sync(resolve, reject)
-    else this.#majority.read(resolve, reject)
+    else this.core.read(resolve, reject)
   }
 
   leave(): boolean {
@@ -207,7 +194,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     if (!this.open) return
     this.open = false
     this.#checker.ended(this.copy)
-    this.#front.close(new Error('ended'))
+    this.core.close(new Error('ended'))
     this.#disk?.close()
   }
 
@@ -235,9 +222,9 @@ class CommittedReplica implements CpgListener, SimReplica {
       if (this.host.state === 'running' && !this.#isAtRest()) {
         this.host.advance(at)
         this.#stuck = this.core.state === 'active' ? 0 : this.#stuck + 1
-        if (this.#front.awaitsReplies) this.#front.repliesTimedOut()
-        this.#front.confirmationsTimedOut()
-        if (this.#stuck >= QUORUM_TIMEOUTS) this.#front.quorumTimedOut?.()
+        if (this.core.awaitsReplies) this.core.repliesTimedOut()
+        this.core.confirmationsTimedOut()
+        if (this.#stuck >= QUORUM_TIMEOUTS) this.core.quorumTimedOut()
         this.host.touched()
       }
       this.#watch(at)
@@ -250,13 +237,13 @@ class CommittedReplica implements CpgListener, SimReplica {
     if (!this.#lives()) return
     this.#context.hash.add(pid ^ Math.imul(this.pid, 31))
     this.#context.hash.add(len)
-    const wasBlank = this.#majority.isBlank
+    const wasBlank = this.core.isBlank
     if (earlyKindOf(buf, off, len) === 'receipt') {
       this.#commitCounted = isDirectReceipt(buf, off, len) ? Occurs.directCommit : Occurs.orderedCommit
     }
-    routeMessage(this.#front, { nodeId, pid }, buf.slice(off, off + len))
+    this.core.messageDelivered({ nodeId, pid }, buf.slice(off, off + len))
     this.#commitCounted = undefined
-    if (wasBlank && !this.#majority.isBlank) this.#checker.sawState(this.#members)
+    if (wasBlank && !this.core.isBlank) this.#checker.sawState(this.#members)
   }
 
   deliverPartial(): void {
@@ -266,7 +253,7 @@ class CommittedReplica implements CpgListener, SimReplica {
   membershipChanged({ members, left, joined }: CpgMembershipChange): void {
     if (!this.#lives()) return
     this.#members = members.map(({ nodeId, pid }) => `${nodeId}:${pid}`)
-    this.#front.membershipChanged(members.map(toMember), left.map(toMemberChange), joined.map(toMemberChange))
+    this.core.membershipChanged(members.map(toMember), left.map(toMemberChange), joined.map(toMemberChange))
     // The connection is closed later, not from within the service's callback.
     if (left.some(({ nodeId, pid }) => nodeId === this.host.nodeId && pid === this.pid)) this.end()
   }
@@ -274,15 +261,15 @@ class CommittedReplica implements CpgListener, SimReplica {
   // Ring events keep arriving after the leave, until the connection is closed.
 
   ringChanged(ring: RingIdentity, members: readonly number[]): void {
-    if (this.open) this.#front.ringChanged(ring, members)
+    if (this.open) this.core.ringChanged(ring, members)
   }
 
   uncertain(nodes: readonly number[]): void {
-    if (this.open) this.#front.uncertain(nodes, false)
+    if (this.open) this.core.uncertain(nodes, false)
   }
 
   torn(): void {
-    if (this.open) this.#front.uncertain([], true)
+    if (this.open) this.core.uncertain([], true)
   }
 
   #lives(): boolean {

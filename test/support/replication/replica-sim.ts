@@ -6,11 +6,11 @@ import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../../s
 import type { RingIdentity } from '../../../src/engine/totem/types.js'
 import { type Member, type MemberChange, toMember, toMemberChange } from '../../../src/library/core/events.js'
 import type { Discarded, ReplicationAlgorithm, StateMachine } from '../../../src/library/replication/machine/types.js'
+import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
 import {
   OptimisticReplica,
   type OptimisticReplicaOptions,
 } from '../../../src/library/replication/optimistic/replica.js'
-import { UpgradingReplica } from '../../../src/library/replication/upgrade/replica.js'
 import type { FakeCpg, FakeNode } from '../library/fake-cpg.js'
 
 const GROUP = new TextEncoder().encode('replicas')
@@ -18,8 +18,6 @@ const GROUP = new TextEncoder().encode('replicas')
 export interface Outcome {
   readonly id: string
   state: 'pending' | 'applied' | 'rejected'
-  /** True if the command was acknowledged by a core that waits for commits. */
-  isCommitted?: boolean
   error?: Error
 }
 
@@ -54,8 +52,8 @@ export class SimReplica implements CpgListener {
   readonly machine = new ListMachine()
   readonly discarded: Discarded[] = []
   readonly outcomes: Outcome[] = []
-  /** Nodes of older replicas that it has reported, and whether those wait. */
-  readonly outdated: string[] = []
+  /** The nodes of the optimistic replicas that it has reported. */
+  readonly optimistic: number[] = []
   readonly pid: number
   failure: unknown
   open = true
@@ -77,8 +75,7 @@ export class SimReplica implements CpgListener {
         failed: (error: unknown) => {
           this.failure = error
         },
-        outdated: ({ nodeId }: Member, isWaiting: boolean) =>
-          this.outdated.push(`${nodeId}${isWaiting ? ' waits' : ''}`),
+        optimistic: ({ nodeId }: Member) => this.optimistic.push(nodeId),
       },
     }
     this.connection = node.connect(this)
@@ -90,19 +87,14 @@ export class SimReplica implements CpgListener {
     { configured, isAgreed }: SimReplicaOptions,
   ): ReplicationAlgorithm<number> {
     if (configured === undefined) return new OptimisticReplica(core)
-    const upgrading = new UpgradingReplica({ ...core, configured, quorum: 0, oldQuorum: core.quorum })
-    if (isAgreed) upgrading.confirmByMessage()
+    const majority = new MajorityReplica({ ...core, configured, quorum: 0 })
+    if (isAgreed) majority.confirmByMessage()
     else this.connection.deliverSafely(true)
-    return upgrading
+    return majority
   }
 
   get current(): boolean {
     return this.open && this.node.alive && (this.core.state === 'active' || this.core.state === 'readonly')
-  }
-
-  /** Older replicas do not wait for a quorum. */
-  get commits(): boolean {
-    return this.core.quorumTimedOut !== undefined
   }
 
   get list(): readonly string[] {
@@ -116,7 +108,6 @@ export class SimReplica implements CpgListener {
       new TextEncoder().encode(id),
       () => {
         outcome.state = 'applied'
-        outcome.isCommitted = this.commits
       },
       error => {
         outcome.state = 'rejected'

@@ -497,3 +497,12 @@ function isEntry(kind: number): kind is EntryMessage['kind'] {
   const { ANNOUNCE, VOTERS, MEMBERS, DIRECTORY, UPGRADE } = EntryKind
   return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === DIRECTORY || kind === UPGRADE
 }
+
+/** The protocol version of a replica message: 1 for the optimistic algorithm, and 0 for any other message. */
+export function versionOf(bytes: Uint8Array): number {
+  return bytes.length >= 8 && bytes[0] === 0x52 && bytes[1] === 0x4d ? bytes[2]! : 0
+}
+
+export function isStateChunk(bytes: Uint8Array): boolean {
+  return bytes[3] === GroupMessage.CHUNK && versionOf(bytes) === 2
+}

@@ -79,7 +79,6 @@ export class MachineQueue<Result> {
     machine: StateMachine<Result, GivenSnapshot>,
     self: ReplicaId,
     owner: MachineOwner<Result>,
-    index: number,
     isService = false,
     stepBytes = CATCH_UP_STEP_BYTES,
   ) {
@@ -88,7 +87,6 @@ export class MachineQueue<Result> {
     this.#machine = machine
     this.#self = self
     this.#owner = owner
-    this.#index = index
     this.#calls = new MachineCalls(() => {
       this.#creditBytes = stepBytes
       owner.settled()

@@ -124,13 +124,8 @@ export interface ReplicaOutput {
   failed(error: unknown): void
   /** A member of the group is not a replica, and is ignored from now on. */
   ignored?(member: Member): void
-  /**
-   * Reports a member of an older release. The replicas keep the optimistic algorithm for it, unless they have already
-   * switched, in which case the member waits (`isWaiting`).
-   */
-  outdated?(member: Member, isWaiting: boolean): void
-  /** The last older member has left, so commands are now acknowledged when they are committed. */
-  upgraded?(): void
+  /** A member runs the optimistic algorithm, and this replica the majority algorithm. */
+  optimistic?(member: Member): void
   /** The state is too large for a transfer. */
   tooLarge?(bytes: number): void
   /** The replica cannot write to its directory. Called with undefined when it can again. */
@@ -259,8 +254,6 @@ export interface MajorityControl {
 
 /** A replication algorithm: the logic of a replica, without process groups or timers. It reports through callbacks. */
 export interface ReplicationAlgorithm<Result> {
-  /** The algorithm that has taken over. It gets the commands, and the messages that do not concern an upgrade. */
-  readonly successor?: ReplicationAlgorithm<Result> | undefined
   readonly state: ReplicaState
   /** All replicas in the group. */
   readonly members: readonly Member[]
@@ -275,7 +268,7 @@ export interface ReplicationAlgorithm<Result> {
   /** Why no command is committed. */
   readonly blockingReason?: ReplicaObstacle | undefined
   readonly voters?: readonly number[]
-  /** The lifecycle operations of the majority algorithm; undefined while the optimistic algorithm runs. */
+  /** The lifecycle operations of the majority algorithm; undefined for the optimistic one. */
   readonly control?: MajorityControl | undefined
   /** Reports whether a ring has the cluster's quorum. Relevant only for a state that uses `followsQuorum`. */
   quorumChanged?(ringSeq: number, isQuorate: boolean): void
@@ -303,7 +296,7 @@ export interface ReplicationAlgorithm<Result> {
   /** To be called regularly. A replica that has confirmed nothing since the last call may be left out. */
   confirmationsTimedOut?(): void
   /** To be called when the quorum timeout has expired. */
-  readonly quorumTimedOut?: (() => void) | undefined
+  quorumTimedOut?(): void
   /** Present if the algorithm needs safe delivery. Called before the first event if the group lacks that. */
   confirmByMessage?(): void
   /** Called after a join if the engine accepts direct receipts (JOIN_DIRECT_RECEIPTS). Events may precede the call. */

@@ -26,10 +26,9 @@ import type { HandoverState } from '../consensus/handover.js'
 import { InvariantError } from '../consensus/invariant.js'
 import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
-import { inheritState } from '../consensus/older/inherited-state.js'
 import { lacksPosition, positionOf } from '../consensus/positions.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
-import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
+import { type Fingerprint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
 import { majorityOf } from '../consensus/voters.js'
 import { type ReplicaObstacle, toBlockingReason } from '../machine/blocking-reason.js'
 import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
@@ -47,6 +46,7 @@ import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
 import { haltError } from './halt-errors.js'
+import { encodeLogNotice, OtherMembers } from './other-members.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
@@ -87,17 +87,6 @@ export interface MajorityReplicaOptions<Result> {
   readonly keptOut?: { readonly advice: string | undefined }
   /** Set for a coordination service. */
   readonly service?: ServiceOptions | undefined
-  /** Set if the state machine already has a state. */
-  readonly inherited?: InheritedState
-}
-
-/** A state that the optimistic algorithm has built. */
-export interface InheritedState {
-  readonly stateId: Fingerprint
-  readonly origin: Omit<LogPoint, 'length'>
-  readonly index: number
-  /** The members until the first membership event. */
-  readonly members: readonly Member[]
 }
 
 interface Submission<Result> extends CommandCallbacks<Result> {
@@ -128,8 +117,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #submissions = new SequenceMap<Submission<Result>>()
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
   readonly #barriers: ReadBarriers
-  /** Messages of the upgrade protocol, which overtake all others. */
-  readonly #urgent: Uint8Array[] = []
+  readonly #others: OtherMembers
+  /** Calls that wait for a log. Undefined once there is one, or after the quorum timeout, when calls fail at once. */
+  #early: (() => void)[] | undefined = []
+  /** A replica of 0.5.0 has asked whether there is a log. The reply overtakes all other messages. */
+  #owesLogNotice = false
   /** The number of the command in the message that was taken last, or 0. */
   #taken = 0
   /** The quorum timeout has expired, so commands fail at once. */
@@ -159,11 +151,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #notifiedAwaitsReplies = false
 
   constructor(options: MajorityReplicaOptions<Result>) {
-    const { self, incarnation, quorum, chunkBytes, directory, inherited, service } = options
+    const { self, incarnation, quorum, chunkBytes, directory, service } = options
     const lists = (): NodeLists => this.#lists
     this.#options = options
     this.#self = { ...self, incarnation }
     this.#alone = [self]
+    this.#others = new OtherMembers(self, options.output)
     this.#core = new ConsensusCore({
       self: this.#self,
       get configured() {
@@ -205,7 +198,6 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       options.machine,
       this.#self,
       this.#machineOwner,
-      inherited?.index ?? 0,
       service !== undefined,
       options.stepBytes,
     )
@@ -228,10 +220,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     })
     const found = directory?.takeFound()
     if (found !== undefined) this.#core.resume(found.saved)
-    if (inherited === undefined) return
-    inheritState(this.#core, inherited.stateId, inherited.origin)
-    this.#core.membershipChanged(inherited.members)
-    this.#state = 'active'
+    if (!this.isBlank) this.#logFound()
   }
 
   /** The nodes and voters of a new state. */
@@ -292,16 +281,21 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get awaitsReplies(): boolean {
+    return this.#awaitsReplicas || (!this.#isClosed && this.#others.awaitsReplies(this.members))
+  }
+
+  get #awaitsReplicas(): boolean {
     return !this.#isClosed && (!this.#core.follows || this.#core.awaitsDisks)
   }
 
   get pending(): number {
-    return this.#core.pending.count
+    return this.#core.pending.count + (this.#early?.length ?? 0)
   }
 
   get blockingReason(): ReplicaObstacle | undefined {
     const { blockingReason } = this.#core
-    if (blockingReason === undefined) return undefined
+    const optimistic = this.#others.blockingReason
+    if (optimistic !== undefined || blockingReason === undefined) return optimistic
     const { configuration, recoveryHint } = this.#options
     const { certainty, kernel, rules } = this.#core
     return toBlockingReason(blockingReason, {
@@ -456,7 +450,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     reject: (error: unknown) => void,
     placed?: () => void,
   ): void {
-    if (this.#refuses(reject)) return
+    if (this.#early?.push(() => this.submit(data, resolve, reject, placed)) || this.#refuses(reject)) return
     this.#barriers.moveToLog()
     const { partBytes, machine, service } = this.#options
     const storesNoData = service !== undefined && machine.isBookkeeping?.(data)
@@ -468,7 +462,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   /** Calls back when this replica has applied all commands that were acknowledged before. */
   sync(resolve: () => void, reject: (error: unknown) => void): void {
-    if (this.#refuses(reject)) return
+    if (this.#early?.push(() => this.sync(resolve, reject)) || this.#refuses(reject)) return
     this.#barriers.moveToLog()
     const number = this.#core.sync()
     const waiting = this.#syncs.get(number)
@@ -490,9 +484,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   /** Calls back when the change of voters is committed. */
   setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
-    if (this.#refuses(reject)) return
+    if (this.#early?.push(() => this.setVoter(nodeId, isVoter, resolve, reject)) || this.#refuses(reject)) return
     this.#voters.add({ nodeId, isVoter, resolve, reject })
     this.#options.output.wake()
+  }
+
+  #callEarly(): void {
+    const early = this.#early ?? []
+    this.#early = undefined
+    for (const call of early) call()
   }
 
   #refuses(reject: (error: unknown) => void): boolean {
@@ -510,6 +510,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   /** Fails all pending calls, because the quorum timeout has expired. */
   quorumTimedOut(): void {
+    this.#callEarly()
     if (this.#isClosed || this.#state === 'active' || this.#isGettingState) return
     this.#isWithoutQuorum = true
     this.#failCalls(this.#missing)
@@ -549,15 +550,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     for (const { reject } of waiting) reject(error)
   }
 
-  sendFirst(message: Uint8Array): void {
-    this.#urgent.push(message)
-  }
-
   /** The next message to send, if any. Messages must be sent in the order in which they are taken. */
   take(): Uint8Array | undefined {
     if (this.#isClosed) return undefined
     const { lastSent } = this.#core.pending
-    const message = this.#urgent.shift() ?? this.#group.take()
+    const message = this.#owesLogNotice ? encodeLogNotice(this.#self.incarnation) : this.#group.take()
+    this.#owesLogNotice = false
     this.#taken = this.#core.pending.lastSent > lastSent ? this.#core.pending.lastSent : 0
     if (this.#core.hasSteps) this.#scheduleSteps()
     return message
@@ -584,6 +582,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#rejectSyncs(error)
     this.#voters.giveUp(error)
     this.#review()
+    this.#callEarly()
   }
 
   get #isClosed(): boolean {
@@ -610,7 +609,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     left: readonly MemberChange[] = [],
     joined: readonly MemberChange[] = [],
   ): void {
+    this.#others.membershipChanged(everyone, left)
+    this.#countMembers(left, joined)
+  }
+
+  #countMembers(left: readonly MemberChange[] = [], joined: readonly MemberChange[] = []): void {
     if (this.#isClosed) return
+    const everyone = this.#others.counted
     this.#everyone = everyone
     this.#nonReplicas = this.#nonReplicas.filter(member => includesMember(everyone, member))
     const isOfRing = [...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')
@@ -650,9 +655,26 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   messageDelivered(from: Member, bytes: Uint8Array): void {
     if (this.#isClosed) return
+    const heard = this.#others.hear(from, bytes)
+    if (heard === 'for core') this.#deliver(from, bytes)
+    else if (heard === 'optimistic' && this.#others.hasLog) this.#countMembers()
+    else if (heard === 'asks for log' && this.#others.hasLog) {
+      this.#owesLogNotice = true
+      this.#options.output.wake()
+    }
+  }
+
+  #deliver(from: Member, bytes: Uint8Array): void {
     this.#group.deliver(from, bytes)
     if (this.#core.isReceiving) this.#stalledSeconds = 0
     if (earlyKindOf(bytes, 0, bytes.length) === undefined || !this.#deferReview()) this.#review()
+    if (!this.#others.hasLog && !this.isBlank) this.#logFound()
+  }
+
+  #logFound(): void {
+    this.#others.hasLog = true
+    if (this.#others.counted.length < this.#everyone.length) this.#countMembers()
+    this.#callEarly()
   }
 
   /**
@@ -683,11 +705,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
    */
   repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     if (this.#isClosed) return []
+    const awaited = this.#others.repliesTimedOut(this.members, replicas)
     const nonReplicas = this.#everyone.filter(
-      member => !includesMember(replicas, member) && !sameMember(member, this.#self),
+      member => !includesMember(awaited, member) && !sameMember(member, this.#self),
     )
-    for (const member of nonReplicas)
-      if (!includesMember(this.#nonReplicas, member)) this.#options.output.ignored?.(member)
     this.#nonReplicas = nonReplicas
     this.#group.ignore(nonReplicas)
     this.#core.repliesTimedOut()
@@ -701,7 +722,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   confirmationsTimedOut(): void {
-    if (this.#isClosed) return
+    if (this.#isClosed || this.#others.holdsUpViews) return
     this.#group.confirmationsTimedOut()
     this.#core.tick()
     this.#machine.tick()
@@ -873,7 +894,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#quorumFollower?.review(this.#group.isExcluded)
     const { output } = this.#options
     if (this.#halted !== undefined && !this.#isClosed) output.failed(this.#halted)
-    const { awaitsReplies, members } = this
+    const { members } = this
+    const awaitsReplies = this.#awaitsReplicas
     if (!awaitsReplies) this.#diskTimeouts = 0
     const state = this.#currentState()
     if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false

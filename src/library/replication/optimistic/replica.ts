@@ -231,29 +231,6 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#review()
   }
 
-  /** True if this replica has held a state since it started. */
-  get holdsState(): boolean {
-    return this.#held
-  }
-
-  /** Runs the action at this position of the stream, once the state machine has finished all earlier work. */
-  inOrder(action: () => void): void {
-    if (this.#calls.isBusy) this.#inputs.push(action)
-    else action()
-  }
-
-  /**
-   * Hands the state machine over to another algorithm, at the same stream position on all replicas. Returns the pending
-   * submissions that no replica has applied.
-   */
-  retire(): readonly Submission<Result>[] {
-    this.#phase = 'closed'
-    this.#inputs.clear()
-    const waiting = this.#submissions.takeAll().sort((a, b) => a.seq - b.seq)
-    for (const { doubtful, reject } of waiting) if (doubtful) reject(new ResultUnknownError())
-    return waiting.filter(({ doubtful }) => !doubtful)
-  }
-
   membershipChanged(everyone: readonly Member[], left: readonly MemberChange[], joined: readonly MemberChange[]): void {
     if (this.#phase === 'closed') return
     if (this.#calls.isBusy) {

@@ -118,7 +118,7 @@ export class SimEditorHost implements EditorHost {
 
   #sync(service: ServiceProcess): Promise<void> {
     return this.#call(service, done =>
-      service.algorithm.sync(
+      service.replica.sync(
         () => done(true),
         () => done(false),
       ),

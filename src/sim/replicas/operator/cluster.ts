@@ -348,7 +348,7 @@ export class OperatedCluster {
     if (process.inbox.length > 0) for (let i = prng.int(3 * MESSAGES_PER_TURN); i > 0; i--) process.handleEvent()
     if (this.turns % REPORT_TURNS === 0) this.#exchangeHostFacts(node, process)
     process.runTimers()
-    for (let bytes = process.algorithm.take(); bytes !== undefined; bytes = process.algorithm.take()) {
+    for (let bytes = process.replica.take(); bytes !== undefined; bytes = process.replica.take()) {
       this.#bus.send(node.host, process, bytes)
     }
     if (process.failure !== undefined) this.#failed(node, process)

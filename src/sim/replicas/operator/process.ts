@@ -10,17 +10,9 @@ import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-ru
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
 import { StateLoadError } from '../../../library/replication/machine/state-loader.js'
-import type {
-  ReplicaOutput,
-  ReplicationAlgorithm,
-  ServiceMachine,
-  StateMachine,
-} from '../../../library/replication/machine/types.js'
-import type { MajorityReplica, StateDirectory } from '../../../library/replication/majority/replica.js'
-import type { UpgradingReplica } from '../../../library/replication/upgrade/replica.js'
-import { routeMessage } from '../../../library/replication/upgrade/routing.js'
+import type { ReplicaOutput, ServiceMachine, StateMachine } from '../../../library/replication/machine/types.js'
+import { MajorityReplica, type StateDirectory } from '../../../library/replication/majority/replica.js'
 import type { BusEvent, BusProgram } from '../bus.js'
-import { startUpgradingReplica } from '../upgrading.js'
 import { type CheckedProcess, type OperatorChecker, RECOVERED } from './checker.js'
 import type { SimHosts } from './hosts.js'
 import type { ClusterPlan } from './plan.js'
@@ -83,7 +75,6 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   /** The error with which the replica stopped, if any. */
   failure: string | undefined
   hasLoadFailed = false
-  readonly #front: UpgradingReplica<StateNode>
   readonly #checker: OperatorChecker
   readonly #commitsInMemory: boolean
   #flushing: { readonly state: StateNode; readonly isStored: () => boolean | undefined } | undefined
@@ -106,7 +97,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     this.#commitsInMemory = commitsInMemory
     const stepBytes = isOld ? undefined : plan.stepBytes
     if (stepBytes !== undefined) this.steps = new SimSteps(checker, directory, () => this.replica)
-    const { front, majority } = startUpgradingReplica({
+    const replica = new MajorityReplica({
       self: { nodeId, pid },
       incarnation,
       machine: this.#machine,
@@ -129,15 +120,9 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
             ...release,
           },
     })
-    this.#front = front
-    this.replica = majority
-    if (!plan.hasSafeDelivery) front.confirmByMessage()
-    else if (plan.usesDirectReports && !isOld) front.useDirectReceipts()
-  }
-
-  /** The algorithm that currently accepts commands. */
-  get algorithm(): ReplicationAlgorithm<StateNode> {
-    return this.#front.successor ?? this.#front
+    this.replica = replica
+    if (!plan.hasSafeDelivery) replica.confirmByMessage()
+    else if (plan.usesDirectReports && !isOld) replica.useDirectReceipts()
   }
 
   get #machine(): StateMachine<StateNode> & ServiceMachine {
@@ -193,7 +178,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       failed: error => {
         this.failure = error instanceof Error ? error.message : String(error)
         this.hasLoadFailed = error instanceof StateLoadError
-        this.#front.close(new Error(this.failure))
+        this.replica.close(new Error(this.failure))
       },
       lost: ({ kind }) => this.#checker.lossReported(this, kind),
       differed: ({ nodeId }) => this.#checker.violated(`the log of ${this.name} differs from that on node ${nodeId}`),
@@ -210,17 +195,17 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       this.#checker.acknowledged(write, !this.#commitsInMemory && this.isDurable)
       done(true)
     }
-    this.algorithm.submit(encoder.encode(words), acknowledged, () => done(false))
+    this.replica.submit(encoder.encode(words), acknowledged, () => done(false))
   }
 
   openHandle(): void {
     const ignore = () => {}
-    this.algorithm.submit(encoder.encode(BOOKKEEPING), ignore, ignore)
+    this.replica.submit(encoder.encode(BOOKKEEPING), ignore, ignore)
   }
 
   read(): void {
     const { mark } = this.#checker
-    this.algorithm.sync(
+    this.replica.sync(
       () => this.#checker.read(this, mark),
       () => {},
     )
@@ -253,7 +238,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   handleEvent(): void {
     const event = this.inbox.shift()
     if (event === undefined) return
-    const front = this.#front
+    const { replica } = this
     if (event.kind === 'members' || event.kind === 'ring') this.hosts.areKnown = false
     if (event.kind === 'uncertain' || event.kind === 'ring') this.steps?.hit('ring change')
     switch (event.kind) {
@@ -261,16 +246,16 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
         this.#changeMembers(event.members, event.isOfRing)
         break
       case 'ring':
-        front.ringChanged(event.ring, event.nodes)
+        replica.ringChanged(event.ring, event.nodes)
         break
       case 'uncertain':
-        front.uncertain(event.nodes, false)
+        replica.uncertain(event.nodes, false)
         break
       case 'torn':
-        front.uncertain([], true)
+        replica.uncertain([], true)
         break
       case 'message':
-        routeMessage(front, event.from, event.bytes)
+        replica.messageDelivered(event.from, event.bytes)
     }
   }
 
@@ -280,12 +265,12 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     const left = changes(this.#members, members, isOfRing ? 'nodedown' : 'procdown')
     const joined = changes(members, this.#members, isOfRing ? 'nodeup' : 'join')
     this.#members = members
-    this.#front.membershipChanged(members, left, joined)
+    this.replica.membershipChanged(members, left, joined)
   }
 
   handleDecision(): void {
     const decision = this.decisions.shift()
-    if (decision !== undefined) this.#front.quorumChanged(decision.ringSeq, decision.isQuorate)
+    if (decision !== undefined) this.replica.quorumChanged(decision.ringSeq, decision.isQuorate)
   }
 
   /** No pause of a handover is longer than a turn, so the caller takes one step in each. */
@@ -297,20 +282,20 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
 
   /** Advances the process's timers by one turn. */
   runTimers(): void {
-    const front = this.#front
+    const { replica } = this
     const now = ++this.#turns
     this.steps?.turn()
     this.#watchFlush()
     if (this.#reportTimer?.dueAt === now) this.#reportTimer.timedOut()
     if (now % TURNS_PER_SECOND === 0) {
       this.pauses.refresh(() => {})
-      front.confirmationsTimedOut()
+      replica.confirmationsTimedOut()
     }
-    if (!front.awaitsReplies) this.#repliesDueAt = undefined
+    if (!replica.awaitsReplies) this.#repliesDueAt = undefined
     else if (this.#repliesDueAt === undefined) this.#repliesDueAt = now + FIRST_ANSWER_TURNS
     else if (now >= this.#repliesDueAt) {
       this.#repliesDueAt = now + TURNS_PER_SECOND
-      front.repliesTimedOut()
+      replica.repliesTimedOut()
     }
   }
 }

@@ -53,7 +53,7 @@ function replay(state: StoredState, machine: ConnectedMachine<unknown>): Promise
       })
     }
     const owner = { takeWaiting: () => undefined, synced: () => {}, failed, settled }
-    const queue = new MachineQueue(machine, NO_REPLICA, owner, 0, true)
+    const queue = new MachineQueue(machine, NO_REPLICA, owner, true)
     queue.load(state)
     settled()
   })

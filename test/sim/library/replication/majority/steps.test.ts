@@ -7,6 +7,7 @@ import { FieldReader } from '../../../../../src/library/codecs/fields.js'
 import { bytesOf } from '../../../../../src/library/codecs/snapshot-view.js'
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
+import { isStateChunk } from '../../../../../src/library/replication/consensus/messages.js'
 import { STALL_TICKS } from '../../../../../src/library/replication/consensus/stalled-voters.js'
 import {
   RECEIVER_TIMEOUT_TICKS,
@@ -17,7 +18,6 @@ import {
   RecentEntries,
 } from '../../../../../src/library/replication/consensus/transfer/recent-entries.js'
 import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer/transfer.js'
-import { isStateChunk } from '../../../../../src/library/replication/upgrade/messages.js'
 import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
 import { Counter, type Process, Ring } from '../../../../support/replication/stepped-ring.js'
 import { open, SELF, settle, TERM } from '../../../../support/replication/stored-writer.js'
