@@ -60,7 +60,7 @@ function withOriginalFunctions(declarations) {
  */
 function hasComment({ comment, signatures = [] }) {
   const hasSummary = comment?.summary.some(part => part.text.trim() !== '') ?? false
-  return hasSummary || comment?.getTag('@deprecated') !== undefined || signatures.some(hasComment)
+  return hasSummary || signatures.some(hasComment)
 }
 
 /**

@@ -25,8 +25,8 @@ import { Failure, statusOf, type Terminal } from './tool.js'
 
 const SERVE = 'serve'
 const ADMIN_NOUNS = ['node', 'credential', 'job', 'session', 'key']
-/** The options that are commands. --begin is the deprecated name of --force-recovery. */
-const COMMAND_OPTIONS = ['force-recovery', 'begin', 'finalize-upgrade', 'versions', 'ready', 'stopped']
+/** The options that are commands. */
+const COMMAND_OPTIONS = ['force-recovery', 'finalize-upgrade', 'versions', 'ready', 'stopped']
 const MS_PER_S = 1000
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -61,7 +61,6 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
       help: 'h',
       json: 'json',
       'force-recovery': 'force-recovery',
-      begin: 'begin',
       ready: 'ready',
       stopped: 'stopped',
       versions: 'versions',

@@ -67,7 +67,6 @@ this node:
                            serve that port over HTTPS
   --engine ENGINE          native, dgram (portable), or auto
   --no-fast-path           make every call wait for token rotations, on all nodes
-  --no-token-pacing        has no effect
   -v, --verbose            also log routine events
   --version                print the version, and exit
 
@@ -92,7 +91,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'status-key-file': ['status'],
 }
 const STATUS_FILES = ['status-token-file', 'status-cert-file', 'status-key-file']
-const SWITCHES = ['verbose', 'status-names', 'no-fast-path', 'no-token-pacing', 'keep-credentials']
+const SWITCHES = ['verbose', 'status-names', 'no-fast-path', 'keep-credentials']
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
   ...['state-dir', 'restore', 'revoke', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],

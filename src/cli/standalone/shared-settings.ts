@@ -7,8 +7,8 @@ import type { OptionValues } from '../services/options.js'
 import { type OptionEnvironment, variableOf } from './environment.js'
 import { UNIT_OPTIONS } from './unit.js'
 
-/** These describe one host or one start, or have no effect. */
-const OWN_OPTIONS = ['node-id', 'nodes', 'join', 'address', 'restore', 'no-token-pacing']
+/** These describe one host or one start. */
+const OWN_OPTIONS = ['node-id', 'nodes', 'join', 'address', 'restore']
 const OTHER_VARIABLES = [HOLD_VARIABLE, 'COROSYNC_SERVICES_QUOTA', 'COROSYNC_SERVICES_MEMORY']
 
 export function sharedSettings(

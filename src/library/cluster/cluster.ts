@@ -349,15 +349,6 @@ export class Cluster extends ClusterHandle {
   }
 
   /**
-   * The former name of `forceRecovery`.
-   *
-   * @deprecated Use `forceRecovery`.
-   */
-  beginShared(): Promise<readonly string[]> {
-    return this.forceRecovery()
-  }
-
-  /**
    * Writes the state of all coordination services to one file, while they keep running. The file has every write that
    * was acknowledged before the call, and is consistent across services. After an error, an existing file is unchanged.
    * Use `restoreBackup` to restore it.

@@ -159,7 +159,6 @@ export class ClusterConfiguration {
   /**
    * Closes this client for all users of the cluster handle.
    * @internal
-   * @deprecated Use `close` of the cluster.
    */
   close(error?: ClusterError): void {
     this.#questions?.end(error)

@@ -261,7 +261,6 @@ export class ConfigurationMap {
   /**
    * Closes this client for all users of the cluster handle.
    * @internal
-   * @deprecated Use `close` of the cluster.
    */
   close(error?: ClusterError): void {
     for (const stream of this.#trackings.values()) stream.end(error)

@@ -236,7 +236,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * Sends a message, and resolves when it is accepted or has failed. See `MemberConnection.mcast` for the arguments.
    * @internal
-   * @deprecated Use `send`.
    */
   async post(bytes: Uint8Array, isQuiet: boolean, placed?: () => void): Promise<void> {
     if (this.#state === 'joined') await this.#member.mcast(bytes, isQuiet, placed)
@@ -245,7 +244,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * Wakes the node once for all messages that are posted during `act`.
    * @internal
-   * @deprecated Not part of the API.
    */
   together(act: () => void): void {
     if (this.#member.together === undefined) act()
@@ -281,7 +279,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * True when the process can join the same group again.
    * @internal
-   * @deprecated Not part of the API.
    */
   get released(): boolean {
     return this.#state === 'ended' || this.#cut || this.#member.ended
@@ -290,7 +287,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * True when no more events will be delivered.
    * @internal
-   * @deprecated Not part of the API.
    */
   get finished(): boolean {
     return this.#state === 'ended'
@@ -299,7 +295,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * Joins, and resolves when the join is delivered.
    * @internal
-   * @deprecated `cluster.cpg.join` has already joined.
    */
   async start(): Promise<void> {
     const safety = this.#hasEarlyReceipts ? JOIN_SAFETY_FLAGS : this.#isSafe ? JOIN_SAFELY : 0
@@ -338,7 +333,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * Handles completed requests and new events.
    * @internal
-   * @deprecated Not part of the API.
    */
   service(): void {
     if (this.#state === 'ended') return
@@ -355,7 +349,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * The engine has stopped. Events that have arrived can still be read.
    * @internal
-   * @deprecated Not part of the API.
    */
   cut(error: Error): void {
     if (this.#state === 'ended') return
@@ -377,7 +370,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /**
    * The application has closed the cluster.
    * @internal
-   * @deprecated Use `leave`.
    */
   close(): void {
     this.#finish(undefined)

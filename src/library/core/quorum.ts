@@ -117,7 +117,6 @@ export class Quorum {
   /**
    * Makes further calls fail. Trackings continue until `close`, because replicas may need them during their handover.
    * @internal
-   * @deprecated Use `close` of the cluster.
    */
   refuse(): void {
     this.#client.close()
@@ -126,7 +125,6 @@ export class Quorum {
   /**
    * Closes this client for all users of the cluster handle.
    * @internal
-   * @deprecated Use `close` of the cluster.
    */
   close(error?: ClusterError): void {
     this.#trackings.close(error)

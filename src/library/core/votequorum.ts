@@ -232,7 +232,6 @@ export class VoteQuorum {
   /**
    * Closes this client for all users of the cluster handle.
    * @internal
-   * @deprecated Use `close` of the cluster.
    */
   close(error?: ClusterError): void {
     this.#trackings.close(error)

@@ -10,7 +10,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validation/arguments.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
 import { checkReplicate, checkSnapshot, configuredVoters, isMajority, quorumOf } from './arguments.js'
-import { relayCommand, submitCommand } from './commands.js'
+import { submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'
@@ -188,11 +188,6 @@ export class Replica<Result> {
     return this.#driver.algorithm.blockingReason
   }
 
-  /** @deprecated Use `blockingReason`. */
-  get obstacle(): ReplicaObstacle | undefined {
-    return this.blockingReason
-  }
-
   /**
    * With a majority as quorum: the voting nodes, a majority of which must hold a command to commit it. Empty until the
    * replica has a state.
@@ -229,14 +224,6 @@ export class Replica<Result> {
     }
   }
 
-  /**
-   * @internal
-   * @deprecated Use `submit`. This variant does not count against the limit of pending commands.
-   */
-  submitForGuest(command: Uint8Array): Promise<Result> {
-    return relayCommand(this.#driver, command)
-  }
-
   /** Resolves when this replica has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void> {
     return this.#drivers.sync()
@@ -249,11 +236,6 @@ export class Replica<Result> {
    */
   forceRecovery(): boolean {
     return this.#driver.algorithm.forceRecovery?.() ?? false
-  }
-
-  /** @deprecated Use `forceRecovery`. */
-  begin(): boolean {
-    return this.forceRecovery()
   }
 
   /**
@@ -294,10 +276,7 @@ export class Replica<Result> {
     return this.close()
   }
 
-  /**
-   * @internal
-   * @deprecated `replicate` has already joined.
-   */
+  /** @internal */
   join(): Promise<void> {
     return this.#drivers.join()
   }

@@ -100,11 +100,6 @@ export class Witness {
     return this.#driver.algorithm.blockingReason
   }
 
-  /** @deprecated Use `blockingReason`. */
-  get obstacle(): ReplicaObstacle | undefined {
-    return this.blockingReason
-  }
-
   /** Resolves when the witness votes and commands are being committed. Rejects if the witness closes first. */
   active(): Promise<void> {
     return this.#drivers.active()
@@ -120,10 +115,7 @@ export class Witness {
     return this.close()
   }
 
-  /**
-   * @internal
-   * @deprecated `witness` has already joined.
-   */
+  /** @internal */
   join(): Promise<void> {
     return this.#drivers.join()
   }

@@ -100,7 +100,6 @@ export class Supervision {
   /**
    * Starts the first instance.
    * @internal
-   * @deprecated `supervise` has already started it.
    */
   begin(quorum: Tracking<QuorumTrackEvent> | undefined): void {
     this.#quorum = quorum

@@ -328,7 +328,6 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   out.counter('corosync_executive_stalls', 'Stalls of the thread that runs the ring.', main.stalls)
   out.gauge('corosync_start_time_seconds', 'Start time of the process, since the epoch.', main.startedAt / 1000)
   fastPathMetrics(out, node)
-  pacingMetrics(out)
   exporterMetrics(out, node)
 }
 
@@ -351,12 +350,6 @@ function fastPathMetrics(out: Writer, { fastPath }: NodeSnapshot): void {
     fastPath.directMessages,
   )
   out.counter('corosync_fast_path_timeouts', 'Waits that ended with an ordinary token rotation.', fastPath.timeouts)
-}
-
-/** Earlier releases paced the token. Their metrics remain for the queries that name them. */
-function pacingMetrics(out: Writer): void {
-  for (const name of ['writes', 'misses', 'wait_seconds'])
-    out.counter(`corosync_pacing_${name}`, 'Always 0: the fast path has replaced token pacing.', 0)
 }
 
 /** Every peer has a series from the start, because Prometheus does not see the first increase of a new series. */

@@ -72,7 +72,7 @@ describe('corosync-services', { skip: unless('binding') }, () => {
       return stderr.split('\n')[0]
     }
     assert.equal(await wrong('--jsn'), "corosync-services: unrecognized option '--jsn'")
-    assert.equal(await wrong('--begin', '--json'), 'corosync-services: --begin cannot be combined with other arguments')
+    assert.equal(await wrong('--ready', '--json'), 'corosync-services: --ready cannot be combined with other arguments')
     assert.equal(await wrong('a', 'b'), "corosync-services: unexpected argument: 'b'")
     assert.equal(await wrong('lokc', 'a'), "corosync-services: unknown command 'lokc'; did you mean 'lock'?")
     assert.equal(
@@ -326,8 +326,8 @@ describe('corosync-services --force-recovery', {
     const daemon = await SingleDaemon.start(prefix, { node: other })
     await daemon.child.until(READY)
     const cluster = await connect({ prefix })
-    const recover = async (option = '--force-recovery') => {
-      const { code, stdout, stderr } = await daemon.run(SERVICES, option)
+    const recover = async () => {
+      const { code, stdout, stderr } = await daemon.run(SERVICES, '--force-recovery')
       assert.equal(code, 0, stderr)
       return stdout
     }
@@ -345,8 +345,8 @@ describe('corosync-services --force-recovery', {
       assert.equal((await lock).name, 'printer')
       const [held] = await cluster.locks()
       assert.equal(held?.name, 'printer')
-      assert.equal(await recover('--begin'), 'no service is waiting for missing nodes\n')
-      assert.deepEqual([await cluster.forceRecovery(), await cluster.beginShared()], [[], []])
+      assert.equal(await recover(), 'no service is waiting for missing nodes\n')
+      assert.deepEqual(await cluster.forceRecovery(), [])
     } finally {
       await cluster.close()
       await daemon.end()

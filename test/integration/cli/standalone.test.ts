@@ -130,6 +130,8 @@ describe('corosync-node', () => {
     assert.deepEqual(parse({ QUOTA: '1G', QOUTA: '1G' }, '--quota=2G'), parse({}, '--quota=2G'))
     assert.match(warnings.join('\n'), /^--quota overrides COROSYNC_NODE_QUOTA\nCOROSYNC_NODE_QOUTA is ignored.*$/)
     assert.deepEqual(parse({ NO_TOKEN_PACING: 'yes' }), parse({}))
+    assert.match(warnings.at(-1)!, /^COROSYNC_NODE_NO_TOKEN_PACING is ignored, because there is no such option/)
+    assert.throws(() => parse({}, '--no-token-pacing'), /unrecognized option '--no-token-pacing'/)
     assert.equal(Object(parse({ NO_FAST_PATH: 'yes' })).node.withoutFastPath, true)
     assert.throws(() => parse({ QUOTA: 'much' }), /COROSYNC_NODE_QUOTA.* must be a size/)
     assert.throws(() => parse({ VERBOSE: 'maybe' }), /COROSYNC_NODE_VERBOSE must be true or false/)

@@ -11,10 +11,10 @@ const cluster = await startNode({ config: JSON.parse(description), log: ({ messa
 const availability = await cluster.availability({ node: `n${cluster.nodeId}`, model })
 let told = ''
 for (;;) {
-  const manager = await availability.manager().catch(() => undefined)
-  const nodes = [...(manager?.state?.nodes ?? [])].filter(([, { owner }]) => owner !== undefined)
-  const agents = `agents ${nodes.map(([name]) => name.replace('safAmfNode=', '')).join(' ')}`
-  if (manager !== undefined && agents !== told) console.log(agents)
-  if (manager !== undefined) told = agents
+  const state = await availability.state().catch(() => undefined)
+  const names = (state?.nodes ?? []).filter(node => node.agent !== undefined).map(node => node.name)
+  const agents = `agents ${names.join(' ')}`
+  if (state !== undefined && agents !== told) console.log(agents)
+  if (state !== undefined) told = agents
   await pause(LOOK_MS)
 }

@@ -198,12 +198,12 @@ class Listing {
     }
   }
 
-  /** A member tagged `@internal` is private to the package, unless `@deprecated` says that it was once public. */
+  /** A member tagged `@internal` is private to the package. */
   #isPublic(member: TsSymbol): boolean {
     if (isForeign(member) || member.name.includes('#') || member.flags & SymbolFlags.Prototype) return false
     const node = member.valueDeclaration?.resolve() as PropertyDeclaration | undefined
     if ((node?.modifierFlags ?? 0) & ModifierFlags.NonPublicAccessibilityModifier) return false
     const tags = member.getJsDocTags(this.#checker).map(({ name }) => name)
-    return !tags.includes('internal') || tags.includes('deprecated')
+    return !tags.includes('internal')
   }
 }

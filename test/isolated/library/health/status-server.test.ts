@@ -64,9 +64,6 @@ describe('the status server', () => {
       'corosync_fast_path_rounds_total 12',
       'corosync_fast_path_direct_messages_total 29',
       'corosync_fast_path_timeouts_total 1',
-      'corosync_pacing_writes_total 0',
-      'corosync_pacing_misses_total 0',
-      'corosync_pacing_wait_seconds_total 0',
       'corosync_executive_delay_seconds_bucket{le="0.001"} 9',
       'ha_cluster_corosync_quorum_votes{type="quorum"} 2',
     ]) {

@@ -80,10 +80,8 @@ describe('a replica created with replicate()', () => {
     await settled(cpg, a.replica.active())
     const submits = Array.from({ length: 16_384 }, () => a.replica.submit('1'))
     await assert.rejects(a.replica.submit('1'), QueueFullError)
-    // Commands of other clients have their own limits.
-    submits.push(a.replica.submitForGuest(new TextEncoder().encode('1')))
     await settled(cpg, Promise.all(submits))
-    assert.equal(a.machine.total, 16_385)
+    assert.equal(a.machine.total, 16_384)
   })
 
   it('reports changes of its state and members', async () => {

@@ -49,7 +49,7 @@ describe('a witness (a voter without data)', () => {
     await site.does(one.submit('a'))
     await site.rings([1], [2, 3])
     const text = 'only a witness knows of the last commands, and node 1 may have had them: start or reconnect node 1'
-    for (const { obstacle } of [two, third]) assert.deepEqual(obstacle, { kind: 'witness', nodes: [1], text })
+    for (const { blockingReason } of [two, third]) assert.deepEqual(blockingReason, { kind: 'witness', nodes: [1], text })
     await site.rings()
     assert.equal(await site.does(two.submit('b')), 2)
   })
@@ -64,7 +64,6 @@ describe('a witness (a voter without data)', () => {
     await assert.rejects(site.does(one.submit('a')), /nodes 1 2 restarted without the state/)
     for (const each of [one, third]) {
       assert.notEqual(each.blockingReason, undefined)
-      assert.deepEqual(each.obstacle, each.blockingReason)
     }
     assert.equal(one.forceRecovery(), true)
     await site.does(Promise.all([one.active(), two.active(), third.active()]))

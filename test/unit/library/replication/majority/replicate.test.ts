@@ -61,7 +61,7 @@ describe("a replica with quorum 'majority'", () => {
     cpg.reconfigure([[1], [2, 3]])
     await quiesce(cpg)
     assert.deepEqual([a.replica.state, b.replica.state, c.replica.state], ['readonly', 'active', 'active'])
-    assert.deepEqual(a.replica.obstacle?.nodes, [2, 3])
+    assert.deepEqual(a.replica.blockingReason?.nodes, [2, 3])
     const waiting = a.replica.submit('x')
     assert.equal(await settled(cpg, b.replica.submit('b')), 2)
     assert.deepEqual(texts(all), ['a', 'ab', 'ab'])
@@ -248,10 +248,10 @@ describe("a replica with quorum 'majority'", () => {
       settled(cpg, a.submit('x')),
       /no replica here has a state \(normal at a first start\), and node 3 may have one: start or reconnect node 3/,
     )
-    assert.deepEqual([a.state, a.obstacle?.kind], ['waiting', 'nodes'])
-    assert.equal(a.begin(), true)
+    assert.deepEqual([a.state, a.blockingReason?.kind], ['waiting', 'nodes'])
+    assert.equal(a.forceRecovery(), true)
     await settled(cpg, Promise.all([a.active(), b.active()]))
     assert.equal(await settled(cpg, b.submit('x')), 1)
-    assert.equal(a.begin(), false)
+    assert.equal(a.forceRecovery(), false)
   })
 })
