@@ -1,5 +1,5 @@
 // Whether Redis, PostgreSQL and nginx return by themselves after everyday faults (recovery/), under this build,
-// earlier releases and Pacemaker. Each trial gets a new cluster. In: which managers, services and scenarios.
+// the previous release and Pacemaker. Each trial gets a new cluster. In: which managers, services and scenarios.
 // Out: a log and a line of results.jsonl for each trial, and a table of that whole file. Needs root.
 // --write records a summary of this run's trials in docs/reference/performance.md.
 
@@ -19,7 +19,7 @@ import { SERVICES } from './recovery/services.js'
 const ROOT = fileURLToPath(CHECKOUT)
 const TRIAL_PROGRAM = fileURLToPath(new URL('recovery/trial.js', import.meta.url))
 const TRIAL_MAX_MS = 300_000
-const MANAGERS = ['current', '0.2.0', '0.3.0', 'pacemaker']
+const MANAGERS = ['current', '0.5.0', 'pacemaker']
 const NEEDED = [
   '/usr/bin/redis-server',
   '/usr/lib/postgresql',

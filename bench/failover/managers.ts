@@ -70,8 +70,8 @@ function startWithout(name: string, lines: RegExp): StartManager {
 
 export const startWithDefaultTimers: StartManager = startWithout('corosync.conf', /^ *token(_coefficient)?: .*\n/gm)
 
-/** Earlier releases lack the key `fencing`. Those before 0.3.0 also lack `probe`, and infer its value. */
-export const startUnfencedEarlier: StartManager = startWithout('amf.conf', /^ *(probe|fencing) = .*\n/gm)
+/** Release 0.5.0 lacks the key `fencing`. */
+export const startUnfencedEarlier: StartManager = startWithout('amf.conf', /^ *fencing = .*\n/gm)
 
 /** Converts `NAME=VALUE ...` to CIB nvpair elements. */
 export function nvpairs(id: string, pairs: string): string {

@@ -20,14 +20,13 @@ FILE_BYTES_MAX = 16 << 20
 HOLDER_WRITES = "map.set map.swap map.delete map.clear map.increment map.transaction queue.put".split()
 # The socket of this user's standalone node.
 STANDALONE = os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "corosync-ts.sock")
-HALTED = "the replica has stopped: "  # servers before 0.5.0 send no condition for it
 
 
 class CallError(Exception):
     def __init__(self, error: dict):
         super().__init__(error["message"])
         self.code, self.name, self.applied = error["code"], error["name"], error.get("applied")
-        self.is_halt = error.get("condition") == "halted" or error["message"].startswith(HALTED)
+        self.is_halt = error.get("condition") == "halted"
 
 
 def encode(message: dict) -> bytes:

@@ -24,8 +24,6 @@ SIGNAL_POLL = 0.2  # seconds
 DRIFT = 0.001  # by how much a server's clock may run faster
 JOB_ERROR_LENGTH_MAX, JOB_DETAILS_LENGTH_MAX = 1000, 4000
 DELAY_MAX_MS = 3650 * 86_400_000
-POSTPONE_LEVEL = 6  # the feature level of job.postpone, and of the details of a failure
-LOCK_SET_LEVEL = 7  # the feature level of a write with several marks
 LOCK_SET_MAX = 64
 EXPIRED_ATTEMPTS_MAX = 10  # a `ttlMs` that is shorter than a round trip would otherwise start again for ever
 RELEASE_WAIT = 0.5  # seconds for which a failed request waits for the release of its locks
@@ -313,13 +311,7 @@ class LockSet(Claim):
         return spawn(asyncio.gather(*(lock._end(reason) for lock in self.locks if not lock.reason)))
 
     async def _place_mark(self, service: Session) -> str:
-        marks = [await lock._place_mark(service) for lock in self.locks]
-        if len(marks) > 1 and service.level < LOCK_SET_LEVEL:  # the level of the last heartbeat may be out of date
-            renewal = await service.write("session.renew", {"service": service.service})
-            if renewal.get("level", 0) < LOCK_SET_LEVEL:
-                advice = f"needs feature level {LOCK_SET_LEVEL}: upgrade all nodes"
-                raise failure("NOT_SUPPORTED", f"a call under several locks {advice}")
-        return ",".join(marks)
+        return ",".join([await lock._place_mark(service) for lock in self.locks])
 
 
 class Leadership(Lock):
@@ -374,7 +366,7 @@ class Job(Claim):
         details: str | None = None,
     ) -> dict:
         fields: dict = {"error": truncated(error, JOB_ERROR_LENGTH_MAX)}
-        if details and self.session.level >= POSTPONE_LEVEL:
+        if details:
             fields["details"] = truncated(details, JOB_DETAILS_LENGTH_MAX)
         if delayMs is not None:
             fields["delayMs"] = checked_delay(delayMs)
@@ -383,8 +375,6 @@ class Job(Claim):
         return await super().close(*self._outcome("failed" if retry else "rejected", **fields))
 
     async def postpone(self, delayMs: float = 0) -> dict:
-        if self.valid_ms() and self.session.level < POSTPONE_LEVEL:
-            raise failure("NOT_SUPPORTED", f"job.postpone needs feature level {POSTPONE_LEVEL}: upgrade all nodes")
         return await super().close(*self._outcome("postponed", delayMs=checked_delay(delayMs)))
 
     async def revoke(self, reason: str) -> dict:

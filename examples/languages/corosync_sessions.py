@@ -26,7 +26,7 @@ UPLOAD_BYTES_PER_SECOND = 1e6  # a heartbeat waits behind a large request
 TRANSFER_BYTES_MIN = 64 << 10  # behind fewer, a late heartbeat is due to the server
 REBALANCE_MIN, REBALANCE_MAX = 40, 300  # between the tests of the preferred server; it doubles each time
 BRIEF, BRIEF_CONNECTIONS = 15, 2  # after more such connections in a row, the first servers are no longer preferred
-SESSION_LEVEL = 5  # the feature level of a server that reports none
+LEVEL_MIN = 8  # the feature level of release 0.5.0
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
 UNANSWERED = 1  # the silence that an attempt counts for if it is closed without an answer
 UNREACHABLE = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH)
@@ -227,7 +227,6 @@ class Session:
         self.id: int | None = None
         self.lease = settings.lease_ms / 1000
         self.confirmed_at = -math.inf
-        self.level = SESSION_LEVEL
         self.connection = Connection(self.notify, settings)  # the last one on which the session was confirmed
         self.failures: dict[str, Exception] = {}
         self.end: CallError | None = None
@@ -315,6 +314,11 @@ class Session:
         args = {"service": self.service, "leaseMs": self.settings.lease_ms, "label": self.settings.label}
         sent_at = monotonic()
         result = await connection.call("session.open", args)
+        if result.get("level", 0) < LEVEL_MIN:
+            await connection.call("session.close", {"service": self.service})
+            fact = f"the coordination server runs the service '{self.service}' below feature level {LEVEL_MIN}"
+            advice = "upgrade all nodes to 0.5.0 or later, and run corosync-services --finalize-upgrade"
+            raise failure("NOT_SUPPORTED", f"{fact}; {advice}", applied="no")
         self.id, self.lease, self.confirmed_at = result["session"], result["leaseMs"] / 1000, sent_at
         self._epoch = 0
         return result["session"]
@@ -498,7 +502,7 @@ class Session:
             if not reply.done() and (len(connection.buffer), connection.busy_events) == progress:
                 raise ConnectionError(connection.blocked or "no reply")
         try:
-            self.level = reply.result().get("level", SESSION_LEVEL)
+            reply.result()
         except CallError as error:
             if error.name != "SessionExpiredError":
                 raise

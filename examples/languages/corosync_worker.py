@@ -91,12 +91,7 @@ class Job:
 
     async def _fail(self, error: object, **options: object) -> None:
         details = {"details": details_of(error)} if isinstance(error, BaseException) else {}
-        try:
-            await self._end("job.fail", error=summary_of(error), **details, **options)
-        except CallError as refusal:
-            if refusal.code != "CS_ERR_INVALID_PARAM":  # a server of 0.2.0 refuses the details
-                raise
-            await self._end("job.fail", error=summary_of(error), **options)
+        await self._end("job.fail", error=summary_of(error), **details, **options)
 
     async def _end(self, call: str, **args: object) -> None:
         """Does nothing for a lost job, whose handler may have returned early for that reason."""
@@ -204,9 +199,6 @@ class Worker:
                 await self._source.revoke(job._handle, STOPPED)
         except (CallError, OSError) as error:
             self._report(error, job)
-            if getattr(error, "code", None) == "CS_ERR_NOT_SUPPORTED":  # so the job keeps running
-                job._is_interrupted, self._failure = False, error
-                raise
         job.lost.set()
         self._running.discard(job)
         self._advance()

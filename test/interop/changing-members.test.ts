@@ -329,6 +329,6 @@ describe('an unencrypted cluster of embedded nodes', { timeout: 240_000, concurr
     const two = await site.start(2, addressed(1, 2))
     await two.ready()
     await assert.rejects(fromFile.removeNode(2), { code: 'CS_ERR_NOT_SUPPORTED', message: /edit the file/ })
-    await assert.rejects(two.addNode(addressed(3)[0]!), /no reply from node 1: it runs an older release/)
+    await assert.rejects(two.addNode(addressed(3)[0]!), /no reply from node 1: it was started from a corosync.conf/)
   })
 })

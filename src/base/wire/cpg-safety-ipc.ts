@@ -18,8 +18,7 @@ export const JOIN_SAFELY = 0x100
 /**
  * With JOIN_SAFELY, for replicas that commit when a majority has written to disk. A *record* is delivered as soon as
  * the events before it are, so that the write overlaps the wait for safety. A *receipt* waits until the records before
- * it are safe, but need not be safe itself. Both are known by their first four bytes, little-endian. Daemons that
- * predate this flag refuse it with INVALID_PARAM.
+ * it are safe, but need not be safe itself. Both are known by their first four bytes, little-endian.
  */
 export const JOIN_EARLY_RECEIPTS = 0x200
 

@@ -4,6 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServedNodeStatus } from '../../library/access/admin-calls.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
+import { refuseOldServer } from '../../library/coordination/server-connection/server-requests.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
 import { ArgumentError } from '../../library/core/validation/arguments.js'
 import type { ServerAddress } from '../../library/network-client/addresses.js'
@@ -72,8 +73,10 @@ export function isAccessRefused({ cause }: ConnectionLostError): boolean {
   return /ACCES|CERT|UNABLE_TO_VERIFY/.test((cause as NodeJS.ErrnoException | undefined)?.code ?? '')
 }
 
-export function nodeStatusOf(server: CallClient): Promise<ServedNodeStatus> {
-  return server.call('node.status')
+export async function nodeStatusOf(server: CallClient): Promise<ServedNodeStatus> {
+  const status = await server.call<ServedNodeStatus>('node.status')
+  refuseOldServer(status.upgrade)
+  return status
 }
 
 /** It makes no call that needs a majority: a server without one would close the connection. */

@@ -17,9 +17,10 @@ export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
   const folder = await nodeFolderOf(cluster)
   const askServer = async (): Promise<'absent' | 'successor' | 'other'> => {
     // A server that replies late is still running.
-    const status = socket && (await askServerStatus(socket, AbortSignal.timeout(POLL_MS)).catch(() => 'older' as const))
+    const status =
+      socket && (await askServerStatus(socket, AbortSignal.timeout(POLL_MS)).catch(() => 'unreported' as const))
     if (!status) return 'absent'
-    if (status === 'older' || status.folder !== folder) return 'other'
+    if (status === 'unreported' || status.folder !== folder) return 'other'
     // With memory-only storage, the server must first receive the state from the agent.
     return folder === undefined && status.services.some(({ storage }) => storage === 'unknown') ? 'other' : 'successor'
   }

@@ -31,7 +31,7 @@ export function hostSettings(
   const variables: Record<string, string> = { [variableOf('node-id')]: `${nodeId}`, ...place, ...(settings ?? MINIMAL) }
   const notes: string[] = []
   if (settings === undefined) {
-    const cause = `node ${serverId} is embedded or runs a release before 0.5.0, and does not report its settings`
+    const cause = `node ${serverId} is embedded, and does not report its settings`
     notes.push(`these settings are minimal, because ${cause}. Add its ports, quota, key files and feature level`)
   }
   const server = nodes.find(node => node.nodeId === serverId)

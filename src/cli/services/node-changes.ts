@@ -3,6 +3,7 @@
 
 import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
+import { oldReleaseError } from '../../library/core/errors.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { checkAddress, normalAddress } from '../../library/membership/member-checks.js'
 import { withOptionNames } from '../standalone/option-names.js'
@@ -34,8 +35,10 @@ interface Admitted extends Pick<ListedNode, 'nodeId' | 'address'> {
   readonly notes?: readonly string[]
 }
 
-export function listingOf(server: CallClient): Promise<NodeListing> {
-  return server.call('node.list')
+export async function listingOf(server: CallClient): Promise<NodeListing> {
+  const listing = await server.call<NodeListing>('node.list')
+  if (listing.removed === undefined) throw oldReleaseError('the server')
+  return listing
 }
 
 async function viewOf(server: CallClient, hosts: NodeHosts): Promise<ClusterView> {
@@ -110,8 +113,6 @@ export function addNodeCommand(request: AdminRequest): Promise<AdminOutput> {
     const { server, listing, hosts } = view
     const found = await (given === undefined ? hosts.find(host, listing) : hosts.findAtTarget(host, given, listing))
     const nodeId = given ?? found?.nodeId ?? listing.unusedNodeId
-    if (nodeId === undefined)
-      throw servicesFailure('the server runs a release before 0.5.0, which does not choose ids; use node add ID HOST')
     refuseOtherMember(host, found, nodeId)
     if (found?.isLeaving === false) {
       // The list may be outdated, or this server has no vote. The call checks it against the committed one.
@@ -195,8 +196,7 @@ async function removalOf(text: string, { listing, hosts }: ClusterView): Promise
   if (node !== undefined)
     return { nodeId: node.nodeId, isListed: true, result: `node ${node.nodeId} was removed (${node.address})` }
   const [nodeId] = isNodeId(text) ? [nodeIdOf(text)] : await hosts.formerIds(text, listing)
-  // An older server does not list the removed ids, but refuses to remove any other.
-  if (nodeId === undefined || (isNodeId(text) && listing.removed?.some(each => each.nodeId === nodeId) === false))
+  if (nodeId === undefined || (isNodeId(text) && !listing.removed.some(each => each.nodeId === nodeId)))
     throw notMemberFailure(text, listing)
   const successor = listing.nodes.find(each => each.nodeId === nodeId)
   if (successor !== undefined) {

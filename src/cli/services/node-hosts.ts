@@ -96,7 +96,7 @@ export class NodeHosts {
     const node = await this.find(text, listing)
     if (node === undefined || isNodeId(text) || isSameName(node.address, text) || node.name === text) return node
     const former = [
-      ...(listing.removed ?? []).map(({ address }) => address ?? ''),
+      ...listing.removed.map(({ address }) => address ?? ''),
       ...listing.nodes.flatMap(({ retiredAddresses = [] }) => retiredAddresses),
     ]
     if (!former.some(address => isSameName(address, text))) return node
@@ -117,7 +117,7 @@ export class NodeHosts {
   }
 
   /** The ids that a host had before it was removed, the latest first, and then those that other hosts have taken. */
-  async formerIds(host: string, { nodes, removed = [] }: NodeListing): Promise<readonly number[]> {
+  async formerIds(host: string, { nodes, removed }: NodeListing): Promise<readonly number[]> {
     const former = [
       ...removed.map(({ nodeId, address }) => ({ nodeId, addresses: [address] })).reverse(),
       ...nodes.map(({ nodeId, retiredAddresses = [] }) => ({ nodeId, addresses: retiredAddresses })),

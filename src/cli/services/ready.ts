@@ -119,13 +119,9 @@ async function findMissingOnName(
 }
 
 async function askServer(server: CallClient, grants: GrantPause): Promise<string | undefined> {
-  const { hasStarted, services } = await nodeStatusOf(server)
+  const { hasStarted } = await nodeStatusOf(server)
   if (!hasStarted) return 'the node is starting'
-  const missing = await server.call<HealthCheck>('node.checkRestart').then(reasonOf, error => {
-    // The status is all that a server of an older release can report.
-    if (error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED) return whatIsMissing(services)
-    throw error
-  })
+  const missing = reasonOf(await server.call<HealthCheck>('node.checkRestart'))
   if (missing !== undefined) return missing
   // The pause may have begun during the check.
   notePause(grants, (await nodeStatusOf(server)).grantPauseMs)

@@ -24,7 +24,7 @@ import type { StandaloneOptions, StandaloneRing } from './options.js'
 
 /** With a name, the path of the state does not depend on the port. Clusters differ in their keys. */
 const CLUSTER_NAME = 'corosync-ts'
-/** Nodes of 0.2.0 lack token parking, and all members of a ring need the same number of idle rotations. */
+/** All members of a ring need the same number of idle rotations, and nodes of 0.5.0 use this one. */
 const TOTEM = { seqno_unchanged_const: 4 }
 const LOOPBACK = '127.0.0.1'
 export const NODE_FOLDER = /^services-[^.]*-(\d+)$/

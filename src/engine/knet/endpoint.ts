@@ -14,6 +14,7 @@ import { failsafeRoom, probeLength } from './mtu.js'
 import {
   DATA_HEADER,
   type DataHeader,
+  isLibknetPong,
   KnetType,
   linkOf,
   markPong,
@@ -24,8 +25,6 @@ import {
   pingNumber,
   pingReadsZstd,
   pingSent,
-  pongAsksToWait,
-  pongSenderKind,
   pongStamp,
   probeSize,
   readData,
@@ -392,7 +391,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (host.pinged(now, link, pingSent(buf, off), pingNumber(buf, off), pingIsTimed(buf, off)))
           host.readsZstd = pingReadsZstd(buf, off)
         stats.tx_pong_packets++
-        stats.tx_pong_bytes += this.#answer(host, link, buf, off, PING_LENGTH, 'pong')
+        stats.tx_pong_bytes += this.#answer(link, buf, off, PING_LENGTH, 'pong')
         this.#hurry(now, host, link)
         host.selection.pinged(now, link)
         this.#deadline = Math.min(this.#deadline, host.selection.nextRound())
@@ -403,8 +402,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         stats.rx_pong_packets++
         stats.rx_pong_bytes += len
         if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
-        host.kind = pongSenderKind(buf, off)
-        host.asksToWait = pongAsksToWait(buf, off)
+        host.isLibknet = isLibknetPong(buf, off)
         this.#hurry(now, host, link)
         if (host.selection.ponged(now, link)) this.#reselect(now, host)
         // The ping needs no repeat, so an idle node need not wake up for it.
@@ -414,7 +412,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (len < PROBE_HEADER) return
         stats.rx_pmtu_packets++
         stats.rx_pmtu_bytes += len
-        this.#answer(host, link, buf, off, PROBE_HEADER, 'pmtu')
+        this.#answer(link, buf, off, PROBE_HEADER, 'pmtu')
         break
       case KnetType.probeReply:
         if (len < PROBE_HEADER) return
@@ -430,10 +428,10 @@ export class KnetEndpoint implements KnetEndpointApi {
    * Replies to a ping or probe at the link's configured address, not the source address. Returns the length on the
    * wire.
    */
-  #answer(host: KnetHost, link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
+  #answer(link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
     const at = this.#sender.begin(length)
     writeAnswer(this.#options.output.bytes, at, buf, off, this.#options.nodeId)
-    if (kind === 'pong') markPong(this.#options.output.bytes, at, this.#pace.asksToWait(host))
+    if (kind === 'pong') markPong(this.#options.output.bytes, at)
     return this.#sender.end(length, link.paths, kind)
   }
 

@@ -7,7 +7,6 @@ import { Defragmenter, PACKETS_AT_ONCE } from './defragmenter.js'
 import type { KnetLink } from './link.js'
 import { LinkSelection } from './link-selection.js'
 import type { Overheads } from './mtu.js'
-import type { PeerKind } from './packets.js'
 import { isBehind, SequenceWindow } from './sequence-window.js'
 import type { KnetHostView, KnetLinkView, LinkMode } from './types.js'
 
@@ -23,9 +22,8 @@ export class KnetHost {
   reachable = false
   /** True if the peer's last ping announced zstd support. Libknet nodes never announce it. */
   readsZstd = false
-  /** The marks in the peer's last pong. */
-  kind: PeerKind = 'current'
-  asksToWait = false
+  /** True if the peer's last pong lacks the marks of corosync-ts. */
+  isLibknet = false
   /** True if the peer's last join was a leave message. */
   hasLeft = false
   /** True if the peer's links went down soon after they came up, and it has sent no join since. */

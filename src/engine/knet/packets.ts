@@ -52,9 +52,7 @@ const READS_ZSTD = 19
 const READS_ZSTD_MARK = 0x6474737a
 const PING_NUMBER = 23
 const TIMED = 25
-const OURS = 0x80
-const CURRENT = 0x40
-const WAIT = 0x20
+const OURS = 0xc0
 
 const BIG = false
 /** The byte order (little-endian) of fields that only their sender interprets. */
@@ -190,20 +188,12 @@ export function pingReadsZstd(buf: Uint8Array, off: number): boolean {
   return readU32(buf, off + READS_ZSTD, OWN) === READS_ZSTD_MARK
 }
 
-/** A peer's implementation: libknet, corosync-ts without readmission delays in Totem, or corosync-ts with them. */
-export type PeerKind = 'libknet' | 'earlier' | 'current'
-
-export function markPong(buf: Uint8Array, off: number, asksToWait: boolean): void {
-  buf[off + TIMED] = buf[off + TIMED]! | OURS | CURRENT | (asksToWait ? WAIT : 0)
+export function markPong(buf: Uint8Array, off: number): void {
+  buf[off + TIMED] = buf[off + TIMED]! | OURS
 }
 
-export function pongSenderKind(buf: Uint8Array, off: number): PeerKind {
-  if ((buf[off + TIMED]! & OURS) === 0) return 'libknet'
-  return (buf[off + TIMED]! & CURRENT) === 0 ? 'earlier' : 'current'
-}
-
-export function pongAsksToWait(buf: Uint8Array, off: number): boolean {
-  return (buf[off + TIMED]! & WAIT) !== 0
+export function isLibknetPong(buf: Uint8Array, off: number): boolean {
+  return (buf[off + TIMED]! & OURS) !== OURS
 }
 
 /** Returns the `stamp` that a pong echoes, or NaN if this node cannot have sent it. */

@@ -27,7 +27,7 @@ export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   /** False while a voter listens, but has not yet started its replicas. */
   readonly hasStarted: boolean
   readonly hasMajority: boolean
-  /** How much longer no lock is granted. Absent if there is no such pause, or the release is older than 0.5.0. */
+  /** How much longer no lock is granted. Absent if there is no such pause. */
   readonly grantPauseMs?: number
 }
 

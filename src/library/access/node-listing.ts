@@ -12,7 +12,7 @@ type Variables = Readonly<Record<string, string>>
 let hostSettings: Variables | undefined
 
 export interface ListedNode extends MemberStatus {
-  /** Absent if there are none, or if the node runs a release before 0.5.0. */
+  /** Absent if there are none. */
   readonly haltedServices?: readonly string[] | undefined
   /** The numeric address that the server uses for a node that is listed by name. */
   readonly currentAddress?: string | undefined
@@ -20,11 +20,10 @@ export interface ListedNode extends MemberStatus {
   readonly ringKeys?: readonly string[] | undefined
 }
 
-/** A server before 0.5.0 sends only `nodes`. */
 export interface NodeListing {
   readonly nodes: readonly ListedNode[]
-  readonly removed?: readonly RemovedNode[]
-  readonly unusedNodeId?: number
+  readonly removed: readonly RemovedNode[]
+  readonly unusedNodeId: number
   /** The environment variables that the server shares with its peers, if it is a `corosync-node`. */
   readonly settings?: Variables | undefined
 }

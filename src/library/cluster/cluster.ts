@@ -82,7 +82,7 @@ export class Cluster extends ClusterHandle {
 
   /**
    * The feature level of each built-in service whose state this node has, the version of each node, and what blocks
-   * the next level. Empty if the coordination server of this host is of version 0.1.0.
+   * the next level.
    */
   upgradeStatus(): Promise<readonly UpgradeStatus[]> {
     return upgradeStatus(this)

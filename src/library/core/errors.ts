@@ -369,3 +369,8 @@ export function serviceError(number: CsErrorCode, what: string, group: string): 
   if (number === CsError.NOT_EXIST) return new NotJoinedError(group)
   return new ClusterError(number, `${what} '${escapeControls(group)}' failed: ${NAMES.get(number) ?? number}`)
 }
+
+/** The code is not NOT_SUPPORTED, after which callers continue as they would with a C daemon. */
+export function oldReleaseError(subject: string): ClusterError {
+  return new ClusterError(CsError.VERSION, `${subject} runs a release before 0.5.0; upgrade and restart it`)
+}

@@ -25,7 +25,6 @@ import {
   ANSWERED_GUARANTEE,
   CpgSafetyEvent,
   JOIN_DIRECT_RECEIPTS,
-  JOIN_EARLY_RECEIPTS,
   JOIN_SAFELY,
   readSafetyEvent,
   type SafetyEvent,
@@ -37,7 +36,7 @@ import { CHANNEL_GROUP_PREFIX, EVS_GROUP, ROSTER_GROUP_PREFIX } from '../../engi
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { Assembly } from '../core/assembly.js'
-import { ClusterError, ConnectionLostError } from '../core/errors.js'
+import { ClusterError, ConnectionLostError, oldReleaseError } from '../core/errors.js'
 import { toMember, toMemberChange } from '../core/events.js'
 import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'
 import { OpenSends, type SendAnswer } from '../core/open-sends.js'
@@ -67,8 +66,6 @@ const SHORT_BYTES = 16 << 10
  * Full-sized buffers would make the coordination server fill a container's default 64 MiB of /dev/shm.
  */
 const ROSTER_MESSAGE_BYTES = 128 << 10
-/** The flags that older daemons refuse, newest first. A replica works without them. */
-const OPTIONAL_JOIN_FLAGS = [JOIN_DIRECT_RECEIPTS, JOIN_EARLY_RECEIPTS]
 /** The timeout of the finalize request to the daemon. */
 const FINALIZE_MS = 1000
 
@@ -152,14 +149,9 @@ export class IpcMemberConnection implements MemberConnection {
       this.#client.close()
       return this.#refusal
     }
-    let code = await this.#insist(joinRequest(name, pid, flags))
-    for (const flag of OPTIONAL_JOIN_FLAGS) {
-      if (code !== CsError.INVALID_PARAM || (flags & flag) === 0) continue
-      flags &= ~flag
-      code = await this.#insist(joinRequest(name, pid, flags))
-    }
-    // rule: direct-receipts-need-daemon
+    const code = await this.#insist(joinRequest(name, pid, flags))
     this.hasDirectReceipts = (flags & JOIN_DIRECT_RECEIPTS) !== 0
+    if (code === CsError.INVALID_PARAM && this.hasDirectReceipts) this.#end(oldReleaseError('the daemon'))
     return code
   }
 

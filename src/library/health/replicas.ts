@@ -5,17 +5,12 @@ import { existsSync } from 'node:fs'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import type { Usage } from '../../runtime/observe/usage.js'
-import {
-  RESTART_PREVIEW_QUERY,
-  RESTART_QUERY,
-  SERVER_VERSION,
-  USAGE_QUERY,
-} from '../coordination/common/server-frames.js'
+import { RESTART_PREVIEW_QUERY, RESTART_QUERY, USAGE_QUERY } from '../coordination/common/server-frames.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
 import { type ReplicaExpectations, type ServiceStatus, whyNotReady } from '../coordination/replica/service-status.js'
-import { askServer, askServerStatus } from '../coordination/server-connection/server-requests.js'
+import { askServerStatus, queryServer } from '../coordination/server-connection/server-requests.js'
 import { STATE_BYTES_MAX } from '../coordination/state/size-limit.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { memoryOf } from '../core/node-memory.js'
@@ -103,28 +98,24 @@ export async function serverReadings(socket: string | undefined): Promise<readon
 export async function serverUsage(socket: string | undefined): Promise<Usage | undefined> {
   if (socket === undefined) return undefined
   try {
-    const request = { kind: 'open', version: SERVER_VERSION, service: USAGE_QUERY } as const
-    const reply = await askServer(socket, request, AbortSignal.timeout(REPLY_MS))
-    if (reply === undefined)
+    const usage = await queryServer<Usage>(socket, USAGE_QUERY, AbortSignal.timeout(REPLY_MS))
+    if (usage === undefined)
       return existsSync(socket) ? { problem: 'the coordination server is not running' } : undefined
-    return reply.kind === 'status'
-      ? (JSON.parse(reply.json) as Usage)
-      : { problem: 'the coordination server runs an older release' }
+    return usage === 'unreported' ? { problem: 'the coordination server reports no usage' } : usage
   } catch (error) {
     return { problem: (error as Error).message }
   }
 }
 
-/** Undefined if no server listens at this socket, or if its release has no such check. Rejects if it does not reply. */
+/** Undefined if no server listens at this socket, or if it has no such check. Rejects if it does not reply. */
 export async function serverRestartProblems(
   socket: string | undefined,
   mayWrite: boolean,
 ): Promise<readonly string[] | undefined> {
   if (socket === undefined) return undefined
-  const service = mayWrite ? RESTART_QUERY : RESTART_PREVIEW_QUERY
-  const request = { kind: 'open', version: SERVER_VERSION, service } as const
-  const reply = await askServer(socket, request, AbortSignal.timeout(RESTART_REPLY_MS))
-  return reply?.kind === 'status' ? (JSON.parse(reply.json) as string[]) : undefined
+  const query = mayWrite ? RESTART_QUERY : RESTART_PREVIEW_QUERY
+  const problems = await queryServer<readonly string[]>(socket, query, AbortSignal.timeout(RESTART_REPLY_MS))
+  return problems === 'unreported' ? undefined : problems
 }
 
 /** For a host on which no server replies. A server that was stopped has removed its socket; one that died has not. */

@@ -29,7 +29,7 @@ export async function probeVoters(
 ): Promise<string | undefined> {
   const { algorithm } = driver
   const { control } = algorithm
-  // The algorithm of older releases has no voters.
+  // The optimistic algorithm has no voters.
   if (control === undefined) return undefined
   const change = pendingChange(control, listed())
   if (change !== undefined || !mayWrite) return change
@@ -49,7 +49,7 @@ export async function probeStop(
 ): Promise<Omit<StopVerdict, 'service'>> {
   const { algorithm } = driver
   const { control } = algorithm
-  if (control === undefined) return { majority: 'unknown', reason: 'a replica runs an older release' }
+  if (control === undefined) return { majority: 'unknown', reason: 'the replica has no voters' }
   let lack: string | undefined
   const reason = await probe(driver, control, confirmed => {
     const voters = algorithm.voters ?? []

@@ -46,7 +46,7 @@ const HEARD_MS = 2 * HELLO_MAX_MS + 1000
 const RESTORE_NEWS_MS = HELLO_MAX_MS + 500
 /** A removed node stays reachable this long, so that it can leave the ring without causing a token timeout. */
 export const PARTING_MS = 3000
-/** A member of the ring that reports no list for this long is taken to run an older release. */
+/** A member of the ring that reports no list for this long is taken to be a daemon, which has none. */
 const SILENT_MS = 5000
 /** For this long after a ring has formed, members whose disks have not been compared with this one are greeted. */
 const COMPARE_MS = 1000
@@ -270,11 +270,11 @@ export class ListGossip {
   confirmsVoters(now: number, voters: readonly number[]): boolean {
     const listed = listedVoters(this.#list)
     if (voters.length !== listed.length || !voters.every(voter => listed.includes(voter))) return false
-    const mayBeOlderRelease = this.#list.id.version === 0 && now - this.#ringChangedAt >= SILENT_MS
+    const mayBeDaemon = this.#list.id.version === 0 && now - this.#ringChangedAt >= SILENT_MS
     return this.#present.every(nodeId => {
       const id = this.listOf(nodeId)
       // A node that has been removed does not report to this one.
-      if (id === undefined) return mayBeOlderRelease || findNode(this.#list, nodeId) === undefined
+      if (id === undefined) return mayBeDaemon || findNode(this.#list, nodeId) === undefined
       return id.version === 0 || compareLists(id, this.#list.id) <= 0
     })
   }
@@ -355,7 +355,7 @@ export class ListGossip {
     if (now < this.#helloAt) return
     this.#helloAt = now + this.#intervalMs
     this.#intervalMs = Math.min(2 * this.#intervalMs, HELLO_MAX_MS)
-    // Before the first change, a member of the ring may run an older release, which would count the message as invalid.
+    // Before the first change, a member of the ring may be a daemon, which would count the message as invalid.
     // A node that has lost its list must ask, because its peers may still take it to have one.
     // rule: ask-ring-for-changed-list
     const mustAsk = this.#hasHeardOfChange && this.#list.id.version === 0

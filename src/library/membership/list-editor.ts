@@ -234,7 +234,7 @@ export class ListEditor {
       const others = peers.filter(id => (gossip.listOf(id)?.configVersion ?? configVersion) !== configVersion)
       if (silent.length + others.length === 0) return
       if (this.#now >= until && silent.length > 0) {
-        const cause = 'it runs an older release, was started from a corosync.conf, or its event loop is blocked'
+        const cause = 'it was started from a corosync.conf, or its event loop is blocked'
         throw refusal(CsError.NOT_SUPPORTED, `no reply from ${nodesInWords(silent)}: ${cause}`)
       }
       if (this.#now >= until) {

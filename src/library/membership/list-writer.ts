@@ -4,7 +4,7 @@
 import { settledWithin } from '../core/validation/wait-options.js'
 import type { KnownList } from './gossip.js'
 
-/** Peers get no reply during a write. This is less than the time after which they take a node for an older release. */
+/** Peers get no reply during a write. This is less than the time after which they take a node for a daemon. */
 const WRITE_MS = 3000
 
 export class ListWriter {

@@ -18,7 +18,9 @@ const POLL_MS = 25
 const REPLY_MS = 2000
 
 /** Queries the status from the coordination server. Undefined if this host has none. */
-export async function statusOnServer(cluster: ClusterHandle): Promise<readonly ServiceStatus[] | 'older' | undefined> {
+export async function statusOnServer(
+  cluster: ClusterHandle,
+): Promise<readonly ServiceStatus[] | 'unreported' | undefined> {
   const { departure, serverSocket, reconnector, awaitsServer } = cluster.context
   if (departure.isClosed) throw new ClosedError('the cluster')
   const unavailable = (reason: string): readonly ServiceStatus[] =>

@@ -42,7 +42,7 @@ async function serverStatus({ context }: ClusterHandle): Promise<Partial<ServerS
   if (context.serverSocket === undefined) return undefined
   const status = await askServerStatus(context.serverSocket, AbortSignal.timeout(REPLY_MS))
   if (status === undefined && context.awaitsServer) throw new ConnectionLostError(SERVER_IS_DOWN)
-  return status === 'older' ? {} : status
+  return status === 'unreported' ? {} : status
 }
 
 async function runningReplicas(cluster: ClusterHandle): Promise<readonly NamedReplica[]> {

@@ -44,7 +44,7 @@ const LACKS = {
   quorum: 'quorum',
   majority: 'a majority of the votes',
   services: 'a majority for the coordination services',
-  leases: 'leases for locks: a coordination service is starting, is at feature level 1, or runs an older release',
+  leases: 'leases for locks: a coordination service is starting',
 } as const
 
 type EventOf<Kind> = Extract<TotemEvent, { kind: Kind }>

@@ -158,16 +158,12 @@ class Cases(unittest.TestCase):
             _, _, errors, _ = self.work(name, lambda job: job.lost.wait(), ["1"], ttl_ms=200)
             self.assertEqual(errors.get(timeout=WAIT).name, "OwnershipLostError")
 
-    def test_job_that_cannot_be_postponed_finishes(self):
-        steps = threading.Barrier(2, timeout=WAIT)
-        worker, run, errors, ask = self.work("old level", lambda _: (steps.wait(), steps.wait()), ["1"])
-        steps.wait()
-        with patch("corosync_handles.POSTPONE_LEVEL", 99):
-            worker.stop(wait_ms=0, postpone=True)
-            self.assertIn("job.postpone", str(errors.get(timeout=WAIT)))
-        steps.wait()
-        self.fails("CS_ERR_NOT_SUPPORTED", run.result, WAIT)
-        self.assertFalse(any(ask("counts").values()))
+    def test_service_at_an_old_level_is_refused(self):
+        with self.connect() as client, patch("corosync_sessions.LEVEL_MIN", 99):
+            for _ in range(2):
+                with self.assertRaisesRegex(CallError, "below feature level 99.*--finalize-upgrade"):
+                    client.call("map.set", map="old level", key="k", value="1")
+            self.assertNotIn("value", client.call("map.get", map="old level", key="k"))
 
     def test_signal_for_another_thread_stops_a_worker(self):
         worker = Worker("signal", lambda _: signal.pthread_kill(threading.get_ident(), signal.SIGUSR1))

@@ -35,8 +35,7 @@ export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('sim/engine/kn
   ],
   'is taken out of use only once when its packet': [['congestion is forgotten', skip('congestion-is-remembered')]],
   'is reconnected only after a delay': [
-    ['an earlier release in a crash loop gets early pings', force('older-crash-loop-waits', false)],
-    ['a node in a crash loop is not asked to wait', force('ask-crash-loop-to-wait', false)],
+    ['a C daemon in a crash loop gets early pings', force('libknet-crash-loop-waits', false)],
   ],
   'is reconnected at once if no node': [
     ['a clean restart waits', force('clean-stop-is-no-failure', false)],

@@ -60,7 +60,4 @@ export const UNORDERED_MUTATIONS: readonly TestedMutation[] = [
       ['a node that joins between two fragments has the message', skip('late-joiner-lacks-first-fragments')],
     ],
   }),
-  ...caughtIn('unit/library/daemon-ipc/ipc-member', {
-    'an older daemon refuses': [['an older daemon gets direct receipts', force('direct-receipts-need-daemon', true)]],
-  }),
 ]

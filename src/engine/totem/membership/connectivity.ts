@@ -45,8 +45,8 @@ export class Connectivity {
   /** The paths that were broken when processors were declared failed. */
   #blamed: readonly BrokenWay[] = []
   /**
-   * Nodes of an older release, which compare sets only by size. Kept across rings, because a partition may hide their
-   * joins.
+   * Nodes whose joins have no hash of a death notice. Beside them, a node of 0.5.0 compares sets only by size, so all
+   * nodes must. Kept across rings, because a partition may hide their joins.
    */
   readonly #ignoringVotes = new Set<Processor>()
 

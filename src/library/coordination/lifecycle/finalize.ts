@@ -8,7 +8,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { nodesInWords } from '../../core/members.js'
 import { FEATURE_LEVEL, isUpgrade } from '../../replication/consensus/feature-rules.js'
 import type { MajorityControl } from '../../replication/machine/types.js'
-import { UNKNOWN_VERSION, UNREPORTED_VERSION } from '../../replication/majority/upgrade-status.js'
+import { UNKNOWN_VERSION } from '../../replication/majority/upgrade-status.js'
 import { FINALIZE_QUERY, SERVER_VERSION } from '../common/server-frames.js'
 import { linesByText } from '../replica/service-status.js'
 import { askServer, type ServerStatus, type UpgradeStatus } from '../server-connection/server-requests.js'
@@ -27,9 +27,8 @@ export async function finalizeOnServer(
   cluster: ClusterHandle,
   status: Partial<ServerStatus>,
 ): Promise<readonly string[]> {
-  if (status.upgrade === undefined) {
-    throw refusal(`the coordination server on node ${cluster.nodeId} runs version ${UNREPORTED_VERSION}`)
-  }
+  if (status.upgrade === undefined)
+    throw refusal(`the coordination server on node ${cluster.nodeId} does not report its feature levels`)
   checkServerRelease(status.upgrade)
   const request = { kind: 'open', version: SERVER_VERSION, service: FINALIZE_QUERY } as const
   const reply = await askServer(cluster.context.serverSocket!, request, AbortSignal.timeout(2 * SWITCH_MS))
@@ -116,9 +115,7 @@ function hasSwitched(replica: AnyServiceReplica): boolean {
 
 function whyNotFinalize(replica: AnyServiceReplica): string | undefined {
   if (!replica.isActive) return replica.blockingReason
-  const control = controlOf(replica)
-  if (control === undefined) return `a replica runs version ${UNREPORTED_VERSION}`
-  const state = control.upgrade
+  const state = controlOf(replica)?.upgrade
   return state === undefined ? 'an election is in progress' : state.finalizeRefusal
 }
 

@@ -44,7 +44,7 @@ export function unavailableStatus(service: string, notReadyReason: string): Serv
 export function clientStatus(service: string, { state, identity }: ServiceBackend<unknown>): ServiceStatus {
   if (state !== 'active') return unavailableStatus(service, 'the coordination server has no majority')
   if (identity?.isDurable === true) return { service, isReady: true, storage: 'disk' }
-  const memoryOnlyReason = 'the coordination server of this node runs an older release'
+  const memoryOnlyReason = 'the coordination server of this node does not report why'
   return { service, isReady: true, storage: 'memory only', memoryOnlyReason }
 }
 
@@ -72,7 +72,7 @@ export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExp
   if (failure !== undefined) return `this node cannot write the state to disk: ${failure}`
   if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
   if (expected.refusal !== undefined) return expected.refusal
-  // A replica without `control` runs the algorithm of older releases, which has no voters.
+  // A replica without `control` runs the optimistic algorithm, which has no voters.
   if (expected.voters.includes(nodeId) && control !== undefined && !settledVoters?.includes(nodeId)) {
     const lacksDirectory = isDurable && expected.isMemoryOnly
     if (!voters.includes(nodeId))

@@ -6,7 +6,8 @@ import { CsError } from '../../../base/cs-errors.js'
 import { isShortage } from '../../../base/sys/shortage.js'
 import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
 import { FrameReader } from '../../call-protocol/frame-reader.js'
-import { type ClusterError, ConnectionLostError } from '../../core/errors.js'
+import { type ClusterError, ConnectionLostError, conditionOf, oldReleaseError } from '../../core/errors.js'
+import { supportsLevel, V0_5_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { UpgradeState } from '../../replication/machine/types.js'
 import {
   type ClientFrame,
@@ -29,9 +30,8 @@ export interface ServerStatus {
   /** The folder of the node's services. Absent if the server keeps them in memory only. */
   readonly folder?: string | undefined
   readonly services: readonly ServiceStatus[]
-  /** Absent in the replies of older releases. */
+  /** The server for the components of an embedded node omits these two. */
   readonly replicas?: readonly ReplicaReading[] | undefined
-  /** Absent in the replies of version 0.1.0. */
   readonly upgrade?: readonly UpgradeStatus[] | undefined
 }
 
@@ -71,10 +71,32 @@ export function askServer(path: string, request: ClientFrame, signal?: AbortSign
   })
 }
 
-/** Resolves with the server's status, 'older' if its release reports none, or undefined if no server listens. */
-export async function askServerStatus(path: string, signal?: AbortSignal): Promise<ServerStatus | 'older' | undefined> {
-  const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service: STATUS_QUERY }, signal)
-  if (reply === undefined) return undefined
-  if (reply.kind === 'failed' && (reply.error as ClusterError).number === CsError.ACCESS) throw reply.error
-  return reply.kind === 'status' ? (JSON.parse(reply.json) as ServerStatus) : 'older'
+/**
+ * Resolves with the reply to a query, or with undefined if no server listens. A query that the server does not answer
+ * gives 'unreported': the one for the components of an embedded node reports only its status.
+ */
+export async function queryServer<Reply>(
+  path: string,
+  query: string,
+  signal?: AbortSignal,
+): Promise<Reply | 'unreported' | undefined> {
+  const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service: query }, signal)
+  if (reply?.kind !== 'failed') return reply && (reply.kind === 'status' ? JSON.parse(reply.json) : 'unreported')
+  if ((reply.error as ClusterError).number === CsError.ACCESS) throw reply.error
+  if (conditionOf(reply.error) === 'unknown_service') throw oldReleaseError('the coordination server')
+  return 'unreported'
+}
+
+export async function askServerStatus(
+  path: string,
+  signal?: AbortSignal,
+): Promise<ServerStatus | 'unreported' | undefined> {
+  const status = await queryServer<ServerStatus>(path, STATUS_QUERY, signal)
+  if (typeof status === 'object') refuseOldServer(status.upgrade ?? [])
+  return status
+}
+
+export function refuseOldServer(upgrade: readonly UpgradeStatus[]): void {
+  if (upgrade.some(({ supportedLevel }) => !supportsLevel(supportedLevel, V0_5_LEVEL)))
+    throw oldReleaseError('the coordination server')
 }

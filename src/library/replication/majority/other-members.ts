@@ -9,7 +9,6 @@ import { ViewMessage } from '../consensus/confirmed/messages.js'
 import { GroupMessage, MESSAGE_PREFIX, versionOf } from '../consensus/messages.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
 import type { ReplicaOutput } from '../machine/types.js'
-import { decodeOptimisticMessage, OptimisticMessage } from '../optimistic/messages.js'
 
 /** For how many timeouts, one a second, a silent member outside the group of replicas is awaited. It may be busy. */
 const SILENT_TIMEOUTS_MAX = 20
@@ -19,6 +18,8 @@ const SILENT_TIMEOUTS_MAX = 20
  * The types from here on are not for the consensus core.
  */
 const PRESENT = 96
+/** The type of the STATUS message of version 1, which optimistic replicas send whenever a process joins their group. */
+const OPTIMISTIC_REPLY = 3
 
 /** `for core`: an ordinary message. `optimistic`: its sender has just been recognised. */
 export type Heard = 'for core' | 'optimistic' | 'asks for log' | 'other'
@@ -53,7 +54,7 @@ export class OtherMembers {
   hear(from: Member, bytes: Uint8Array): Heard {
     const type = bytes[3]!
     if (versionOf(bytes) !== 2) {
-      const isReply = type === OptimisticMessage.STATUS && decodeOptimisticMessage(bytes) !== undefined
+      const isReply = versionOf(bytes) === 1 && type === OPTIMISTIC_REPLY
       if (!isReply || this.#optimistic.has(keyOf(from))) return 'other'
       this.#optimistic.add(keyOf(from))
       if (!this.#isOptimistic(from)) return 'other'

@@ -245,40 +245,40 @@ describe('a restarted knet peer in a cluster with a libknet node', () => {
 })
 
 describe('a knet peer in a crash loop', () => {
-  /** Restarts node 2, and returns whether it exchanges data with nodes 1 and 3 after `ms`. */
-  function reconnects(earlier: number, ms: number, before?: (net: KnetNet) => void): boolean[] {
+  /** Restarts node 2, which sends data from its first pong on. Returns whether node 1 has its link up after `ms`. */
+  function reconnects(libknet: number, ms: number, before?: (net: KnetNet) => void): boolean {
     const net = connected(1, 'passive', 3)
     net.pass = ({ from, bytes }) => {
-      if (from === earlier && bytes[1] === KnetType.pong) bytes[TIMED] = 0x81
+      if (from === libknet && bytes[1] === KnetType.pong) bytes[TIMED] = 1
       return true
     }
     before?.(net)
     net.stop(2)
     net.run(5000)
     net.restart(2)
-    net.run(ms)
-    return [1, 3].map(other => net.linksUp(other, 2)[0]! && net.linksUp(2, other)[0]!)
+    const { stats } = net.endpoint(1).host(2)!.links[0]!
+    const pongs = stats.rx_pong_packets
+    while (stats.rx_pong_packets === pongs) net.run(10)
+    for (let time = 0; time < ms; time += 50) {
+      net.multicast(2, TOKEN)
+      net.endpoint(1).ping(net.now, 2)
+      net.run(50)
+    }
+    return net.linksUp(1, 2)[0]!
   }
 
-  for (const [earlier, who] of [
-    [2, 'the peer'],
-    [3, 'another node'],
-  ] as const) {
-    it(`is reconnected only after a delay if an earlier release runs on ${who}`, () => {
-      assert.deepEqual(reconnects(earlier, 1800), [false, false])
-      assert.deepEqual(reconnects(earlier, 3100), [true, true])
-    })
-  }
+  it('is reconnected only after a delay if it runs libknet', () => {
+    assert.deepEqual([reconnects(2, 1800), reconnects(2, 2100)], [false, true])
+  })
 
-  it('is reconnected at once if no node runs an older release, if it stopped cleanly, or if a majority depends on it', () => {
+  it('is reconnected at once if no node runs libknet, if it stopped cleanly, or if a majority depends on it', () => {
     const leave = (net: KnetNet) => {
       net.multicast(2, TOKEN)
       net.run(1)
       net.endpoint(1).joinReceived(0)
     }
-    assert.deepEqual(reconnects(0, 500), [true, true])
-    assert.deepEqual(reconnects(3, 500, leave), [true, true])
-    assert.ok(reconnects(2, 500, net => net.restart(3).setPeers(net.now, []))[0])
+    const isolate = (net: KnetNet) => net.restart(3).setPeers(net.now, [])
+    assert.deepEqual([reconnects(0, 500), reconnects(2, 500, leave), reconnects(2, 500, isolate)], [true, true, true])
   })
 
   it('is assumed to be reachable from libknet nodes two ping intervals (rounded) after its first pong', () => {

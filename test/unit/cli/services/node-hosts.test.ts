@@ -25,6 +25,8 @@ const nodes = [
   { nodeId: 3, address: 'n3', currentAddress: '192.0.2.9', ...running, isRunning: false },
 ]
 
+const listing = { nodes, removed: [], unusedNodeId: 4 }
+
 function folderWith(t: TestContext, files: Record<string, string>): string {
   const folder = mkdtempSync(join(tmpdir(), 'node-hosts-'))
   t.after(() => rmSync(folder, { recursive: true }))
@@ -38,29 +40,32 @@ function folderWith(t: TestContext, files: Record<string, string>): string {
 describe('a node that an operator names', () => {
   it('is found by its id, and by any name or address of its host', async () => {
     const texts = ['3', 'N1', '192.0.2.1', 'n2.example.', '192.0.2.3', '192.0.2.9', 'n4', '4']
-    const found = await Promise.all(texts.map(async text => (await hosts.find(text, { nodes }))?.nodeId ?? 0))
+    const found = await Promise.all(texts.map(async text => (await hosts.find(text, listing))?.nodeId ?? 0))
     assert.deepEqual(found, [3, 1, 1, 2, 3, 0, 0, 0])
   })
 
-  it('is refused if the name fits several', () => assert.rejects(hosts.find('all', { nodes }), /fits nodes 1 2 3/))
+  it('is refused if the name fits several', () => assert.rejects(hosts.find('all', listing), /fits nodes 1 2 3/))
 
   it('may be on loopback only if a running node is', () => {
-    assert.equal(isUnreachableLoopback('localhost', { nodes }), true)
-    assert.equal(isUnreachableLoopback('n4', { nodes }), false)
+    assert.equal(isUnreachableLoopback('localhost', listing), true)
+    assert.equal(isUnreachableLoopback('n4', listing), false)
     assert.equal(
-      isUnreachableLoopback('127.0.0.2', { nodes: [{ nodeId: 1, address: '127.0.0.1', ...running }] }),
+      isUnreachableLoopback('127.0.0.2', { ...listing, nodes: [{ nodeId: 1, address: '127.0.0.1', ...running }] }),
       false,
     )
   })
 
   it('does not leave under the name of a former host whose address it has taken', async () => {
     const removed = [{ nodeId: 7, address: 'n2.example' }]
-    await assert.rejects(hosts.findLeaving('n2.example', { nodes, removed }), /no longer listed, but leads to node 2/)
-    assert.equal((await hosts.findLeaving('n2.example', { nodes }))?.nodeId, 2)
+    await assert.rejects(
+      hosts.findLeaving('n2.example', { ...listing, removed }),
+      /no longer listed, but leads to node 2/,
+    )
+    assert.equal((await hosts.findLeaving('n2.example', listing))?.nodeId, 2)
   })
 
   it('can move to a name that this machine resolves to running members, but not to one that is down', async () => {
-    const found = ['all', 'n2.example', 'n1', '192.0.2.3'].map(host => hosts.findAtTarget(host, 4, { nodes }))
+    const found = ['all', 'n2.example', 'n1', '192.0.2.3'].map(host => hosts.findAtTarget(host, 4, listing))
     assert.deepEqual(
       (await Promise.all(found)).map(node => node?.nodeId),
       [undefined, undefined, 1, 3],
@@ -72,7 +77,7 @@ describe('the settings of a new host', () => {
   const settingsOf = (line: string, variables = {}) =>
     Object(parseStandaloneOptions(line.split(' '), { variables, warn: assert.fail })).shared
   const printed = (settings: Record<string, string> | undefined, address = 'n4') =>
-    hostSettings({ nodes, settings }, 2, { nodeId: 4, address })
+    hostSettings({ ...listing, settings }, 2, { nodeId: 4, address })
 
   it("are the server's, without those of its own host and of the unit", () => {
     const line = '--node-id 2 --nodes a,b --se /s --listen 0.0.0.0:7000 --next-key-file /k --no-fast-path'

@@ -15,28 +15,28 @@ async function join(known: number) {
   const tried: number[] = []
   const request = async (head: Uint8Array) => {
     const flags = readU32(head, JOIN_FLAGS, true) & ~JOIN_IN_SLOT
-    tried.push(flags)
+    if (flags !== 0) tried.push(flags)
     const answer = new Uint8Array(RESPONSE_HEADER_LENGTH)
     writeResponseHeader(answer, 0, 0, answer.length, (flags & ~known) === 0 ? CsError.OK : CsError.INVALID_PARAM, true)
     return answer
   }
-  const options = { tellsSafety: async () => true, channelConnections: { open: async () => ({ request }) } }
+  const options = { tellsSafety: async () => true, channelConnections: { open: async () => ({ request, close() {} }) } }
   const member = new IpcMemberConnection(options as unknown as IpcMemberOptions, () => {})
   const code = await member.join(Buffer.from(`${CHANNEL_GROUP_PREFIX}g`), 1, JOIN_SAFETY_FLAGS)
-  return { code, tried, isDirect: member.hasDirectReceipts }
+  return { code, tried, isDirect: member.hasDirectReceipts, lostBy: member.lostBy }
 }
 
 describe('a replica that joins its CPG group through a daemon', () => {
   const early = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
 
   it('acknowledges disk writes directly to its peers if the daemon accepts all of its CPG join flags', async () => {
-    assert.deepEqual(await join(JOIN_SAFETY_FLAGS), { code: CsError.OK, tried: [JOIN_SAFETY_FLAGS], isDirect: true })
+    const expected = { code: CsError.OK, tried: [JOIN_SAFETY_FLAGS], isDirect: true, lostBy: undefined }
+    assert.deepEqual(await join(JOIN_SAFETY_FLAGS), expected)
   })
 
-  it('drops the join flags that an older daemon refuses, newest first', async () => {
-    assert.deepEqual(await join(early), { code: CsError.OK, tried: [JOIN_SAFETY_FLAGS, early], isDirect: false })
-    const tried = [JOIN_SAFETY_FLAGS, early, JOIN_SAFELY]
-    assert.deepEqual(await join(JOIN_SAFELY), { code: CsError.OK, tried, isDirect: false })
-    assert.deepEqual(await join(0), { code: CsError.INVALID_PARAM, tried, isDirect: false })
+  it('fails, and names the release, if the daemon refuses one of them', async () => {
+    const { code, tried, lostBy } = await join(early)
+    assert.deepEqual([code, tried], [CsError.INVALID_PARAM, [JOIN_SAFETY_FLAGS]])
+    assert.match(`${lostBy}`, /the daemon runs a release before 0\.5\.0; upgrade and restart it/)
   })
 })
