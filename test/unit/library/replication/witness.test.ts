@@ -49,7 +49,8 @@ describe('a witness (a voter without data)', () => {
     await site.does(one.submit('a'))
     await site.rings([1], [2, 3])
     const text = 'only a witness knows of the last commands, and node 1 may have had them: start or reconnect node 1'
-    for (const { blockingReason } of [two, third]) assert.deepEqual(blockingReason, { kind: 'witness', nodes: [1], text })
+    for (const { blockingReason } of [two, third])
+      assert.deepEqual(blockingReason, { kind: 'witness', nodes: [1], text })
     await site.rings()
     assert.equal(await site.does(two.submit('b')), 2)
   })
