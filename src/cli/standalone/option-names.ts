@@ -46,7 +46,7 @@ export const OPTION_PHRASES: readonly (readonly [phrase: string, replacement: st
   ['compare totem.wire, transport, secauth and crypto_*', 'check that corosync-node runs there'],
   ['; raise totem.token', '; use a faster network'],
   [' (corosync-cmapctl -C schedmiss then clears its record)', ''],
-  ['it was started from a corosync.conf, or ', ','],
+  ['it was started from a corosync.conf, or ', ''],
   ['out of the nodelist', 'out of --nodes'],
   ['a node list without', '--nodes without'],
   ['compare ringX_addr on', `compare --nodes and '${SERVICES} node list' on`],

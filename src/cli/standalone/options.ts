@@ -152,6 +152,7 @@ export function parseStandaloneOptions(
 }
 
 function commandLineOptions(args: readonly string[]): OptionValues | 'help' {
+  if (args.includes('--no-token-pacing')) throw new Failure('--no-token-pacing was removed, and had no effect; omit it')
   const switches = Object.fromEntries([...SWITCHES, ...SET_ASIDE_SWITCHES].map(name => [name, name]))
   // Scripts from before `--set-aside` may abbreviate `--secrets-dir` to `--se`.
   const long = { help: 'h', se: 'secrets-dir', ...switches }

@@ -235,6 +235,10 @@ class Reader {
     }
     const schema = findKey(path)
     this.#at(event.line, event.valueColumn)
+    if (path === 'totem.token_pacing') {
+      this.#fail(`${path} was removed`, 'delete this line, which had no effect', path)
+      return
+    }
     const unknown = unknownKeyWarning(path)
     if (unknown !== undefined) this.#warn(unknown)
     // Messages show a node's keys with the position of the node, and other keys as written in the file.

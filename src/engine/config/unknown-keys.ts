@@ -10,7 +10,6 @@ const SECTIONS = ['totem', 'totem.interface', 'quorum', 'logging', 'system', 'no
 
 export function unknownKeyWarning(path: string): string | undefined {
   if (isKnown(path)) return undefined
-  if (path === 'totem.token_pacing') return `${path} is not a known key and is ignored. Remove it.`
   const dot = path.lastIndexOf('.')
   const name = path.slice(dot + 1)
   const meant = meantKey(path)

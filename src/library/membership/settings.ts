@@ -7,8 +7,8 @@ export type ClusterSettings = Omit<NodeDescription, 'nodeId' | 'nodes'>
 /** The cluster of a `corosync-node` without peers. No other node has its key. */
 export const PRIVATE_CLUSTER_NAME = 'standalone-private'
 
-/** The `encryption` option of each node sets these. */
-const KEY_SETTINGS = ['key', 'keyfile', 'secauth']
+/** The `encryption` option of each node sets the first three. Only nodes and files up to 0.5.0 have the last one. */
+const OMITTED_KEYS = ['key', 'keyfile', 'secauth', 'token_pacing']
 
 export function settingsOf({
   port,
@@ -19,7 +19,7 @@ export function settingsOf({
   totem,
   quorum,
 }: ClusterSettings): ClusterSettings {
-  const shared = Object.entries(totem ?? {}).filter(([name]) => !KEY_SETTINGS.includes(name))
+  const shared = Object.entries(totem ?? {}).filter(([name]) => !OMITTED_KEYS.includes(name))
   // JSON drops the fields that are undefined.
   return JSON.parse(
     JSON.stringify({

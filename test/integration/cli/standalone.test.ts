@@ -131,7 +131,7 @@ describe('corosync-node', () => {
     assert.match(warnings.join('\n'), /^--quota overrides COROSYNC_NODE_QUOTA\nCOROSYNC_NODE_QOUTA is ignored.*$/)
     assert.deepEqual(parse({ NO_TOKEN_PACING: 'yes' }), parse({}))
     assert.match(warnings.at(-1)!, /^COROSYNC_NODE_NO_TOKEN_PACING is ignored, because there is no such option/)
-    assert.throws(() => parse({}, '--no-token-pacing'), /unrecognized option '--no-token-pacing'/)
+    assert.throws(() => parse({}, '--no-token-pacing'), /--no-token-pacing was removed, and had no effect; omit it/)
     assert.equal(Object(parse({ NO_FAST_PATH: 'yes' })).node.withoutFastPath, true)
     assert.throws(() => parse({ QUOTA: 'much' }), /COROSYNC_NODE_QUOTA.* must be a size/)
     assert.throws(() => parse({ VERBOSE: 'maybe' }), /COROSYNC_NODE_VERBOSE must be true or false/)

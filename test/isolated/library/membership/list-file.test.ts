@@ -34,6 +34,12 @@ describe('the node list file', () => {
     assert.deepEqual(fieldsOf(readFileSync(join(folder, 'nodes.json'), 'utf8')), fieldsOf(FORMAT_1))
   })
 
+  it('opens without the removed key token_pacing', async () => {
+    const first = (await read(FORMAT_1))!
+    await writeListFile(folder, { ...first, settings: { totem: { token_pacing: 'no', token: 900 } } })
+    assert.deepEqual((await readListFile(folder))!.settings, { totem: { token: 900 } })
+  })
+
   it('is refused if it is truncated, has a later format, or has an invalid field', async () => {
     await assert.rejects(() => read(FORMAT_1.slice(0, 200)), /cannot read the node list .*nodes\.json: .*JSON/)
     await assert.rejects(

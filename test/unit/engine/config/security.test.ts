@@ -246,3 +246,8 @@ describe('the explanation of why packets are unencrypted', () => {
     assert.equal(why({ 'totem.secauth': 'yes', 'runtime.totem.wire': '1.4' }), undefined)
   })
 })
+
+it('a file with the removed key totem.token_pacing is refused, with the advice to delete the line', () => {
+  const { message, help } = firstProblem(file('token_pacing: no'))
+  assert.deepEqual([message, help], ['totem.token_pacing was removed', 'delete this line, which had no effect'])
+})
