@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { V0_2_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
 import { searchAttempts } from '../support/primary/attempts.js'
 import { PrimaryCluster } from '../support/primary/cluster.js'
 import { FOLDER_SEQUENCES, runFolderSequence } from '../support/primary/folders.js'
@@ -142,12 +142,13 @@ describe('the primary component under dynamic voting', () => {
     assert.equal(cluster.settle(4).kill(4).partition().serving(4), '123')
   })
 
-  it('is enforced as soon as an upgrade enables it (by raising the feature level), even within a term', () => {
-    const cluster = started('123', { maxLevel: V0_2_LEVEL })
+  it('is enforced as soon as an old log has switched to a feature level that has it', () => {
+    const cluster = started('123', { level: V0_2_LEVEL })
     cluster.isChecked = false
     assert.equal(cluster.partition('12|3').serving(), '12|3')
-    cluster.maxLevel++
-    cluster.partition().settle()
+    cluster.level = FEATURE_LEVEL
+    cluster.partition('123').settle(4).kill(1).kill(2).kill(3).start(1).start(2).start(3).partition('123').settle(4)
+    cluster.partition('12|3').settle()
     assert.deepEqual([cluster.serving(), ...servingAfter(cluster, '123', '1|23')], ['12', '123', '23'])
   })
 

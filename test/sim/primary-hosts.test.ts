@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { V0_3_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_3_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
 import { PrimaryCluster } from '../support/primary/cluster.js'
 import { runHostChanges } from '../support/primary/hosts.js'
 
@@ -140,8 +140,9 @@ describe('a merge of two separately created clusters (primary components)', () =
   it('replaces the log of a node that had already lost the merge under release 0.3.0', () => {
     for (const isLate of [false, true]) {
       const cluster = oldCluster('23')
-      cluster.maxLevel = V0_3_LEVEL
+      cluster.level = V0_3_LEVEL
       addNew(cluster, '1').kill(1).kill(2).kill(3)
+      cluster.level = FEATURE_LEVEL
       const [loser, ...winners] = [1, 2, 3].map(id => cluster.disks.get(id)!)
       const profile = { ...winners[0]!.details.profile!, isOfOlderRelease: true }
       for (const disks of [loser!, ...winners]) disks.details = { ...disks.details, profile }

@@ -28,6 +28,7 @@ export interface AlgorithmOptions<Result> {
     ServiceOptions,
     | 'commitsInMemory'
     | 'maxLevel'
+    | 'hasRoomForImage'
     | 'followsQuorum'
     | 'primary'
     | 'primaryLabel'

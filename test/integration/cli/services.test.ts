@@ -272,10 +272,10 @@ describe('corosync-services serve', { skip: unless('binding') }, () => {
   })
 
   it('reports that newer protocol features are held back, and enables them on --finalize-upgrade', async t => {
-    const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
+    const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 8\n}')
     assert.match((await daemon.call(servicesTool, '--versions')).stderr, /no coordination server/)
     await serve()
-    assert.match((await daemon.call(servicesTool)).stdout, /^feature level: 4 of 9: node 7 holds level 4; .*finalize/m)
+    assert.match((await daemon.call(servicesTool)).stdout, /^feature level: 8 of 9: node 7 holds level 8; .*finalize/m)
     assert.match((await daemon.call(servicesTool, '--finalize-upgrade')).stdout, /^finalized: .*locks, maps/)
     assert.match(
       (await daemon.call(servicesTool, '--versions')).stdout,

@@ -41,7 +41,7 @@ describe('a node that is blocked for 7 s while it asks a new replica for the ser
     const focus: Focus = {
       ...{ nodes: [1, 2], services: ['maps'], isDurable: false, tokenMs: 1000, procedures: ['slowSnapshots'] },
       engineFocus: {
-        ...{ usesFastPath: true, heldLevel: 7, follows: 'auto_tie_breaker', delayMs: 0.1, syncMs: 2, loss: 0 },
+        ...{ usesFastPath: true, heldLevel: 8, follows: 'auto_tie_breaker', delayMs: 0.1, syncMs: 2, loss: 0 },
         ...{ triggers: ['ring changes', 'election reports', 'chunks'], skipsSeries: false, largeState: undefined },
         ...{ faultsMax: 0, overlap: 0, activity: 0 },
       },

@@ -12,7 +12,7 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
   [
     'disk acknowledgements through the ring are delayed although a C daemon can receive no others',
     'acknowledgements fall back to the ring if a member runs the C daemon',
-    skip('direct-reports-need-this-release'),
+    skip('direct-reports-need-safe-delivery'),
   ],
   [
     'point-to-point disk acknowledgements stay enabled during a state transfer',
@@ -89,11 +89,6 @@ export const BROKEN_DIRECT_REPORT_RULES: readonly (readonly [words: string, hist
     'lost disk acknowledgements go unnoticed after a commit through the ring',
     'a replica that has lost all acknowledgements requests them even if its last commit went through the ring',
     set('every-entry-has-a-timeout', '0'),
-  ],
-  [
-    'point-to-point disk acknowledgements count only after every member has sent a checksum',
-    'a replica counts the acknowledgements even if a frozen peer has sent no log checksum',
-    rewrite('steady-needs-all-holders', '{ $it; if (!context.comparison.areAllComparing) return false }'),
   ],
   [
     'missing disk acknowledgements are requested only while the term is stable',

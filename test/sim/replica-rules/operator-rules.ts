@@ -2,7 +2,7 @@
 // mutation and the script that detects it.
 
 import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
-import { ANY_REPLICA_OPENS, ANY_WINNER_OPENS } from './joining-rules.js'
+import { ANY_WINNER_OPENS } from './joining-rules.js'
 import type { BrokenRule } from './rules.js'
 
 const STRAY_NODE = 'a node of another cluster meets a working cluster'
@@ -13,11 +13,6 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'one failing disk blocks writes in a two-node cluster',
     'the disk of one of two nodes is failing',
     skip('sick-disk-allows-takeover'),
-  ],
-  [
-    'a replica returns to an earlier term',
-    'the only voter restarts beside a busy non-voter',
-    [...ANY_REPLICA_OPENS, ...force('earlier-term-restarts-election', false)],
   ],
   [
     'a replica that reports its status late needs a full snapshot after a failover',
@@ -54,12 +49,6 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'a replica joins just before a term starts',
     // Holders of older releases send no checksum.
     [...skip('unheard-holder-counts-later'), ...force('matching-follower-is-holder', false)],
-  ],
-  [
-    'two different copies of the state stay active in one term',
-    'a server starts late after a split brain',
-    [...ANY_REPLICA_OPENS, ...skip('rival-opening-restarts-election')],
-    255,
   ],
   [
     'a host counts as having no data although a file on it records that it has a state directory',
@@ -202,9 +191,35 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     force('new-level-needs-image', false),
   ],
   [
-    'a new cluster starts at the oldest protocol version (feature level)',
-    'a tie-breaker node runs an unknown release',
-    set('unknown-founder-is-recent', '1'),
+    'an old log switches only when all voters are present',
+    'old logs of unequal length, one with an uncommitted tail, start without a voter',
+    force('old-log-switches-with-majority', false),
+  ],
+  ['an old log switches in spite of a hold', 'a node holds the level of an old log', set('hold-keeps-old-log', '[]')],
+  [
+    'a command is sent before an old log has switched',
+    'a node holds the level of an old log',
+    skip('commands-wait-for-switch'),
+  ],
+  [
+    'a service opens before an old log has switched',
+    'a node holds the level of an old log',
+    skip('open-waits-for-level'),
+  ],
+  [
+    'an old log switches without room for its snapshot',
+    'the volumes have no room for the switch of an old log',
+    set('switch-needs-room', 'obstacles'),
+  ],
+  [
+    'an old log switches beside a member of the previous release',
+    'a member of the previous release keeps an old log',
+    skip('older-member-decides-switch'),
+  ],
+  [
+    'a replica runs beside releases before the previous one',
+    'a node is upgraded beside releases before the previous one',
+    skip('old-member-stops-replica'),
   ],
   [
     'an up-to-date tie-breaker node blocks the switch to a newer protocol version (feature level)',

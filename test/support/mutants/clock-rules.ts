@@ -1,19 +1,10 @@
-// The rules of downtime, fencing tokens and first calls, each broken, and the unit test that then fails.
+// The rules of downtime and fencing tokens, each broken, and the unit test that then fails.
 // `npm run campaign mutations` runs them.
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'
 
 export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('integration/library/coordination/replica/first-call', {
-    'waits until the feature level has been': [
-      [
-        'an active replica is taken to know its level',
-        rewrite('first-call-waits-for-level', "if ($1) return this.#driver.algorithm.state === 'active'"),
-      ],
-      ['a client gets a state before its level', force('open-waits-for-level', false)],
-    ],
-  }),
   ...caughtIn('integration/library/coordination/replica/downtime', {
     'is exact if the last writer': [['a node uses the clock of another', set('downtime-on-own-clock', '$2')]],
     'is exact if one of three clocks jumps': [

@@ -87,7 +87,6 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     'keeps the outcome of an earlier ranking': [
       ['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')],
     ],
-    'falls back to the rule of release': [['the releases rank differently', set('older-release-ranks-alike', 'true')]],
   }),
   ...caughtIn('integration/library/coordination/replica/disk/primary-file', {
     'another daemon': [['a daemon takes the folder of another', set('neighbour-keeps-its-folder', 'false')]],

@@ -23,7 +23,8 @@ export class PrimaryCluster {
   frozenNodes: readonly number[] = []
   /** The nodes whose logs are frozen, while another of their processes still votes. */
   frozenLogs: readonly number[] = []
-  maxLevel = FEATURE_LEVEL
+  /** The highest level that the nodes support which start from now on. */
+  level = FEATURE_LEVEL
   /** False while the nodes may belong to independent primaries. */
   isChecked = true
   readonly #usesDirectReports: boolean
@@ -38,7 +39,7 @@ export class PrimaryCluster {
   /** Starts the nodes of a partition, such as '12|345'. */
   constructor(
     sides: string,
-    { seed = 1, hasDisks = true, hasKey = true, maxLevel = FEATURE_LEVEL, usesDirectReports = false } = {},
+    { seed = 1, hasDisks = true, hasKey = true, level = FEATURE_LEVEL, usesDirectReports = false } = {},
   ) {
     this.#usesDirectReports = usesDirectReports
     this.#prng = new Prng(seed, 'primary')
@@ -46,7 +47,7 @@ export class PrimaryCluster {
       () =>
         new SafeBus(this.#prng, NODE_IDS.length, usesDirectReports ? new DirectReportNetwork(this.#prng) : undefined),
     )
-    this.maxLevel = maxLevel
+    this.level = level
     for (const id of NODE_IDS) this.disks.set(id, hasDisks ? new NodeDisks(this.#prng) : undefined)
     for (const id of sides.replaceAll('|', '')) this.start(Number(id), hasKey)
     this.partition(sides)
@@ -61,7 +62,7 @@ export class PrimaryCluster {
       disks: this.disks.get(nodeId),
       hasKey,
       hasOtherFolder,
-      maxLevel: () => this.maxLevel,
+      level: this.level,
     })
     this.nodes.set(nodeId, node)
     if (this.#usesDirectReports) for (const { replica } of node.logs) replica.useDirectReceipts()

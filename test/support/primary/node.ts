@@ -2,7 +2,6 @@
 // idealised process groups. Out: messages, and writes to its simulated disks.
 
 import { decodeWith, encodeWith } from '../../../src/library/codecs/codecs.js'
-import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { NO_REPLICA, type ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
 import { decodeHistory } from '../../../src/library/replication/consensus/stored-history.js'
 import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
@@ -96,7 +95,7 @@ export interface NodeOptions {
   readonly disks: NodeDisks | undefined
   readonly hasKey: boolean
   readonly hasOtherFolder: boolean
-  readonly maxLevel: () => number
+  readonly level: number
 }
 
 export class LogPart implements Part {
@@ -108,7 +107,7 @@ export class LogPart implements Part {
   /** The writes, and `recovered` where earlier ones may be missing. */
   state: readonly string[] = []
 
-  constructor({ nodeId, pid, disks, hasKey, maxLevel }: NodeOptions, index: number, voting: PrimaryVoting) {
+  constructor({ nodeId, pid, disks, hasKey, level }: NodeOptions, index: number, voting: PrimaryVoting) {
     this.nodeId = nodeId
     this.pid = pid
     const disk = disks?.logs[index]
@@ -137,8 +136,7 @@ export class LogPart implements Part {
       output: { wake() {}, changed() {}, discarded() {}, failed },
       directory: disk?.directory,
       service: {
-        level: FEATURE_LEVEL,
-        maxLevel,
+        level,
         commitsInMemory: index === 1,
         followsQuorum: true,
         primary: hasKey ? voting : undefined,

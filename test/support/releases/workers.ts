@@ -1,5 +1,5 @@
 // Workers of this release and of the previous one, while a standalone node is upgraded from that release, and switches
-// from feature level 5 to the later ones.
+// to the feature level of this one.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -7,14 +7,12 @@ import { it, type TestContext } from 'node:test'
 import { connect } from 'corosync-ts/client'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Child } from '../processes/child.js'
-import { eventually, WAIT_MS } from '../processes/eventually.js'
+import { WAIT_MS } from '../processes/eventually.js'
 import { StandaloneSite } from '../tools/standalone-site.js'
-import { entryPoint, previousBuild, type ReleasedVersion, THIS_BUILD } from './release.js'
-
-const refusalOf = (message: RegExp) => ({ code: 'CS_ERR_NOT_SUPPORTED', message })
+import { entryPoint, previousBuild, RELEASES, type ReleasedVersion, THIS_BUILD } from './release.js'
 
 export function testWorkerUpgrade(version: ReleasedVersion): void {
-  const title = `queue workers of release ${version} keep working when an upgraded cluster enables new queue features (feature level 6)`
+  const title = `queue workers of release ${version} keep working when an upgraded cluster switches to the new feature level`
   it(title, { timeout: 3 * WAIT_MS }, t => upgradeWorkers(t, version))
 }
 
@@ -35,42 +33,25 @@ async function upgradeWorkers(t: TestContext, version: ReleasedVersion): Promise
     await node.until(/^ready: /)
   }
 
-  await restart(previous, 5)
+  await restart(previous, RELEASES[version].level)
   const connectOld: typeof connect = (await import(entryPoint(previous, 'client'))).connect
   await using old = await connectOld(options)
   await using client = await connect(options)
   const taking = old.queue('old').take()
   const queue = client.queue('q')
 
-  async function failAtLevel5(): Promise<void> {
+  async function fail(message: string): Promise<void> {
     await queue.put('job', { maxAttempts: 1 })
-    let fail: ((error: Error) => void) | undefined
-    const worker = queue.work(
-      async job => {
-        await assert.rejects(job.postpone(0), refusalOf(/^job\.postpone/))
-        await new Promise((_, reject) => {
-          fail = reject
-        })
-      },
-      { onError() {} },
-    )
-    await eventually(() => fail !== undefined)
-    await assert.rejects(worker.stop({ waitMs: 0, postpone: true }), refusalOf(/^worker\.stop with postpone/))
-    fail!(new Error('at 5'))
-    await worker.stopped
+    await (await queue.take()).postpone(0)
+    await (await queue.take()).fail(new Error(message))
   }
-  await failAtLevel5()
-  await restart(THIS_BUILD, 5)
-  await failAtLevel5()
-
-  await restart(THIS_BUILD, 6)
-  await queue.put('job', { maxAttempts: 1 })
-  await (await queue.take()).postpone(0)
-  await (await queue.take()).fail(new Error('at 6'))
+  await fail('before')
+  await restart(THIS_BUILD, RELEASES[version].level)
+  await fail('held')
   await restart(THIS_BUILD, FEATURE_LEVEL)
   assert.deepEqual(
     (await old.queue('q').deadLetters()).map(job => `${job.lastError} ${job.lastErrorDetails !== undefined}`),
-    ['Error: at 5 false', 'Error: at 5 false', 'Error: at 6 true'],
+    ['Error: before true', 'Error: held true'],
   )
   await client.queue('old').put('job', { maxAttempts: 1 })
   await (await taking).done()

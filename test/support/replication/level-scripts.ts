@@ -1,7 +1,13 @@
 // Operator scripts about the switch from the previous feature level: holds, rollbacks, and voters without a replica.
+// Others start from logs below the lowest running level.
 // The cluster itself fails a script in which a replica is refused unexpectedly, or a write is lost.
 
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import {
+  FEATURE_LEVEL,
+  V0_1_LEVEL,
+  V0_4_LEVEL,
+  V0_5_LEVEL,
+} from '../../../src/library/replication/consensus/feature-rules.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'
@@ -11,9 +17,9 @@ type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
 
 const CURRENT_HOST = { version: '0.2.0', supportedLevel: FEATURE_LEVEL, hasStoredState: false }
 const HOSTS = { areKnown: true, local: { hasUnreadState: false, wasDurable: false } }
-const PREVIOUS: ReleaseOptions = { level: V0_1_LEVEL }
+const PREVIOUS: ReleaseOptions = { level: V0_5_LEVEL }
 const CURRENT: ReleaseOptions = { version: '0.2.0', hosts: { ...HOSTS, of: () => CURRENT_HOST } }
-const HELD: ReleaseOptions = { ...CURRENT, maxLevel: () => V0_1_LEVEL }
+const HELD: ReleaseOptions = { ...CURRENT, maxLevel: () => V0_5_LEVEL }
 
 function* startAll(operator: Operator, releaseOf: (node: OperatedNode) => ReleaseOptions): Turns {
   for (const node of operator.cluster.nodes) node.release = releaseOf(node)
@@ -33,7 +39,7 @@ function* expectNoSwitch(operator: Operator, meanwhile = () => {}): Turns {
     meanwhile()
     yield
     const levels = operator.cluster.processes.map(({ replica }) => replica.status.featureLevel)
-    if (levels.some(level => level !== V0_1_LEVEL)) throw new CommitViolation(`the feature levels are ${levels}`)
+    if (levels.some(level => level !== V0_5_LEVEL)) throw new CommitViolation(`the feature levels are ${levels}`)
   }
 }
 
@@ -121,4 +127,109 @@ export function* oldVoterIsBusy(operator: Operator, [one, two]: Nodes): Turns {
   yield* operator.expect('2 is excluded', () => one.process!.replica.members.length === 2)
   yield* expectNoSwitch(operator, finalizeOn(one))
   two.process!.stalledUntil = 0
+}
+
+/** Leaves the logs of an old release on the disks: node 3 has missed writes, and only node 1 has the last one. */
+function* writeOldLogs(operator: Operator, nodes: Nodes, level = operator.prng.pick([V0_1_LEVEL, V0_4_LEVEL])): Turns {
+  const { cluster } = operator
+  const [one, two, three] = nodes
+  yield* startAll(operator, () => ({ level }))
+  cluster.cutPower(three)
+  yield* operator.expectWrites([one, two])
+  two.diskStalledUntil = Number.POSITIVE_INFINITY
+  cluster.write(one)
+  yield* operator.wait(TURNS_PER_SECOND / 2)
+  for (const node of [one, two]) cluster.cutPower(node)
+  two.diskStalledUntil = 0
+  for (const node of nodes) node.release = CURRENT
+}
+
+/** All running replicas wait for that reason, and send no command that is submitted meanwhile. */
+function* expectOldLog(operator: Operator, nodes: readonly OperatedNode[], reason: RegExp): Turns {
+  const waits = ({ process }: OperatedNode) =>
+    process?.replica.state === 'waiting' && reason.test(process.replica.blockingReason?.text ?? '')
+  yield* operator.expect(`the replicas wait with ${reason}`, () => nodes.every(waits))
+  operator.cluster.write(nodes[0]!)
+  for (let turn = 0; turn < 2 * TURNS_PER_SECOND; turn++) {
+    yield
+    const isRunning = ({ process }: OperatedNode) =>
+      process!.replica.status.featureLevel >= V0_5_LEVEL || process!.isReady || process!.replica.state !== 'waiting'
+    if (nodes.some(isRunning)) throw new CommitViolation('an old log has switched, or a service runs on it')
+  }
+}
+
+export function* oldLogsWithAbsentVoter(operator: Operator, nodes: Nodes): Turns {
+  yield* writeOldLogs(operator, nodes)
+  const present = operator.prng.shuffled(nodes).slice(1)
+  yield* operator.start(present)
+  yield* operator.expectWrites(present)
+  yield* expectNoSwitch(operator)
+  yield* operator.recover()
+  yield* expectSwitch(operator)
+}
+
+export function* killsDuringSwitch(operator: Operator, nodes: Nodes): Turns {
+  const { cluster, prng } = operator
+  yield* writeOldLogs(operator, nodes)
+  if (cluster.plan.commitsInMemory) cluster.checker.excuse('locks')
+  for (let round = 0; round < 3; round++) {
+    yield* operator.start(nodes)
+    // The entry that switches follows the first one of the term.
+    const hasTerm = () => cluster.processes.some(({ replica }) => replica.established.length > 1)
+    yield* operator.expect('a term opens', hasTerm)
+    yield* operator.wait(prng.int(30))
+    for (const node of nodes) if (prng.chance(0.7)) cluster.cutPower(node)
+  }
+  yield* operator.recover()
+  yield* expectSwitch(operator)
+}
+
+export function* heldOldLog(operator: Operator, nodes: Nodes): Turns {
+  const [one, two, three] = nodes
+  const held = { ...CURRENT, maxLevel: () => V0_4_LEVEL }
+  yield* writeOldLogs(operator, nodes)
+  two.release = held
+  yield* operator.start([one, two])
+  yield* expectOldLog(operator, [one, two], /level 7 is held on node 2, so finalize .* 0\.5\.0, or remove the hold/)
+  yield* operator.stop([two])
+  yield* operator.start([three])
+  yield* operator.expectWrites([one, three])
+  // The hold now counts as level 8.
+  yield* operator.recover()
+  yield* expectNoSwitch(operator)
+}
+
+export function* fullVolumes(operator: Operator, nodes: Nodes): Turns {
+  const full = new Set(nodes)
+  yield* writeOldLogs(operator, nodes)
+  for (const node of nodes) node.release = { ...CURRENT, hasRoomForImage: () => !full.has(node) }
+  yield* operator.start(nodes)
+  yield* expectOldLog(operator, nodes, /no room for a new snapshot, so free space/)
+  for (const node of operator.prng.shuffled(nodes).slice(1)) full.delete(node)
+  yield* operator.expectWrites(nodes.filter(node => !full.has(node)))
+}
+
+export function* unfinalizedMember(operator: Operator, nodes: Nodes): Turns {
+  const [one, two, three] = nodes
+  yield* writeOldLogs(operator, nodes)
+  // This stands for a member of the previous release that does not switch by itself.
+  two.release = { ...PREVIOUS, version: '0.5.0', hasRoomForImage: () => false }
+  yield* operator.start([one, two])
+  yield* operator.start([three])
+  yield* expectOldLog(operator, [one, three], /0\.5\.0 runs on node 2, so run corosync-services --finalize-upgrade/)
+  yield* operator.stop([two])
+  yield* operator.expectWrites([one, three])
+  two.release = PREVIOUS
+}
+
+export function* oldMembers(operator: Operator, nodes: Nodes): Turns {
+  const [one, two, three] = nodes
+  yield* startAll(operator, () => ({ level: V0_4_LEVEL }))
+  yield* operator.stop([one])
+  Object.assign(one, { release: CURRENT, isUnwelcome: true })
+  operator.cluster.start(one)
+  yield* operator.expect('the new replica stops', () => one.isStopped)
+  yield* operator.expectWrites([two, three])
+  yield* operator.stop([two, three])
+  for (const node of nodes) Object.assign(node, { release: CURRENT, isUnwelcome: false })
 }

@@ -1,7 +1,7 @@
 // Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
 // seed the timing. The checker checks every step; a script adds only the checks that the checker cannot make.
 
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { V0_1_LEVEL, V0_5_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind } from '../../../src/library/replication/consensus/log.js'
 import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'
@@ -140,6 +140,41 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: DEVICE,
     startsNodes: true,
     play: levels.oldVoterRestarts,
+  },
+  'old logs of unequal length, one with an uncommitted tail, start without a voter': {
+    plan: { ...DURABLE, load: 0.1 },
+    startsNodes: true,
+    play: levels.oldLogsWithAbsentVoter,
+  },
+  'nodes lose power while an old log switches': {
+    plan: { ...DURABLE, load: 0.1 },
+    startsNodes: true,
+    play: levels.killsDuringSwitch,
+  },
+  'nodes lose power while an old log of locks switches': {
+    plan: { ...LOCKS, load: 0.1 },
+    startsNodes: true,
+    play: levels.killsDuringSwitch,
+  },
+  'a node holds the level of an old log': {
+    plan: DURABLE,
+    startsNodes: true,
+    play: levels.heldOldLog,
+  },
+  'the volumes have no room for the switch of an old log': {
+    plan: DURABLE,
+    startsNodes: true,
+    play: levels.fullVolumes,
+  },
+  'a member of the previous release keeps an old log': {
+    plan: DURABLE,
+    startsNodes: true,
+    play: levels.unfinalizedMember,
+  },
+  'a node is upgraded beside releases before the previous one': {
+    plan: DURABLE,
+    startsNodes: true,
+    play: levels.oldMembers,
   },
 
   // Directories that have not been read.
@@ -331,7 +366,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...DEVICE, ...DAEMONS, nodes: THREE },
     startsNodes: true,
     *play(operator, nodes) {
-      for (const node of nodes) node.release = { maxLevel: () => V0_1_LEVEL }
+      for (const node of nodes) node.release = { maxLevel: () => V0_5_LEVEL }
       yield* operator.recover()
       yield* newDiskDuringTakeover(operator, nodes)
     },
@@ -474,7 +509,9 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       const findSwitch = () =>
         messages.findIndex(message => {
           const decoded = message.kind === 'message' ? decodeGroupMessage(message.bytes) : undefined
-          return decoded?.type === GroupMessage.ENTRY && decoded.kind === EntryKind.UPGRADE
+          return (
+            decoded?.type === GroupMessage.ENTRY && decoded.kind === EntryKind.UPGRADE && decoded.members.length > 0
+          )
         })
       yield* operator.expect('the switch is sent', () => findSwitch() >= 0)
       const first = nodes.find(({ host }) => host.received.has(findSwitch()))!

@@ -2,7 +2,7 @@
 // Each seed draws its own settings and a few kinds of faults (swarm testing), within the conditions of the guarantees
 // in docs/choosing.md. In: a seed. Out: counts. Throws an AssertionError when a guarantee is broken.
 
-import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { testSetup } from '../../../src/testing/test-node.js'
 import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/history/setup.js'
@@ -197,8 +197,6 @@ function drawFaults(prng: Prng, kinds: readonly FaultName[]): readonly FaultName
 }
 
 function drawEngine(prng: Prng, nodes: number, services: Setup['services'], hasSessions: boolean): EngineSetup {
-  // Below level 6, sessions cannot be ended, jobs not postponed, and writes not guarded.
-  const lowestLevel = hasSessions || services.length > 1 || services.includes('queues') ? 6 : 4
   const hasLargeState = !hasSessions && services.includes('maps') && prng.chance(0.35)
   const usesFastPath = prng.chance(0.7)
   const sources: Partial<Record<ProtocolEvent, boolean>> = {
@@ -210,7 +208,7 @@ function drawEngine(prng: Prng, nodes: number, services: Setup['services'], hasS
   const bytes = Math.round((prng.pick(TRANSFERS_MS) * SLOW_BYTES_PER_MS) / (nodes - 1))
   return {
     usesFastPath,
-    heldLevel: prng.chance(0.2) ? lowestLevel + prng.int(FEATURE_LEVEL - lowestLevel) : undefined,
+    heldLevel: prng.chance(0.2) ? LOWEST_RUNNING_LEVEL + prng.int(FEATURE_LEVEL - LOWEST_RUNNING_LEVEL) : undefined,
     triggers: prng.shuffled(PROTOCOL_EVENTS.filter(occurs)).slice(0, prng.pick([1, 2, PROTOCOL_EVENTS.length])),
     // Histories of locks alone are the cheapest.
     faultsMax: `${services}` === 'locks' ? 24 : 8,

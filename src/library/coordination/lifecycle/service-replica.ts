@@ -136,7 +136,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   protected get copy(): StateCopy<Machine, Result> {
-    this.#copy ??= new StateCopy(this.#create(), () => this.#mayLackLevel)
+    this.#copy ??= new StateCopy(this.#create())
     return this.#copy
   }
 
@@ -326,12 +326,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Resolves when the state machine has a state, which may be stale. */
   open(): Promise<Machine> {
     return this.lifecycle.read(() => this.copy.open())
-  }
-
-  /** True if the replica in this process may have a new state, and has not applied the entry that sets its level. */
-  get #mayLackLevel(): boolean {
-    // rule: open-waits-for-level
-    return !hasRule(this.#level, 'reportedLevel') && this.driver?.algorithm.index === 0
   }
 
   /** Forced recovery: continues without the missing nodes. Returns false if that was not needed. */

@@ -8,11 +8,9 @@ export class StateCopy<Machine, Result> {
   readonly machine: Machine
   /** Undefined until it has started. */
   backend: ServiceBackend<Result> | undefined
-  readonly #mayLackLevel: () => boolean
 
-  constructor(machine: Machine, mayLackLevel: () => boolean) {
+  constructor(machine: Machine) {
     this.machine = machine
-    this.#mayLackLevel = mayLackLevel
   }
 
   get #started(): ServiceBackend<Result> {
@@ -35,7 +33,7 @@ export class StateCopy<Machine, Result> {
   async open(): Promise<Machine> {
     const backend = this.#started
     // Without a state, this waits for a majority until the quorum timeout.
-    if ((backend.state !== 'active' && backend.state !== 'readonly') || this.#mayLackLevel()) await backend.sync()
+    if (backend.state !== 'active' && backend.state !== 'readonly') await backend.sync()
     return this.machine
   }
 }

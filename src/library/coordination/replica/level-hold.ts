@@ -7,15 +7,26 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isMapUnsupported } from '../../core/nodelist/node-keys.js'
-import { FEATURE_LEVEL, supportsLevel, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
+import {
+  FEATURE_LEVEL,
+  isUpgrade,
+  LOWEST_RUNNING_LEVEL,
+  supportsLevel,
+  V0_1_LEVEL,
+} from '../../replication/consensus/feature-rules.js'
 
 const LEVEL_HOLD = new FeatureKey<LevelHold>()
 
 export const HOLD_KEY = 'quorum.max_feature_level'
 export const HOLD_VARIABLE = 'COROSYNC_MAX_FEATURE_LEVEL'
 
-/** Returns the lower of the key's value and the variable, or FEATURE_LEVEL without a hold. Throws if one is invalid. */
+/** The highest level of a new or restored state. A hold below the lowest running level counts as that level. */
 export function allowedLevel(configured: unknown, environment: NodeJS.ProcessEnv = process.env): number {
+  return Math.max(LOWEST_RUNNING_LEVEL, heldLevel(configured, environment))
+}
+
+/** Returns the lower of the key's value and the variable, or FEATURE_LEVEL without a hold. Throws if one is invalid. */
+function heldLevel(configured: unknown, environment: NodeJS.ProcessEnv = process.env): number {
   const fromVariable = parseHold(HOLD_VARIABLE, environment[HOLD_VARIABLE] || undefined)
   return Math.min(parseHold(HOLD_KEY, configured), fromVariable, FEATURE_LEVEL)
 }
@@ -25,7 +36,7 @@ function parseHold(name: string, value: unknown): number {
   if (value === undefined) return FEATURE_LEVEL
   const text = String(value).trim()
   if (/^\d+$/.test(text) && supportsLevel(Number(text), V0_1_LEVEL)) return Number(text)
-  const message = `${name} must be a feature level of at least ${V0_1_LEVEL}, not '${escapeControls(text)}'`
+  const message = `${name} must be a feature level, such as ${LOWEST_RUNNING_LEVEL}, not '${escapeControls(text)}'`
   throw new ClusterError(CsError.INVALID_PARAM, message)
 }
 
@@ -58,14 +69,22 @@ export class LevelHold {
 
   async #read(): Promise<void> {
     const entry = await this.#cluster.cmap.get(HOLD_KEY).catch(unlessUnsupported)
-    this.level = Math.min(this.level, allowedLevel(entry?.value))
+    const level = heldLevel(entry?.value)
+    if (!isUpgrade(level, this.level)) return
+    this.level = level
+    if (!isUpgrade(level, LOWEST_RUNNING_LEVEL)) return
+    const effect = `counts as ${LOWEST_RUNNING_LEVEL}, and stops only services whose state is still below that`
+    this.#cluster.context.log(
+      'warning',
+      `The hold at feature level ${level} ${effect}. Remove ${HOLD_KEY} and ${HOLD_VARIABLE}, or raise them.`,
+    )
   }
 
   async #track(): Promise<void> {
     const changes = await this.#cluster.cmap.trackInternally(HOLD_KEY).catch(unlessUnsupported)
     const holdInDoubt = ({ message }: Error): void => {
-      this.level = V0_1_LEVEL
-      this.#cluster.context.log('error', `This process holds feature level ${V0_1_LEVEL}: ${message}.`)
+      this.level = Math.min(this.level, LOWEST_RUNNING_LEVEL)
+      this.#cluster.context.log('error', `This process holds feature level ${this.level}: ${message}.`)
     }
     const follow = async (): Promise<void> => {
       for await (const _ of changes ?? []) await this.#read().catch(holdInDoubt)

@@ -20,7 +20,7 @@ import {
   syncReplica,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { hasRule, V0_1_LEVEL } from '../../replication/consensus/feature-rules.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { LogProgress, ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
@@ -155,8 +155,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         primary: voters.primary?.voting,
         primaryLabel,
         pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
-        // A switch of level needs a new image, and nothing is committed until that is written.
-        maxLevel: () => (directory?.space?.hasRoomForImage === false ? V0_1_LEVEL : hold.level),
+        maxLevel: () => hold.level,
+        hasRoomForImage: () => directory?.space?.hasRoomForImage !== false,
         keepsAbsentOwners,
         stallSeconds,
         running,

@@ -94,8 +94,6 @@ export class TimeKeeper implements MachineObserver {
 
   /** True if `stamp` may be called now. Otherwise the caller must await `settle` first. */
   get isReady(): boolean {
-    // A replica is active before it has applied the entry that sets the level.
-    // rule: first-call-waits-for-level
     if (!hasRule(this.#machine.level, 'serviceTime')) return this.#driver.algorithm.state === 'active' && this.#isLive
     // rule: ask-before-stamping
     return this.clock.isKnown && (this.#settling === undefined || !this.#lacksReport)

@@ -30,11 +30,6 @@ export function isBookkeeping(entry: Uint8Array): boolean {
   return entry[0] === Part.BOOKKEEPING
 }
 
-/** Converts an entry to the form that replicas at the base feature level can read. */
-export function atBaseLevel(entry: Uint8Array): Uint8Array {
-  return isBookkeeping(entry) ? entryOf(Part.WHOLE, entry.subarray(1)) : entry
-}
-
 function entryOf(part: number, bytes: Uint8Array): Uint8Array {
   const entry = withHeader(1, bytes)
   entry[0] = part

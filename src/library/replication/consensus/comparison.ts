@@ -7,7 +7,7 @@ import type { Conflict } from './election/conflicts.js'
 import type { SavedReplica } from './journal.js'
 import type { ReadonlyLog } from './log.js'
 import { type ChecksumMessage, type ConflictMessage, GroupMessage, type LogChecksum } from './messages.js'
-import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { addressKey, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { remembers, type StatusReport } from './status/report.js'
 import {
   compareLogs,
@@ -23,12 +23,6 @@ import { countVoters, majorityOf } from './voters.js'
 /** `unknown`: one of the two replicas no longer has the checksum at that index. */
 export type ComparisonResult = 'equal' | 'different' | 'unknown'
 
-interface ComparingMember {
-  readonly replica: ReplicaId
-  /** The last checksum of its committed entries. */
-  committed: LogChecksum | undefined
-}
-
 const includes = (list: readonly ReplicaId[], replica: ReplicaId): boolean =>
   list.some(each => sameReplica(each, replica))
 
@@ -38,8 +32,8 @@ export class LogComparison {
   /** True once this replica's report of this round is delivered. Any conflict then precedes a later snapshot. */
   isReported = false
   readonly #context: ReplicaContext
-  /** The members that have sent a checksum in this view. Releases before 0.4.0 send none. */
-  #members: readonly ComparingMember[] = []
+  /** The last checksum of each member's committed entries in this view. */
+  readonly #committed = new Map<string, LogChecksum>()
   #conflicts: readonly Conflict[] = []
   /** The members whose log lacks an entry that this replica has committed. Undefined after a forced recovery. */
   #contradicting: readonly ReplicaId[] | undefined = []
@@ -93,35 +87,17 @@ export class LogComparison {
     return this.#conflicts
   }
 
-  /** True if no member needs the messages of older releases. */
-  get areAllComparing(): boolean {
-    return this.#members.length >= this.#context.group.members.length
-  }
-
-  isComparing(replica: ReplicaId): boolean {
-    return this.#members.some(member => sameReplica(member.replica, replica))
-  }
-
   /** The committed length in the member's last checksum. */
   committedBy(replica: ReplicaId): number {
-    return this.#members.find(member => sameReplica(member.replica, replica))?.committed?.length ?? 0
-  }
-
-  /** Records that a member sends checksums. */
-  heard(replica: ReplicaId): ComparingMember {
-    for (const member of this.#members) if (sameReplica(member.replica, replica)) return member
-    const member = { replica, committed: undefined }
-    this.membersLeft([replica])
-    this.#members = [...this.#members, member]
-    return member
+    return this.#committed.get(addressKey(replica))?.length ?? 0
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
-    this.#members = this.#members.filter(({ replica }) => !left.some(each => compareAddresses(each, replica) === 0))
+    for (const member of left) this.#committed.delete(addressKey(member))
   }
 
   viewChanged(): void {
-    this.#members = []
+    this.#committed.clear()
   }
 
   /** Call this when a round begins, in which all members report again, and when this replica has the term's log. */
@@ -145,12 +121,12 @@ export class LogComparison {
     return sameFingerprint(own, fingerprint) ? 'equal' : 'different'
   }
 
-  /** Call this after a durable commit. The reports of older releases count toward it, but compare nothing. */
-  noteCommit(hasWrites: boolean): void {
+  /** Call this after a durable commit. A report counts only if its checksum matches. */
+  noteCommit(): void {
+    if (this.isCompared) return
     const { group, kernel } = this.#context
-    if (this.isCompared && (!hasWrites || this.areAllComparing)) return
     const { voters, openedAt } = kernel.log
-    const matching = group.stored.filter(({ replica, length }) => length >= openedAt && this.isComparing(replica))
+    const matching = group.stored.filter(({ length }) => length >= openedAt)
     const nodes = new Set(matching.map(({ replica }) => replica.nodeId))
     this.isCompared = countVoters(voters, nodes) >= majorityOf(voters)
   }
@@ -164,7 +140,7 @@ export class LogComparison {
   }
 
   hearChecksum(sender: ReplicaId, { committed }: ChecksumMessage): void {
-    this.heard(sender).committed = committed
+    this.#committed.set(addressKey(sender), committed)
   }
 
   /** Returns true, and tells the group, if this replica's log lacks an entry that the sender has committed. */
@@ -174,8 +150,8 @@ export class LogComparison {
     const { replica: sender, log: other } = report
     const isOwn = sameReplica(sender, options.self)
     this.isReported ||= isOwn
-    if (other.isCommitted) this.heard(sender).committed = other.point
-    const committed = this.#members.find(({ replica }) => sameReplica(replica, sender))?.committed
+    if (other.isCommitted) this.#committed.set(addressKey(sender), other.point)
+    const committed = this.#committed.get(addressKey(sender))
     if (committed === undefined || committed.length === 0 || isOwn) return false
     if (!kernel.remembers || !remembers(report) || !sameFingerprint(other.stateId, log.stateId)) return false
     const isOwnCommitted = committed.length <= log.committed

@@ -98,9 +98,9 @@ export type WriteLoss =
  * group uses a higher feature level. `old cluster`: the group has since been restored from a backup. `restored`: this
  * replica was restored from a backup, and the group was not. `other cluster`: this replica has a durable state with
  * writes, and the group's state was created independently of it. `ahead`: it has diverged, and has committed writes
- * that the group lacks.
+ * that the group lacks. `old member`: the log is below the lowest running level, and a member does not support that.
  */
-export type HaltReason = 'diverged' | 'ahead' | 'outdated' | 'old cluster' | 'restored' | 'other cluster'
+export type HaltReason = 'diverged' | 'ahead' | 'outdated' | 'old member' | 'old cluster' | 'restored' | 'other cluster'
 
 /** Detects that this node's ring has stood still for so long that the other nodes may have continued without it. */
 export interface PauseSource {
@@ -185,6 +185,8 @@ export interface ServiceOptions {
   readonly level: number
   /** The operator's hold: a state rises above this level only when it is finalized. */
   readonly maxLevel?: (() => number) | undefined
+  /** False while the directory has no room for the image that a switch of level writes. */
+  readonly hasRoomForImage?: (() => boolean) | undefined
   /** The version of this release, which the other members show to operators. */
   readonly version?: string | undefined
   /** Commits do not wait for disks. After a restart of too many voters, the log continues with a possible loss. */

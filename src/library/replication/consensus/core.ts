@@ -13,7 +13,6 @@
 // receives the state without interrupting the others. If all holders leave while the ring stays, the remaining replicas
 // choose a log again in a new round. docs/internals/safety.md has the safety argument.
 
-import { atBaseLevel } from './command-parts.js'
 import { LogComparison } from './comparison.js'
 import type { ConsensusOptions, HaltReason, OwnRequest, ReplicaContext } from './context.js'
 import { Election } from './election/election.js'
@@ -23,7 +22,7 @@ import { needsElectionForDirectories } from './election/new-directories.js'
 import { PrimaryLineage } from './election/primary-lineage.js'
 import { SilentHolders } from './election/silent-holders.js'
 import { ElectionTimeout, type LeaderWait } from './election-timeout.js'
-import { BASE_LEVEL, hasRule, supportsLevel } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade, supportsLevel } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
 import { type HandoverState, handoverOf, hearDeparture } from './handover.js'
 import { Journal, type SavedReplica } from './journal.js'
@@ -43,8 +42,6 @@ import {
   type TransferMarker,
   type WireStatus,
 } from './messages.js'
-import { withBaseLevelCopy } from './older/base-level.js'
-import { isCompetingTerm, isEarlierTerm, isRivalOpening, mayHaveTwoLogs } from './older/double-terms.js'
 import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import { hasPendingTakeover } from './quorum/cluster-quorum.js'
@@ -61,6 +58,7 @@ import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
 import { EntryCache } from './transfer/recent-entries.js'
 import { SentTransfers } from './transfer/sent-transfers.js'
 import { TransferPace } from './transfer/transfer-pace.js'
+import { hasOldLog, lowestLevelOf } from './upgrade.js'
 import { UsedState } from './used-state.js'
 import { isOneStep } from './voters.js'
 
@@ -178,6 +176,7 @@ export class ConsensusCore implements ReplicaContext {
   /** To be called about once a second. */
   tick(): void {
     this.#watchLeader()
+    this.#refuseOldMembers()
     this.#term?.tick()
     this.sent.tick()
     this.interrupted.tick(this.isCertain && this.#term !== undefined)
@@ -442,16 +441,23 @@ export class ConsensusCore implements ReplicaContext {
     // 1 would stop on its return, like a node of another cluster.
     // rule: commands-wait-for-first-commit
     if (kernel.log.isDurable && kernel.log.committed === 0) return undefined
+    const { features, committed } = kernel.log
+    // A new state has its level from the first entry on.
+    // rule: commands-wait-for-switch
+    if (isUpgrade(features.levelOf(Math.max(1, committed)), lowestLevelOf(this.options.service))) return undefined
     const command = this.pending.next(this.departures)
     if (command === undefined) return undefined
     const { incarnation } = this.options.self
     const { number, data } = command
     if (data === undefined) return { type: GroupMessage.SYNC, incarnation, term, number }
-    // Use the feature level of the current log, because a command may be resent after a new state has started.
-    const isBase = !hasRule(kernel.log.features.level, 'durableState')
-    const bytes = rules.isService && isBase ? atBaseLevel(data) : data
-    const isRecord = !isBase && rules.waitsForDisks
-    return { type: GroupMessage.COMMAND, incarnation, term, number, isRecord, data: bytes }
+    return {
+      type: GroupMessage.COMMAND,
+      incarnation,
+      term,
+      number,
+      isRecord: rules.isService && rules.waitsForDisks,
+      data,
+    }
   }
 
   /** Called after a timeout while this replica follows no log or waits for disks, since some replies may never come. */
@@ -627,7 +633,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.RESUME) this.#resumed(sender, message)
     else if (message.type === GroupMessage.RESUME_REQUEST) this.#hearResumeRequest(sender, message)
     else if (this.#term === undefined) return
-    else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ this.#hearOther(message.term)
+    else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ return
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
     else if (message.type === GroupMessage.CHUNK) this.#term.receive(sender, message)
     else if (message.type === GroupMessage.DECODED) this.#term.decoded(message)
@@ -669,10 +675,6 @@ export class ConsensusCore implements ReplicaContext {
     if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.kernel.stayBehind(true)
   }
 
-  #hearOther(term: Term): void {
-    if (isCompetingTerm(this, this.#term!, term)) this.#beginRound({ ...this.#ring!, round: term.round + 1 })
-  }
-
   #beginRound(ring: Term): void {
     this.#term?.end()
     this.#ring = ring
@@ -697,13 +699,14 @@ export class ConsensusCore implements ReplicaContext {
     // A forced recovery during an open term starts a new round, in which all replicas report again.
     const next = recovery !== undefined && inTerm ? round + 1 : round
     this.group.reported(report)
+    this.#refuseOldMembers()
+    if (this.#isUnfit) return
     if (!hasTransfer) this.sent.withdraw([sender])
     // This report has crossed the marker of its transfer, and would cause a second one.
     const isOutdated = !hasTransfer && sameReplica(sender, this.options.self) && this.#term?.isReceiving
     if (isOutdated && next <= this.#ring!.round && this.isCertain) this.reportStatus()
     this.#reportRelease()
-    if (remembers(report) && !log.isUnused && supportsLevel(report.supportedLevel, BASE_LEVEL))
-      this.usedState.reported(log.stateId)
+    if (remembers(report) && !log.isUnused) this.usedState.reported(log.stateId)
     // Without this rule, if the server of one of two nodes restarts with a new disk, both would wait until the ring
     // changes.
     // rule: new-directories-restart-election
@@ -726,13 +729,26 @@ export class ConsensusCore implements ReplicaContext {
     } else if (round === this.#ring!.round && !inTerm) this.#election?.hear(report)
   }
 
+  /**
+   * Stops this replica, and not the old ones, which may have a majority and serve clients. Beside a log that they
+   * cannot follow, they are refused instead (older/refusal.ts).
+   */
+  #refuseOldMembers(): void {
+    if (this.#isUnfit || !hasOldLog(this)) return
+    const lowest = lowestLevelOf(this.options.service)
+    const isOld = (member: ReplicaAddress): boolean =>
+      isUpgrade(this.group.levelsOf(member)?.supportedLevel ?? lowest, lowest)
+    // rule: old-member-stops-replica
+    if (this.group.members.some(isOld)) this.halt('old member')
+  }
+
   #reportRelease(): void {
     const { options } = this
     const version = options.service?.version
     if (!this.#mustReportRelease || version === undefined) return
     this.#mustReportRelease = false
     const { incarnation } = options.self
-    this.send({ type: GroupMessage.RELEASE, incarnation, term: this.#ring!, version, ...reportedLevels(options) })
+    this.send({ type: GroupMessage.RELEASE, incarnation, term: this.#ring!, version, ...reportedLevels(this) })
   }
 
   /** Starts a new round if no member has the state. */
@@ -750,11 +766,6 @@ export class ConsensusCore implements ReplicaContext {
   #open(sender: ReplicaId, message: OpenMessage): void {
     const { round } = message.term
     const current = this.#ring!.round
-    // rule: rival-opening-restarts-election
-    if (isRivalOpening(this, this.#term, sender, message)) {
-      this.#beginRound({ ...this.#ring!, round: round + 1 })
-      return
-    }
     if (round < current || (round === current && this.#term !== undefined)) return
     const reports = this.#election?.reports ?? []
     // rule: forced-recovery-replaces-diverged-log
@@ -771,14 +782,8 @@ export class ConsensusCore implements ReplicaContext {
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
     const isFree = round > current || /* rule: leave-void-term */ !(this.follows || known?.isReceiving)
     if (isOther && !isFree) return
-    // rule: earlier-term-restarts-election
-    if (isEarlierTerm(known, message.term)) {
-      if (this.isCertain) this.#beginRound({ ...this.#ring!, round: round + 1 })
-      return
-    }
     const term = isOther ? this.#enter(message.term) : known
-    if (mayHaveTwoLogs(this, term, sender)) this.electAgain()
-    else if (message.type === GroupMessage.MARKER) term.marked(sender, message)
+    if (message.type === GroupMessage.MARKER) term.marked(sender, message)
     else if (message.type === GroupMessage.RESUME) term.resumeMarked(sender, message)
     else term.catchUpMarked(sender, message)
   }
@@ -827,6 +832,6 @@ export class ConsensusCore implements ReplicaContext {
     const status = ownStatus(this, ring, inTerm, request)
     const recoveries = this.rules.commitsOnDisk ? announcedRecoveriesOf(status, this.kernel.log) : undefined
     if (recoveries !== undefined) this.send(recoveries)
-    for (const message of withBaseLevelCopy(status)) this.send(message)
+    this.send(status)
   }
 }

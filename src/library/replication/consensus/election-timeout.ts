@@ -109,11 +109,9 @@ export class ElectionTimeout {
 
   /** False where an election could do worse than the wait. */
   #mayReplace(leader: ReplicaId, term: Term | undefined): boolean {
-    const { comparison, group, kernel, options, rules } = this.#context
+    const { group, kernel, options, rules } = this.#context
     const { log } = kernel
     if (sameReplica(leader, options.self)) return false
-    // Releases before 0.4.0 send no heartbeats in a term.
-    if (term !== undefined && group.present([leader]).length > 0 && !comparison.isComparing(leader)) return false
     // A frozen holder still counts for commits in memory, but not for an election. For example, while 3 is down, 2
     // commits locks with the frozen holder 1. An election would stop that, because it needs 1.
     const voters = log.voters.length > 0 ? log.voters : options.voters

@@ -13,6 +13,8 @@ export const V0_5_LEVEL = 8
 const V0_6_LEVEL = 9
 /** The highest level that this release supports. */
 export const FEATURE_LEVEL = V0_6_LEVEL
+/** The lowest level at which a coordination service runs. Lower logs are only replayed, and then switch to it. */
+export const LOWEST_RUNNING_LEVEL = V0_5_LEVEL
 /** The levels of all numbered releases, newest first. */
 export const RELEASE_LEVELS: readonly number[] = [
   V0_6_LEVEL,
@@ -38,10 +40,6 @@ export const RULE_LEVELS = {
   levelHistory: V0_2_LEVEL,
   /** A replica reports the version of its release. */
   reportedVersion: V0_2_LEVEL,
-  /** The receiver of a state transfer reports its progress, and writers are paced by it. */
-  transferProgress: V0_2_LEVEL,
-  /** A replica does not vouch for its log if another voter may have taken over. */
-  takeoverDoubt: V0_2_LEVEL,
   /** An interrupted takeover is continued, or loses to a later term. */
   interruptedTakeovers: V0_2_LEVEL,
   /** A member that missed an election follows a complete takeover of its log. */

@@ -147,9 +147,14 @@ export class ReplicaGroup {
     this.#releases.set(addressKey(member), release)
   }
 
-  /** Undefined for a member of version 0.1.0, and for one whose message is still in flight. */
+  /** Undefined while the member's message is in flight. */
   releaseOf(member: ReplicaAddress): ReleaseMessage | undefined {
     return this.#releases.get(addressKey(member))
+  }
+
+  /** The levels in the member's report or, if this replica has joined since, in its RELEASE. */
+  levelsOf(member: ReplicaAddress): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> | undefined {
+    return this.reportOf(member) ?? this.releaseOf(member)
   }
 
   /** The reports of the holders, if all members are holders and have reported. */
@@ -327,11 +332,9 @@ export class ReplicaGroup {
     return outdated.map(([, report]) => report)
   }
 
-  /** A transfer has started for the members that match. Returns their requests. */
-  transferBegan(isReceiver: (replica: ReplicaId) => boolean): readonly StatusReport[] {
-    const served = [...this.#awaitingState.values()].filter(({ replica }) => isReceiver(replica))
-    for (const { replica } of served) this.#awaitingState.delete(addressKey(replica))
-    return served
+  /** A transfer has started for the members that match. */
+  transferBegan(isReceiver: (replica: ReplicaId) => boolean): void {
+    for (const [key, { replica }] of this.#awaitingState) if (isReceiver(replica)) this.#awaitingState.delete(key)
   }
 
   /** The kind of member that gets the next transfer. Full replicas go before witnesses. */

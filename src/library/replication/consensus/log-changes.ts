@@ -8,7 +8,15 @@ import { EntryKind } from './log.js'
 import { type EntryMessage, GroupMessage } from './messages.js'
 import { type ReplicaId, sameReplica } from './replica-id.js'
 import type { Term } from './term.js'
-import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
+import {
+  allowedLevelOf,
+  blocksFinalize,
+  commonLevel,
+  durableDirectoryIds,
+  hasOldLog,
+  levelLimits,
+  levelOfOldLog,
+} from './upgrade.js'
 
 export class LogChanges {
   readonly #context: ReplicaContext
@@ -104,6 +112,11 @@ export class LogChanges {
     const { group, kernel, options, follows } = this.#context
     const { features, voters, isDurable } = kernel.log
     if (options.service === undefined || !follows) return
+    // rule: old-log-switches-with-majority
+    if (hasOldLog(this.#context)) {
+      this.#proposeUpgrade(levelOfOldLog(this.#context), [])
+      return
+    }
     // This runs for every receipt, and the allowed level depends on the free space, which is slow to compute.
     if (isDurable && !isUpgrade(features.level, options.service.level)) return
     if (isDurable && !isUpgrade(features.level, allowedLevelOf(options.service))) return
@@ -116,7 +129,7 @@ export class LogChanges {
   /** Proposes the level of this release in spite of holds, unless that could shut out a replica. */
   finalize(): void {
     const { options, follows } = this.#context
-    if (options.service === undefined || !follows) return
+    if (options.service === undefined || !follows || hasOldLog(this.#context)) return
     // rule: finalize-spares-older-replicas
     if (levelLimits(this.#context).some(blocksFinalize)) return
     this.#proposeUpgrade(options.service.level, [])

@@ -44,7 +44,7 @@ import { type Fingerprint, type LogPoint, readPoint, readTerm, type Term, writeP
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
 const HEADER_BYTES = 28
 const COMMAND_BYTES = HEADER_BYTES + 8
-const PLAIN_STORED_BYTES = HEADER_BYTES + REPLICA_ID_BYTES + 8
+
 const CHUNK_BYTES = HEADER_BYTES + 20
 
 export const GroupMessage = {
@@ -208,15 +208,14 @@ export interface HolderMessage extends Header {
 export interface StoredMessage extends Header {
   readonly type: typeof GroupMessage.STORED
   readonly directoryId: ReplicaId
-  /** The checksum at that length. Releases before 0.4.0 drop such a report. Daemons expect the length to come last. */
-  readonly fingerprint?: Fingerprint | undefined
+  /** The checksum at that length. Daemons expect the length to come last. */
+  readonly fingerprint: Fingerprint
   readonly length: number
 }
 
 /** The engine either sends this outside the order (see JOIN_DIRECT_RECEIPTS), or orders it as a STORED message. */
 export interface DirectStoredMessage extends Omit<StoredMessage, 'type'> {
   readonly type: typeof GroupMessage.DIRECT_STORED
-  readonly fingerprint: Fingerprint
 }
 
 /** Asks all followers to order their reports, until those cover `length`. */
@@ -392,7 +391,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
     case GroupMessage.DIRECT_STORED:
     case GroupMessage.STORED:
       writeReplicaId(fields, message.directoryId)
-      if (message.fingerprint !== undefined) fields.fingerprint(message.fingerprint)
+      fields.fingerprint(message.fingerprint)
       fields.u53(message.length)
   }
   return fields.finish()
@@ -404,11 +403,11 @@ export function decodeGroupMessage(bytes: Uint8Array): AnyGroupMessage | undefin
   const first = fields.u32()
   if ((first & 0xff_ffff) !== MESSAGE_PREFIX) return undefined
   const header = { incarnation: fields.u32(), term: readTerm(fields) }
-  const message = readBody(fields, first >>> 24, header, bytes.length)
+  const message = readBody(fields, first >>> 24, header)
   return fields.isWhole ? message : undefined
 }
 
-function readBody(fields: FieldReader, type: number, header: Header, size: number): AnyGroupMessage | undefined {
+function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMessage | undefined {
   const readReplicas = () => fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
   switch (type) {
     case GroupMessage.STATUS:
@@ -429,12 +428,8 @@ function readBody(fields: FieldReader, type: number, header: Header, size: numbe
       const { incarnation, term } = header
       return { type: GroupMessage.COMMAND, incarnation, term, number: fields.u53(), data: fields.rest() }
     }
-    case GroupMessage.STORED: {
-      const { incarnation, term } = header
-      const directoryId = readReplicaId(fields)
-      if (size === PLAIN_STORED_BYTES) return { type, incarnation, term, directoryId, length: fields.u53() }
-      return { type, incarnation, term, directoryId, fingerprint: fields.fingerprint(), length: fields.u53() }
-    }
+    // Release 0.5.0 may repeat a report without its checksum. That copy is too short, and is dropped.
+    case GroupMessage.STORED:
     case GroupMessage.DIRECT_STORED: {
       const { incarnation, term } = header
       const directoryId = readReplicaId(fields)

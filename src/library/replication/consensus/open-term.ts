@@ -5,7 +5,6 @@ import type { ReplicaContext } from './context.js'
 import { followsInterruptedTakeover } from './election/interrupted-takeover.js'
 import { winsOverUnrelated } from './election/unrelated.js'
 import type { LeaderWait } from './election-timeout.js'
-import { hasRule } from './feature-rules.js'
 import { admitsLateHolders, changesStateId } from './kernel/opening.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import { LogChanges } from './log-changes.js'
@@ -36,6 +35,7 @@ import { ActiveDonors } from './transfer/active-donors.js'
 import { Donor } from './transfer/donor.js'
 import { IncomingTransfer } from './transfer/incoming-transfer.js'
 import { type ReceivingTerm, TransferReceiver } from './transfer/receiver.js'
+import { hasOldLog } from './upgrade.js'
 import { blockingOf } from './voters.js'
 
 /** Defaults for the fields that most entries do not use. */
@@ -121,6 +121,8 @@ export class OpenTerm {
   tick(): void {
     this.#context.pace.tick()
     this.#giving.tick()
+    // No event reports that the volume has room again.
+    if (this.#context.isCertain && hasOldLog(this.#context)) this.changes.upgrade()
     if (this.follows && this.#context.isCertain) this.reports.tick()
   }
 
@@ -288,11 +290,10 @@ export class OpenTerm {
   commit(directLength = 0): void {
     const { certainty, comparison, group, kernel, options, pending, rules } = this.#context
     const { log } = kernel
-    const { writtenAt } = log
     const entries = kernel.commit(directLength)
     if (entries === undefined) return
     this.#apply(entries)
-    if (rules.waitsForDisks && this.follows) comparison.noteCommit(log.writtenAt > writtenAt)
+    if (rules.waitsForDisks && this.follows) comparison.noteCommit()
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
       this.#hasNotedCopies = true
       certainty.copies.reset(group.staying)
@@ -300,6 +301,7 @@ export class OpenTerm {
     }
     for (const number of pending.takeVoid()) options.output.refused(number)
     this.changes.replaceVoters()
+    if (hasOldLog(this.#context)) this.changes.upgrade()
   }
 
   /** Only committed entries are applied, or values that were read and locks that were granted could roll back. */
@@ -323,18 +325,15 @@ export class OpenTerm {
   // Reports of stored log lengths.
 
   stored(sender: ReplicaId, message: StoredMessage): void {
-    const { comparison, group, kernel, options } = this.#context
+    const { group, kernel, options } = this.#context
     const { directoryId, fingerprint, length } = message
     const { committed } = kernel.log
     if (sameReplica(sender, options.self)) this.reports.returned(length)
-    // The same report has come with a checksum. An older donor has dropped that one, so a receiver needs this copy.
-    if (fingerprint === undefined && this.follows && comparison.isComparing(sender)) return
-    if (fingerprint !== undefined) comparison.heard(sender)
     let isDifferent = false
     this.#changeGroup(() => {
       const result = this.reports.check(message)
       isDifferent = result === 'different'
-      if (fingerprint !== undefined && this.#isUnknownHolder(sender, { length, fingerprint })) group.addHolder(sender)
+      if (this.#isUnknownHolder(sender, { length, fingerprint })) group.addHolder(sender)
       // rule: report-must-match-log
       if (result === 'counts') group.addStored({ replica: sender, directoryId, length })
     })
@@ -399,9 +398,9 @@ export class OpenTerm {
 
   marked(sender: ReplicaId, { counter, isForWitnesses }: TransferMarker): void {
     const { group, options } = this.#context
-    const served = group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
+    group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
     this.donors.marked(sender, !isForWitnesses)
-    if (sameReplica(sender, options.self)) this.#giving.sendSnapshot(counter, isForWitnesses, served)
+    if (sameReplica(sender, options.self)) this.#giving.sendSnapshot(counter, isForWitnesses)
     else if (keepsState(options.self) !== isForWitnesses && this.#isCompared) this.#expect(sender, counter, false)
   }
 
@@ -434,21 +433,13 @@ export class OpenTerm {
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
     if (sameLog(point, base)) this.#expect(sender, counter, true)
     else {
-      if (!this.#mayDifferInTailOnly(sender)) comparison.contradictedBy(sender)
+      // Uncommitted entries may differ. The donor has compared the committed ones, and has reported any conflict.
+      // rule: only-committed-entries-diverge
+      const mayDifferInTail = kernel.log.tail.length > 0
+      if (!mayDifferInTail) comparison.contradictedBy(sender)
       // Ask again, which yields a snapshot and the holders of the log.
       this.#context.reportStatus()
     }
-  }
-
-  /**
-   * Uncommitted entries may differ: those of a term that has committed nothing here, and those after a message gap. A
-   * donor from version 0.4.0 on has compared the committed ones, and has reported any conflict.
-   */
-  #mayDifferInTailOnly(donor: ReplicaId): boolean {
-    const { comparison, kernel, mayHaveGaps } = this.#context
-    const { tail, isOpenCommitted } = kernel.log
-    // rule: only-committed-entries-diverge
-    return tail.length > 0 && (mayHaveGaps || !isOpenCommitted || comparison.isComparing(donor))
   }
 
   #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
@@ -485,8 +476,8 @@ export class OpenTerm {
   readonly #reviewAgain = (): void => this.review()
 
   receive(sender: ReplicaId, chunk: TransferChunk): void {
-    const { kernel, pace } = this.#context
-    pace.chunkDelivered(chunk, !hasRule(kernel.log.features.level, 'transferProgress'))
+    const { pace, rules } = this.#context
+    pace.chunkDelivered(chunk, !rules.isService)
     this.donors.chunkDelivered(sender, chunk)
     this.#giving.chunkDelivered(chunk)
     this.#receiver?.receive(sender, chunk)
@@ -518,7 +509,7 @@ export class OpenTerm {
     else context.electAgain()
   }
 
-  /** A donor of release 0.3.0 would open the next term too. It stops, because it lacks the level of this log. */
+  /** A donor whose log has no label would open the next term too. It stops if it lacks the level of this log. */
   #refuseDonor(donor: ReplicaId): void {
     const context = this.#context
     if (!context.isCertain) return

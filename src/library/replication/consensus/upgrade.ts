@@ -2,8 +2,9 @@
 // reported. Out: the level and the directories that count, or what is missing for them.
 
 import type { ReplicaContext, ServiceOptions } from './context.js'
-import { BASE_LEVEL, hasRule, isUpgrade, V0_1_LEVEL } from './feature-rules.js'
-import type { ReplicaAddress, ReplicaId } from './replica-id.js'
+import { BASE_LEVEL, hasRule, isUpgrade, LOWEST_RUNNING_LEVEL } from './feature-rules.js'
+import { unheardRivals } from './older/unlabelled-logs.js'
+import { compareAddresses, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { hasDirectory, type StatusReport } from './status/report.js'
 
 /**
@@ -20,9 +21,73 @@ export type LevelLimit = { readonly nodeId: number; readonly level: number } & (
   | { readonly cause: 'held' | 'behind' | 'down' | 'stopped' | 'no replica' }
 )
 
-/** The highest level that this replica supports and its hold allows. */
-export function allowedLevelOf(service: ServiceOptions | undefined): number {
+/**
+ * What keeps a log below the lowest running level.
+ * - `older`: a member runs an earlier release, whose operator decides when the log switches.
+ * - `held`: the operator holds a lower level on a member.
+ * - `silent`: a member has not reported its release, or a node of the primary component its log.
+ * - `full`: the volume of this replica has no room for the switch.
+ */
+export interface SwitchObstacle {
+  readonly member: ReplicaAddress
+  readonly level: number
+  readonly cause: 'older' | 'held' | 'silent' | 'full'
+}
+
+/** No command is sent below this level. The log of an application has no levels. */
+export function lowestLevelOf(service: ServiceOptions | undefined): number {
+  return Math.min(service?.level ?? BASE_LEVEL, LOWEST_RUNNING_LEVEL)
+}
+
+/** True if this replica has a log that must switch before it runs. */
+export function hasOldLog({ kernel: { log }, options }: Pick<ReplicaContext, 'kernel' | 'options'>): boolean {
+  return log.point.length > 0 && isUpgrade(log.features.level, lowestLevelOf(options.service))
+}
+
+function heldLevelOf(service: ServiceOptions | undefined): number {
   return service === undefined ? BASE_LEVEL : Math.min(service.level, service.maxLevel?.() ?? service.level)
+}
+
+/** The highest level that this replica supports, and that its hold and its volume allow. */
+export function allowedLevelOf(service: ServiceOptions | undefined): number {
+  const lowest = lowestLevelOf(service)
+  // A switch of level needs a new image, and nothing is committed until that is written.
+  return service?.hasRoomForImage?.() === false ? lowest : Math.max(lowest, heldLevelOf(service))
+}
+
+/** A hold below the lowest running level counts only for a log that is still below that. */
+export function reportedHoldOf(context: Pick<ReplicaContext, 'kernel' | 'options'>): number {
+  const { service } = context.options
+  return Math.min(allowedLevelOf(service), hasOldLog(context) ? heldLevelOf(service) : Number.POSITIVE_INFINITY)
+}
+
+/** Absent voters are no obstacle, and neither is the full volume of another member. */
+export function switchObstacles(context: ReplicaContext): readonly SwitchObstacle[] {
+  const { group, options } = context
+  const { self, service } = options
+  const lowest = lowestLevelOf(service)
+  const rivals = unheardRivals(context).map(nodeId => ({ nodeId, pid: 0 }))
+  const obstacles = [...group.members, ...rivals].flatMap((member): readonly SwitchObstacle[] => {
+    const levels = group.levelsOf(member)
+    if (levels === undefined) return [{ member, level: BASE_LEVEL, cause: 'silent' }]
+    const { supportedLevel, heldBack } = levels
+    // rule: older-member-decides-switch
+    if (isUpgrade(supportedLevel, service?.level ?? BASE_LEVEL))
+      return [{ member, level: supportedLevel, cause: 'older' }]
+    const level = compareAddresses(member, self) === 0 ? heldLevelOf(service) : supportedLevel - heldBack
+    // rule: hold-keeps-old-log
+    return isUpgrade(level, lowest) ? [{ member, level, cause: 'held' }] : []
+  })
+  // rule: switch-needs-room
+  return service?.hasRoomForImage?.() === false
+    ? [...obstacles, { member: self, level: lowest, cause: 'full' }]
+    : obstacles
+}
+
+/** The level at which an old log continues: its own, or the lowest running level, but never a higher one. */
+export function levelOfOldLog(context: ReplicaContext, ignoresHolds = false): number {
+  const isKept = switchObstacles(context).some(({ cause }) => cause !== 'held' || !ignoresHolds)
+  return isKept ? context.kernel.log.features.level : lowestLevelOf(context.options.service)
 }
 
 /** The level to which a log may rise by itself, or at which a new one starts. `reports` are those of all members. */
@@ -40,12 +105,9 @@ export function commonLevel(
   })
   const level = Math.min(allowedLevelOf(options.service), ...ofMembers)
   if (isNew) {
-    // A voter without a replica counts with the level of its daemon, or with level 4 if that is unknown. Otherwise a
-    // new cluster with tie-breaker 3 would run at level 1.
-    // rule: unknown-founder-is-recent
-    const unknown = V0_1_LEVEL
+    // A voter without a replica counts with the level of its daemon, which a C daemon does not report.
     const ofHosts = withoutMember(context, voters).map(node => options.service?.hosts?.of(node)?.supportedLevel)
-    return Math.min(level, ...ofHosts.map(each => each ?? unknown))
+    return Math.min(level, ...ofHosts.map(each => each ?? BASE_LEVEL))
   }
   // Without this rule, 1 and 2 could switch while 3, an older release, is down. 3 would be refused on its return, and
   // the next failure would stop the cluster.
@@ -74,7 +136,7 @@ export function blocksFinalize({ cause }: LevelLimit): boolean {
 function limitsOfMember({ group }: ReplicaContext, member: ReplicaAddress): readonly LevelLimit[] {
   const { nodeId, pid } = member
   if (!group.isHolder(member)) return [{ nodeId, level: BASE_LEVEL, cause: 'behind' }]
-  const { supportedLevel = 0, heldBack = 0 } = group.reportOf(member) ?? group.releaseOf(member) ?? {}
+  const { supportedLevel = 0, heldBack = 0 } = group.levelsOf(member) ?? {}
   const older: LevelLimit = { nodeId, pid, level: supportedLevel || BASE_LEVEL, cause: 'older' }
   return heldBack === 0 ? [older] : [older, { nodeId, level: supportedLevel - heldBack, cause: 'held' }]
 }

@@ -12,6 +12,7 @@ import type { Member } from '../../core/events.js'
 import { argumentBytes, type Bytes, isPromise } from '../../core/validation/arguments.js'
 import { CommandParts } from '../consensus/command-parts.js'
 import type { StateReceiver } from '../consensus/context.js'
+import { BASE_LEVEL } from '../consensus/feature-rules.js'
 import type { Replayed, StoredState } from '../consensus/journal.js'
 import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
@@ -65,7 +66,9 @@ export class MachineQueue<Result> {
   #loader: StateLoader | undefined
   /** True if queued work has an effect outside the state machine, so that a received state cannot replace it. */
   #isStoredNeeded = false
+  /** The last feature level that was queued, and the last one that the state machine has got. */
   #level: number | undefined
+  #appliedLevel = BASE_LEVEL
 
   // Replicated state, in addition to the application's.
   #index = 0
@@ -96,6 +99,10 @@ export class MachineQueue<Result> {
   /** The number of commands applied in the state's history. */
   get index(): number {
     return this.#index
+  }
+
+  get appliedLevel(): number {
+    return this.#appliedLevel
   }
 
   /** A stored or received state is queued or being restored, or the entries behind it are. */
@@ -312,7 +319,7 @@ export class MachineQueue<Result> {
     }
     work.shift()
     if (typeof next === 'function') next()
-    else if (typeof next === 'number') this.#machine.featureLevelChanged?.(next)
+    else if (typeof next === 'number') this.#applyLevel(next)
     else if (next instanceof StateDecoder)
       this.#calls.call(
         next.install!,
@@ -321,6 +328,11 @@ export class MachineQueue<Result> {
       )
     else this.#runEntry(next)
     return true
+  }
+
+  #applyLevel(level: number): void {
+    this.#appliedLevel = level
+    this.#machine.featureLevelChanged?.(level)
   }
 
   /** Returns true if the stored state has just been loaded completely. */

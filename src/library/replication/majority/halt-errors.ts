@@ -24,6 +24,9 @@ const HALT_TEXTS: Record<HaltReason, string> = {
     'it has committed writes that the other nodes lack, and may be their only copy. The committed history differs ' +
     'like this if an old copy of a directory was put back, or a disk has lost synced data',
   outdated: `the state uses features of a later release. Upgrade this process, which runs version ${PACKAGE_VERSION}`,
+  'old member':
+    'another process runs a release before 0.5.0 (corosync-services --versions there names it). Stop all nodes and ' +
+    'clients of that release, or upgrade to 0.5.0 first and finalize that upgrade',
   'old cluster':
     'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
     'directory away: the replica then gets the restored state',

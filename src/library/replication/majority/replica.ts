@@ -22,6 +22,7 @@ import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
 import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteLoss } from '../consensus/context.js'
 import { ConsensusCore } from '../consensus/core.js'
+import { isUpgrade } from '../consensus/feature-rules.js'
 import type { HandoverState } from '../consensus/handover.js'
 import { InvariantError } from '../consensus/invariant.js'
 import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
@@ -29,6 +30,7 @@ import type { CommittedEntry } from '../consensus/log.js'
 import { lacksPosition, positionOf } from '../consensus/positions.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
+import { lowestLevelOf } from '../consensus/upgrade.js'
 import { majorityOf } from '../consensus/voters.js'
 import { type ReplicaObstacle, toBlockingReason } from '../machine/blocking-reason.js'
 import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
@@ -51,7 +53,7 @@ import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
 import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
-import { upgradeState, versionOfMember } from './upgrade-status.js'
+import { switchObstacle, upgradeState, versionOfMember } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
@@ -295,7 +297,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   get blockingReason(): ReplicaObstacle | undefined {
     const { blockingReason } = this.#core
     const optimistic = this.#others.blockingReason
-    if (optimistic !== undefined || blockingReason === undefined) return optimistic
+    if (optimistic !== undefined || blockingReason === undefined) return optimistic ?? switchObstacle(this.#core)
     const { configuration, recoveryHint } = this.#options
     const { certainty, kernel, rules } = this.#core
     return toBlockingReason(blockingReason, {
@@ -929,7 +931,16 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#requestReports(this.#core.kernel.log.point.length)
   }
 
+  /** A service neither commits nor serves stale reads until its state machine has the lowest running level. */
   #currentState(): ReplicaState {
+    const state = this.#stateAtAnyLevel()
+    const isOpen = state === 'active' || state === 'readonly'
+    // rule: open-waits-for-level
+    if (isOpen && isUpgrade(this.#machine.appliedLevel, lowestLevelOf(this.#options.service))) return 'waiting'
+    return state
+  }
+
+  #stateAtAnyLevel(): ReplicaState {
     if (this.#isClosed) return 'closed'
     if (!this.#hasRing) return 'joining'
     const { follows, blockingReason, kernel } = this.#core

@@ -2,7 +2,6 @@
 
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import { RULE_LEVELS } from '../consensus/feature-rules.js'
 import { awaitsVote } from '../consensus/handover.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { hasDirectory } from '../consensus/status/report.js'
@@ -62,9 +61,8 @@ function recordedDirectories({ kernel: { log }, options }: ConsensusCore): Recor
 export function nodesReaching({ group, kernel, comparison }: ConsensusCore, length: number): readonly number[] {
   const { isDurable, voters, directoryIds } = kernel.log
   if (isDurable) return voters.filter(voter => group.storedLength([voter], directoryIds) >= length)
-  // Releases before 0.4.0 report nothing about a log in memory, so being a holder is all the evidence that they give.
   const reaches = (holder: ReplicaId): boolean =>
-    !comparison.isComparing(holder) || /* rule: probe-needs-checksum */ comparison.committedBy(holder) >= length
+    /* rule: probe-needs-checksum */ comparison.committedBy(holder) >= length
   return group.holders.filter(reaches).map(({ nodeId }) => nodeId)
 }
 
@@ -87,8 +85,6 @@ function memoryOnlyReason(
     return `node ${options.self.nodeId} has no directory`
   }
   if (!follows) return 'this node does not have the state yet'
-  const older = group.members.find(member => group.isOutdated(member, RULE_LEVELS.durableState))
-  if (older !== undefined) return `process ${older.pid} on node ${older.nodeId} runs an older release`
   const { voters } = kernel.log
   const absent = group.withoutHolder(voters)
   if (absent.length > 0) return `all voters must hold the state once, and it is missing on ${nodesInWords(absent)}`

@@ -1,10 +1,19 @@
 // Explains the feature level of a service to operators. In: the consensus core. Out: the version of each node, and what
 // keeps the state below the level of this release. ../consensus/upgrade.ts has the rules.
 
+import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import { BASE_LEVEL, hasRule, isUpgrade } from '../consensus/feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade, LOWEST_RUNNING_LEVEL } from '../consensus/feature-rules.js'
 import type { ReplicaAddress } from '../consensus/replica-id.js'
-import { blocksFinalize, type LevelLimit, levelLimits } from '../consensus/upgrade.js'
+import {
+  blocksFinalize,
+  hasOldLog,
+  type LevelLimit,
+  levelLimits,
+  type SwitchObstacle,
+  switchObstacles,
+} from '../consensus/upgrade.js'
+import type { ReplicaObstacle } from '../machine/blocking-reason.js'
 import type { NodeVersion, UpgradeState } from '../machine/types.js'
 
 /** All releases that do not report their version have this one. */
@@ -17,6 +26,8 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
   const { log } = core.kernel
   const supportedLevel = core.options.service?.level ?? BASE_LEVEL
   const state = { featureLevel: log.features.levelOf(log.committed), supportedLevel, nodes: nodeVersions(core) }
+  const blockedReason = switchObstacle(core)?.text
+  if (blockedReason !== undefined) return { ...state, blockedReason, finalizeRefusal: blockedReason }
   const limits = isUpgrade(log.features.level, supportedLevel) ? levelLimits(core) : []
   if (limits.length === 0) return state
   const describe = (list: readonly LevelLimit[]): string =>
@@ -24,6 +35,45 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
   const blocking = limits.filter(blocksFinalize)
   if (blocking.length > 0) return { ...state, blockedReason: describe(limits), finalizeRefusal: describe(blocking) }
   return { ...state, blockedReason: `${describe(limits)}; to switch, ${FINALIZE_HINT}` }
+}
+
+/** Why the log that this replica follows does not switch to the lowest running level. */
+export function switchObstacle(core: ConsensusCore): ReplicaObstacle | undefined {
+  const obstacles = core.follows && hasOldLog(core) ? switchObstacles(core) : []
+  if (obstacles.length === 0) return undefined
+  const { level } = core.kernel.log.features
+  const fact = `the state has feature level ${level}, and this release needs level ${LOWEST_RUNNING_LEVEL}`
+  // The nodes of one cause share a remedy.
+  const causes = [...new Set(obstacles.map(({ cause }) => cause))].map(cause =>
+    obstacleText(
+      core,
+      obstacles.filter(each => each.cause === cause),
+    ),
+  )
+  return {
+    kind: obstacles.some(({ cause }) => cause === 'full') ? 'disk' : 'nodes',
+    nodes: nodesOf(obstacles),
+    text: `${fact}: ${causes.join('; ')}`,
+  }
+}
+
+function nodesOf(obstacles: readonly SwitchObstacle[]): readonly number[] {
+  return [...new Set(obstacles.map(({ member }) => member.nodeId))]
+}
+
+function obstacleText(core: ConsensusCore, obstacles: readonly SwitchObstacle[]): string {
+  const { cause, member, level } = obstacles[0]!
+  const nodes = nodesInWords(nodesOf(obstacles))
+  switch (cause) {
+    case 'older':
+      return `version ${versionOfMember(core, member)} runs on ${nodes}, so run corosync-services --finalize-upgrade there, or stop it`
+    case 'held':
+      return `level ${level} is held on ${nodes}, so finalize the upgrade with version 0.5.0, or remove the hold (quorum.max_feature_level, COROSYNC_MAX_FEATURE_LEVEL) and restart`
+    case 'silent':
+      return `no replica on ${nodes} has reported its release, so check the log there, and stop any release before 0.5.0`
+    case 'full':
+      return `the volume of the state directory on ${nodes} has no room for a new snapshot, so free space there or enlarge it; the files are intact`
+  }
 }
 
 export function versionOfMember({ group, kernel }: ConsensusCore, member: ReplicaAddress): string {

@@ -33,12 +33,12 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
       ? { history: known, profile, isQuorate: true, missing }
       : attempt(known, profile!, members, storing)
   }
-  if (best !== undefined && reports.every(({ details }) => details !== undefined)) {
+  if (best !== undefined) {
     const lacking = missingBesideMoves(best.history, reports)
     const members = lacking.length === 0 ? membersOf(best.history, storing) : []
     // If the moved disks are clones, the originals may have continued. A root of its own lets a merge choose then.
     if (members.length > 0) return attempt({ ...best.history, root }, descendantProfile(best, root), members, storing)
-    if (lacking.length > 0 && reports.some(({ details }) => details!.identities.length > 1)) missing = lacking
+    if (lacking.length > 0 && reports.some(({ details }) => details.identities.length > 1)) missing = lacking
   }
   const refusal = { history: known, profile, isQuorate: false, missing }
   // A new history would run beside the one in that folder, as soon as its node starts from there.
@@ -47,7 +47,7 @@ export function decidePrimary(reports: readonly NodeReport[], root: number): Pri
   // A recovery continues the winner, so it would replace the data of the node that asks for it.
   const wouldLoseData = ({ record, details }: NodeReport): boolean =>
     record.history !== undefined &&
-    /* rule: recovery-keeps-own-data */ details?.profile?.hasData === true &&
+    /* rule: recovery-keeps-own-data */ details.profile?.hasData === true &&
     details.profile.origin !== profile?.origin
   const isForced = reports.some(report => report.forcesRecovery && !wouldLoseData(report))
   const hasLostRecord = reports.some(({ isDurable, mayHaveRecord }) => isDurable && mayHaveRecord)

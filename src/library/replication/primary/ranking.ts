@@ -14,7 +14,7 @@ export interface RankedHistory {
 }
 
 interface Candidate extends RankedHistory {
-  /** Unknown is not empty, so this is true if only release 0.3.0 has reported the history. */
+  /** Unknown is not empty, so this is true if only release 0.3.0 has stored the history. */
   readonly mayHaveData: boolean
   readonly isQuorate: boolean
   readonly isViable: boolean
@@ -57,16 +57,13 @@ export function bestHistory(reports: readonly NodeReport[]): RankedHistory | und
   const all = candidatesOf(reports)
   if (all.length < 2) return all[0]
   const isBetter = (a: Candidate, b: Candidate): number => compareRanks(rankOf(a, all), rankOf(b, all))
-  // Release 0.3.0 reads no profiles, and must find the same winner.
-  // rule: older-release-ranks-alike
-  const hasAllDetails = reports.every(({ details }) => details !== undefined)
-  const [winner, ...losers] = all.toSorted(hasAllDetails ? isBetter : (a, b) => compareRanks(sizeRank(a), sizeRank(b)))
+  const [winner, ...losers] = all.toSorted(isBetter)
   const { history, profile } = winner!
   // The eras and terms of the logs decide within one line of descent, unless it has forked.
   const isRival = (loser: Candidate): boolean =>
     loser.profile.origin !== profile.origin || (loser.history.era === history.era && !loser.isContinued)
-  // Release 0.3.0 does not report whether it has data. Between two of its histories, the logs keep deciding.
-  const isWinnerUnknown = !reports.some(({ details }) => details?.profile?.root === history.root)
+  // Release 0.3.0 has not stored whether it has data. Between two of its histories, the logs keep deciding.
+  const isWinnerUnknown = !reports.some(({ details }) => details.profile?.root === history.root)
   const isSpared = ({ profile }: Candidate): boolean => isWinnerUnknown && profile.isOfOlderRelease && profile.hasData
   const defeated = losers.filter(loser => isRival(loser) && !isSpared(loser) && isBetter(winner!, loser) < 0)
   const isShared = (root: number): boolean =>
@@ -88,7 +85,7 @@ export function bestHistory(reports: readonly NodeReport[]): RankedHistory | und
 
 function candidatesOf(reports: readonly NodeReport[]): readonly Candidate[] {
   const histories = reports.flatMap(({ record }) => record.history ?? [])
-  const profiles = reports.flatMap(({ details }) => details?.profile ?? [])
+  const profiles = reports.flatMap(({ details }) => details.profile ?? [])
   return [...new Set(histories.map(({ root }) => root))].map(root => {
     const history = merged(histories.filter(each => each.root === root))
     const known = profiles.filter(each => each.root === root)
@@ -104,19 +101,13 @@ function candidatesOf(reports: readonly NodeReport[]): readonly Candidate[] {
   })
 }
 
-/** The order of release 0.3.0. */
-function sizeRank({ history, isViable, isQuorate }: Candidate): readonly number[] {
-  const { era, founders, peak, root } = history
-  return [era, Number(isViable), Math.sign(founders.length), peak, Number(isQuorate), highestNumber(history), root]
-}
-
 /** Ranks first the families of histories with one origin, and then the histories of one family. */
 function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly number[] {
   const family = all.filter(({ profile }) => profile.origin === candidate.profile.origin)
   const highest = (value: (each: Candidate) => number | boolean): number => Math.max(...family.map(value).map(Number))
   // rule: older-release-is-older
   const isOfOlderRelease = highest(({ profile }) => profile.isOfOlderRelease)
-  const { history, profile, isViable, isContinued } = candidate
+  const { history, profile, isViable, isQuorate, isContinued } = candidate
   // The attempt after a move has failed, and the disks have continued at their old ids.
   // rule: unformed-descendant-ranks-last
   const isVoid = profile.ancestors.some(
@@ -141,7 +132,12 @@ function rankOf(candidate: Candidate, all: readonly Candidate[]): readonly numbe
     history.era,
     Number(isViable && !isVoid && /* rule: continued-history-ranks-last */ !isContinued),
     profile.ageMs,
-    ...sizeRank(candidate),
+    Number(isViable),
+    Math.sign(history.founders.length),
+    history.peak,
+    Number(isQuorate),
+    highestNumber(history),
+    history.root,
   ]
 }
 

@@ -31,7 +31,7 @@ export const PRIMARY_RECORD = recordOf({
   abandoned: listOf(recordOf({ root: U53, number: U53 })),
 })
 
-/** The facts that rank a history in a merge. They are not in the record, which release 0.3.0 must be able to read. */
+/** The facts that rank a history in a merge. They are not in the record, which release 0.3.0 has stored alone. */
 export const HISTORY_PROFILE = recordOf({
   root: U53,
   /** The root of the first history in its line of descent. */
@@ -86,7 +86,7 @@ export const PRIMARY_MESSAGE = variantOf({
   close: [3, recordOf({ round: U53 })],
   /** `reporters` names the reports from which the sender has computed its attempt. */
   attempt: [4, recordOf({ round: U53, reporters: TEXT })],
-  /** Precedes each report. Release 0.3.0 neither sends nor reads it. */
+  /** Precedes each report. */
   details: [5, recordOf({ round: U53, details: DETAILS })],
 })
 
@@ -101,8 +101,7 @@ export type RecordDetails = Decoded<typeof DETAILS>
 
 export interface NodeReport extends PrimaryReport {
   readonly nodeId: number
-  /** Undefined from release 0.3.0. */
-  readonly details?: RecordDetails | undefined
+  readonly details: RecordDetails
 }
 
 export function emptyRecord(id: number): PrimaryRecord {

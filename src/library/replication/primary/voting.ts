@@ -120,7 +120,7 @@ export class PrimaryVoting implements PrimaryView {
     const [own, best] = [this.details.profile, this.#decidedProfile]
     if (!own?.hasData || best === undefined || best.origin === own.origin) return []
     const rivals = this.#decidedReports.filter(({ record, details }) =>
-      details?.profile ? details.profile.origin === best.origin : record.history?.root === best.root,
+      details.profile ? details.profile.origin === best.origin : record.history?.root === best.root,
     )
     return [...new Set(rivals.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
   }
@@ -128,7 +128,7 @@ export class PrimaryVoting implements PrimaryView {
   get outranked(): readonly number[] {
     const origin = this.#decidedProfile?.origin
     const losers = this.#decidedReports.filter(
-      ({ details }) => details?.profile?.hasData && details.profile.origin !== origin,
+      ({ details }) => details.profile?.hasData && details.profile.origin !== origin,
     )
     return [...new Set(losers.map(({ nodeId }) => nodeId))].sort((a, b) => a - b)
   }
@@ -138,13 +138,13 @@ export class PrimaryVoting implements PrimaryView {
     const reports = this.#decidedReports
     const absent = absentNodes(members, reports)
     const hasIdOfAbsent = ({ nodeId, details }: NodeReport): boolean =>
-      absent.includes(nodeId) && (details?.identities.length ?? 0) > 1
+      absent.includes(nodeId) && details.identities.length > 1
     return reports.some(hasIdOfAbsent) || absentNodes(members, asMembersOf(members, reports)).length < absent.length
   }
 
   formerIdsOf(directoryId: ReplicaId, hosts: FormerHosts): readonly ReplicaId[] {
     const report = this.#decidedReports.find(({ nodeId, isDurable }) => isDurable && nodeId === directoryId.nodeId)
-    return formerDirectoryIds(directoryId, identitiesIn(hosts, report?.details?.identities ?? []))
+    return formerDirectoryIds(directoryId, identitiesIn(hosts, report?.details.identities ?? []))
   }
 
   get members(): readonly number[] {
@@ -288,8 +288,10 @@ export class PrimaryVoting implements PrimaryView {
     } else if (message.kind === 'details') round.details.set(addressKey(from), message.details)
     else if (round.decision === undefined) {
       const key = addressKey(from)
-      if (message.kind === 'report')
-        round.reports.set(key, { ...message.report, nodeId: from.nodeId, details: round.details.get(key) })
+      const details = round.details.get(key)
+      // A node that sends no details ranks histories differently, and must not take part.
+      if (message.kind === 'report' && details !== undefined)
+        round.reports.set(key, { ...message.report, nodeId: from.nodeId, details })
       if (message.kind === 'close' || this.#processes.every(each => round.reports.has(addressKey(each))))
         this.#decide(round)
     }
@@ -437,7 +439,5 @@ export class PrimaryVoting implements PrimaryView {
 }
 
 function reportersOf({ reports }: Round): string {
-  // Without all details, the ranking is that of release 0.3.0, which expects only the names.
-  const hasAllDetails = [...reports.values()].every(({ details }) => details !== undefined)
-  return `${[...reports.keys()].join(' ')}${hasAllDetails ? ' with details' : ''}`
+  return `${[...reports.keys()].join(' ')} with details`
 }

@@ -42,8 +42,6 @@ export type Excuse = 'memory' | 'locks' | 'merge' | 'forced'
 
 export interface CheckedProcess {
   readonly name: string
-  /** True for the old release, which supports only feature level 1 and does not report data loss. */
-  readonly isOld: boolean
   readonly state: StateNode
   /** The process's earlier states that were replaced by a snapshot. */
   readonly replaced: StateNode[]
@@ -150,7 +148,7 @@ export class OperatorChecker {
     }
     for (const process of processes) {
       const lost = process.replaced.map(old => writeMissingIn(state, old)).find(write => write !== undefined)
-      if (lost !== undefined && process.losses === 0 && !process.isOld && !excuses.has('locks')) {
+      if (lost !== undefined && process.losses === 0 && !excuses.has('locks')) {
         this.violated(`${process.name} had '${lost.event}', and does not report its loss`)
       }
       process.replaced.length = 0

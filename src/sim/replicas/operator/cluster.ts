@@ -34,7 +34,7 @@ export class OperatedNode {
   readonly host: BusHost
   process: ServiceProcess | undefined
   disk: NodeDisk | undefined
-  /** True if the node runs the old release, which supports only feature level 1 and has no directory. */
+  /** True if the node runs the previous release, without a directory. */
   isOld = false
   release: ReleaseOptions | undefined
   /** True if the node starts without its directory, like a client that finds no coordination server. */
@@ -49,8 +49,6 @@ export class OperatedNode {
   reportsDelayedUntil = 0
   /** True if the node's replica is expected to stop with an error. */
   isUnwelcome = false
-  /** The state that the node's replica has last held. */
-  lastStateId: string | undefined
   /** The node's own configuration, if it differs from that of the cluster. */
   lists: NodeLists | undefined
   changing: ChangingList | undefined
@@ -186,7 +184,6 @@ export class OperatedCluster {
 
   #remove(node: OperatedNode, keepsDaemon: boolean): void {
     const { process, host } = node
-    node.lastStateId = process?.replica.status.stateId ?? node.lastStateId
     node.process = undefined
     node.starting = undefined
     node.stopping = undefined
@@ -268,7 +265,7 @@ export class OperatedCluster {
     const roll = prng.float()
     if (roll < 0.1) process.read()
     else if (roll < 0.15 && this.plan.quorum !== 'device') process.openHandle()
-    else if (roll < 0.35 && this.plan.commitsInMemory && !process.isOld) process.flush()
+    else if (roll < 0.35 && this.plan.commitsInMemory) process.flush()
     else for (let i = roll > 0.95 ? 6 : 1; i > 0; i--) this.write(node)
   }
 
@@ -363,7 +360,7 @@ export class OperatedCluster {
     if (hosts.areKnown || isPaused || reportsDelayedUntil > this.turns) return
     const reports = new Map<number, HostReport>()
     for (const other of this.nodes) {
-      // C daemons and the old release send no report.
+      // C daemons and old nodes send no report.
       if (!this.plan.hasSafeDelivery || other.isOld || !host.ring?.hosts.includes(other.host)) continue
       const hasStoredState = other.marker !== undefined
       reports.set(other.id, { version: PACKAGE_VERSION, supportedLevel: FEATURE_LEVEL, hasStoredState })
@@ -379,10 +376,8 @@ export class OperatedCluster {
       this.start(node)
       return
     }
-    // An old-release non-voter may fail: the cluster raises its feature level without it, and the operator upgrades it
-    // later. So may a voter that missed the creation of the state, at which an unknown version counts as level 4.
-    const hadState = this.processes.some(({ replica }) => replica.status.stateId === (node.lastStateId ?? ''))
-    const isLeftBehind = node.isOld && !node.isUnwelcome && !(hadState && this.lists.voters.includes(node.id))
+    // An old non-voter may fail: the cluster raises its feature level without it, and the operator upgrades it later.
+    const isLeftBehind = node.isOld && !node.isUnwelcome && !this.lists.voters.includes(node.id)
     if (!node.isUnwelcome && !isLeftBehind) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)
     this.checker.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')

@@ -2,7 +2,7 @@
 // in agreement and declares to the checker which data loss it permits. Unless it does, no write may be lost and no
 // recovery is forced.
 
-import { BASE_LEVEL, isUpgrade } from '../../../library/replication/consensus/feature-rules.js'
+import { isUpgrade, V0_5_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
 import { majorityOf } from '../../../library/replication/consensus/voters.js'
 import { restoredImage } from '../../../library/replication/majority/restored.js'
 import { CommitViolation } from '../checker.js'
@@ -339,7 +339,7 @@ export function* upgrade(operator: Operator): Turns {
     yield* operator.stop([absent])
     yield* operator.expectWrites(cluster.nodes.filter(node => node !== absent))
     yield* operator.pause()
-    if (cluster.processes.some(({ replica }) => isUpgrade(BASE_LEVEL, replica.status.featureLevel))) {
+    if (cluster.processes.some(({ replica }) => isUpgrade(V0_5_LEVEL, replica.status.featureLevel))) {
       throw new CommitViolation(`the feature level rises while voter ${absent.id} is absent`)
     }
     absent.isOld = false
@@ -364,7 +364,7 @@ export function* rollBack(operator: Operator): Turns {
   const node = prng.pick(cluster.nodes)
   cluster.tell(`node ${node.id} goes back to the old release`)
   yield* operator.expect('the switch is done', () =>
-    cluster.processes.every(({ replica }) => isUpgrade(BASE_LEVEL, replica.status.featureLevel)),
+    cluster.processes.every(({ replica }) => isUpgrade(V0_5_LEVEL, replica.status.featureLevel)),
   )
   yield* operator.stop([node])
   node.isOld = true

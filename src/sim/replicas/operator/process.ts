@@ -6,7 +6,7 @@ import type { Member, MemberChange } from '../../../library/core/events.js'
 import { includesMember } from '../../../library/core/members.js'
 import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
 import type { ServiceOptions } from '../../../library/replication/consensus/context.js'
-import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
 import { StateLoadError } from '../../../library/replication/machine/state-loader.js'
@@ -31,14 +31,16 @@ const HAND_OVER_MS = 8000
 const ABSENT_VOTER_MS = 1000
 
 /** The release of a process, if it is not the current one without a hold. */
-export type ReleaseOptions = Partial<Pick<ServiceOptions, 'level' | 'maxLevel' | 'version' | 'hosts'>>
+export type ReleaseOptions = Partial<
+  Pick<ServiceOptions, 'level' | 'maxLevel' | 'hasRoomForImage' | 'version' | 'hosts'>
+>
 
 export interface ProcessOptions {
   readonly self: ReplicaId
   readonly hosts: SimHosts
   readonly plan: ClusterPlan
   readonly checker: OperatorChecker
-  /** True for the old release, which supports only feature level 1. */
+  /** True for the previous release. */
   readonly isOld: boolean
   readonly release?: ReleaseOptions | undefined
   readonly directory: StateDirectory | undefined
@@ -57,7 +59,6 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   readonly nodeId: number
   readonly pid: number
   readonly name: string
-  readonly isOld: boolean
   readonly hasSafeDelivery: boolean
   readonly inbox: BusEvent[] = []
   /** Decisions of the quorum service, which come over another connection. */
@@ -90,12 +91,11 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     this.pid = pid
     this.hosts = hosts
     this.name = `${nodeId}:${incarnation}${isOld ? ' (old)' : ''}`
-    this.isOld = isOld
     this.hasSafeDelivery = plan.hasSafeDelivery
     this.state = checker.tree.root
     this.#checker = checker
     this.#commitsInMemory = commitsInMemory
-    const stepBytes = isOld ? undefined : plan.stepBytes
+    const { stepBytes } = plan
     if (stepBytes !== undefined) this.steps = new SimSteps(checker, directory, () => this.replica)
     const replica = new MajorityReplica({
       self: { nodeId, pid },
@@ -108,21 +108,19 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       directory,
       chunkBytes: plan.chunkBytes,
       stepBytes,
-      service: isOld
-        ? undefined
-        : {
-            level: FEATURE_LEVEL,
-            commitsInMemory,
-            followsQuorum: plan.quorum !== undefined,
-            pauses: this.pauses,
-            hosts,
-            refusal: REFUSAL,
-            ...release,
-          },
+      service: {
+        level: isOld ? V0_5_LEVEL : FEATURE_LEVEL,
+        commitsInMemory,
+        followsQuorum: plan.quorum !== undefined,
+        pauses: this.pauses,
+        hosts,
+        refusal: REFUSAL,
+        ...release,
+      },
     })
     this.replica = replica
     if (!plan.hasSafeDelivery) replica.confirmByMessage()
-    else if (plan.usesDirectReports && !isOld) replica.useDirectReceipts()
+    else if (plan.usesDirectReports) replica.useDirectReceipts()
   }
 
   get #machine(): StateMachine<StateNode> & ServiceMachine {
@@ -226,11 +224,11 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   }
 
   get isReady(): boolean {
-    return this.isOld ? this.replica.state === 'active' : this.replica.status.isReady
+    return this.replica.status.isReady
   }
 
   get isDurable(): boolean {
-    return !this.isOld && this.replica.status.isDurable
+    return this.replica.status.isDurable
   }
 
   // Takes the next group event from the inbox and passes it to the replica, as the real driver does.
@@ -275,7 +273,6 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
 
   /** No pause of a handover is longer than a turn, so the caller takes one step in each. */
   *handOver(startProbe: HandoverOptions['startProbe']): HandoverSteps {
-    if (this.isOld) return 'done'
     const now = (): number => this.#turns * MS_PER_TURN
     return yield* handOver(this.replica, { now, timeoutMs: HAND_OVER_MS, absentMs: ABSENT_VOTER_MS, startProbe })
   }

@@ -6,10 +6,8 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { PACKAGE_VERSION } from '../../../../src/base/version.js'
-import { connect } from '../../../../src/client.js'
 import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-groups.js'
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
-import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { allowedLevel, HOLD_VARIABLE } from '../../../../src/library/coordination/replica/level-hold.js'
 import { SERVICE_NAMES } from '../../../../src/library/operations/services.js'
 import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
@@ -87,38 +85,20 @@ describe('the setting that holds back a cluster upgrade (max_feature_level)', {
   timeout: 280_000,
   concurrency: true,
 }, () => {
-  it('keeps calls under several locks disabled while it is set to 6, even for a connected client', async t => {
-    const { options, backup } = await site(t, [1])
-    const socket = `${backup}.sock`
-    const node = await startNode({ ...options(1, 6), listen: { socket } })
-    try {
-      await node.ready()
-      await using client = await connect({ servers: socket })
-      const locks = [await node.lock(['a', 'b']), await client.lock(['c', 'd'])]
-      const refused = { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no', message: /under several locks .* upgraded/ }
-      for (const lock of locks) {
-        const calls = [lock.map('m').get('n'), lock.map('m').increment('n'), lock.queue('q').put(1)]
-        await Promise.all(calls.map(call => assert.rejects(call, refused)))
-      }
-      await assert.rejects(
-        mapsOf(node).replica.write('map.clear', Object.assign({ mark: 'x,y' }, { map: 'm' })),
-        refused,
-      )
-      assert.equal(await client.lock(['e', 'e'], lock => lock.map('m').increment('n')), 1)
-      await node.finalizeUpgrade()
-      for (const lock of locks) await lock.map('m').increment('n')
-      assert.equal(await node.map('m').get('n'), 3)
-    } finally {
-      await node.close()
-    }
+  it('counts as 8 if it is lower, with one warning', async t => {
+    const { start, lines } = await site(t, [1])
+    const node = await start(1, 6)
+    assert.deepEqual(await levelsOf(node), [8])
+    assert.equal(await node.lock(['a', 'b'], lock => lock.map('m').increment('n')), 1)
+    assert.equal(lines.filter(line => /hold at feature level 6 counts as 8/.test(line)).length, 1)
   })
 
   it('is reported, and is lifted by finalizing the upgrade while all voters are running', async t => {
     const { start, lines } = await site(t, [1, 2, 3])
     // Every node has the hold, because a new state does not wait for a node that starts late.
-    const [one, , three] = await Promise.all([start(1, 4), start(2, 4), start(3, 4)])
+    const [one, , three] = await Promise.all([start(1, 8), start(2, 8), start(3, 8)])
     await one.map('orders').set('a', 1)
-    const warnings = () => lines.filter(line => /^1: .*stay at feature level 4 of \d+: .*holds level 4/.test(line))
+    const warnings = () => lines.filter(line => /^1: .*stay at feature level 8 of \d+: .*holds level 8/.test(line))
     while (warnings().length === 0) await pause(50, undefined, { signal: t.signal })
     const status = (await one.upgradeStatus()).find(({ service }) => service === 'maps')!
     assert.deepEqual(
@@ -132,7 +112,7 @@ describe('the setting that holds back a cluster upgrade (max_feature_level)', {
     await three.close()
     assert.equal(warnings().length, 1)
     await assert.rejects(one.finalizeUpgrade(), { code: 'CS_ERR_TRY_AGAIN', message: /node 3 / })
-    assert.deepEqual(await levelsOf(one), [4])
+    assert.deepEqual(await levelsOf(one), [8])
 
     const back = await start(3)
     assert.deepEqual(await back.finalizeUpgrade(), [...SERVICE_NAMES].sort())
@@ -146,13 +126,13 @@ describe('the setting that holds back a cluster upgrade (max_feature_level)', {
 
   it('survives a restore, ends when it is removed, and never downgrades the cluster', async t => {
     const { start, options, backup } = await site(t, [1])
-    const first = await start(1, 4)
+    const first = await start(1, 8)
     await first.map('orders').set('a', 1)
     await first.backup(backup)
     await first.close()
-    await restoreBackup(backup, options(1, 4, 'second'))
-    const restored = await start(1, 4, 'second')
-    assert.deepEqual(await levelsOf(restored), [4])
+    await restoreBackup(backup, options(1, 8, 'second'))
+    const restored = await start(1, 8, 'second')
+    assert.deepEqual(await levelsOf(restored), [8])
     await restored.close()
 
     const released = await start(1, undefined, 'second')
@@ -162,27 +142,27 @@ describe('the setting that holds back a cluster upgrade (max_feature_level)', {
     const late = await start(1, 4, 'second')
     assert.deepEqual(await levelsOf(late), [FEATURE_LEVEL])
     assert.equal(await late.map('orders').get('a'), 1)
-    await assert.rejects(restoreBackup(backup, options(1, 4, 'third')), /this node holds level 4/)
+    await assert.rejects(restoreBackup(backup, options(1, 4, 'third')), /this node holds level 8/)
   })
 
   it('is the lower of the configuration key and the environment variable', () => {
     assert.equal(allowedLevel(undefined, { [HOLD_VARIABLE]: '' }), FEATURE_LEVEL)
     assert.equal(allowedLevel(99, {}), FEATURE_LEVEL)
-    assert.equal(allowedLevel(5, { [HOLD_VARIABLE]: '4' }), 4)
-    assert.equal(allowedLevel('4', { [HOLD_VARIABLE]: '5' }), 4)
+    assert.equal(allowedLevel(9, { [HOLD_VARIABLE]: '8' }), 8)
+    assert.equal(allowedLevel('8', { [HOLD_VARIABLE]: '9' }), 8)
   })
 
   it('is refused unless its value is a supported feature level', async t => {
     for (const value of ['3', '0', '-4', '4.0', '0.1.0', 'yes', ' ']) {
       assert.throws(() => allowedLevel(4, { [HOLD_VARIABLE]: value }), /COROSYNC_MAX_FEATURE_LEVEL must be/)
     }
-    await assert.rejects((await site(t, [1])).start(1, 3), /quorum.max_feature_level must be .* at least 4, not '3'/)
+    await assert.rejects((await site(t, [1])).start(1, 3), /quorum.max_feature_level must be .* such as 8, not '3'/)
   })
 })
 
 describe('a node that was just partitioned', () => {
   it('refuses to finalize a cluster upgrade, and does not finalize it after the partition heals', async t => {
-    process.env[HOLD_VARIABLE] = '4'
+    process.env[HOLD_VARIABLE] = '8'
     t.after(() => delete process.env[HOLD_VARIABLE])
     const cluster = await createTestCluster({ nodes: 3 })
     t.after(() => cluster.close())
@@ -192,6 +172,6 @@ describe('a node that was just partitioned', () => {
     await cluster.advance(10_000)
     await cluster.heal()
     await refusal
-    assert.deepEqual(await levelsOf(cluster.node(2)), [4])
+    assert.deepEqual(await levelsOf(cluster.node(2)), [8])
   })
 })

@@ -217,7 +217,10 @@ export function playCase(code: ReplicaCode, { way, seed, rounds }: ReportCase): 
   const DURING_TERM: readonly (() => unknown)[] = [
     () => send(anyone(), { type: GroupMessage.COMMAND, number: 60 + events.int(9), data: Uint8Array.of(1) }),
     () => send(anyone(), { type: GroupMessage.READY }),
-    () => send(anyone(), { type: GroupMessage.STORED, directoryId: peerOf(anyone()).directoryId, length: 9 }),
+    () => {
+      const { length, fingerprint } = core.kernel.log.point
+      send(anyone(), { type: GroupMessage.STORED, directoryId: peerOf(anyone()).directoryId, fingerprint, length })
+    },
     () => report(anyone(), events.pick([0, IN_TERM, IN_TERM | FORCE])),
     () => setMembers(drawHolders(self)),
     () => core.uncertain(drawHolders(self).map(({ nodeId }) => nodeId)),

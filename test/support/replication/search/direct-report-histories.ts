@@ -204,7 +204,7 @@ export const DIRECT_REPORT_HISTORIES = {
       .run('write 3')
       .forgetSent()
       .give(3, 'flush')
-      .assertSent(['STORED_REQUEST 3', 'STORED 1', 'STORED 2']),
+      .assertSent(['STORED_REQUEST 3', 'STORED 1', 'STORED 2', 'STORED 3']),
 
   'the peer of a replica with a stalled disk starts a new term only when a write waits for that disk': (
     code: ReplicaCode,

@@ -106,7 +106,6 @@ export const REACHED_RULES: Readonly<Record<string, Reach>> = {
   'takeover-omits-sick-disks': ['takeover-two', 7, /kill|close/],
   'undecided-ring-ends-sync': ['takeover-two', 108, /\|/],
   'daemon-stands-in-for-replica': ['tie-breaker', 1],
-  'unknown-founder-is-recent': ['tie-breaker', 1],
   'halt-after-full-election': ['two-clusters', 68],
   'halt-waits-for-busy-voters': ['two-clusters', 11],
   'larger-cluster-wins': ['two-clusters', 14],

@@ -2,7 +2,7 @@
 // quorum. The seed draws the settings, the procedures, their nodes and their timing. In: a seed. Out: counts. Throws an
 // AssertionError when a promise of docs/reference/voters.md, docs/how-to/two-nodes.md or upgrade.md is broken.
 
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import { type EngineSetup, type Focus, PROCEDURES, type ProcedureName } from '../../coordination/history/setup.js'
 import { Stage, type Tell } from '../../coordination/history/stage.js'
@@ -62,7 +62,7 @@ function drawSetup(prng: Prng, focus: Focus): Focus {
   const quorums = ['auto_tie_breaker', 'no provider', ...(nodes.length === 2 ? (['two_node'] as const) : [])] as const
   const engine: EngineSetup = {
     usesFastPath: prng.chance(0.7),
-    heldLevel: prng.chance(0.25) ? V0_1_LEVEL + prng.int(FEATURE_LEVEL - V0_1_LEVEL) : undefined,
+    heldLevel: prng.chance(0.25) ? LOWEST_RUNNING_LEVEL + prng.int(FEATURE_LEVEL - LOWEST_RUNNING_LEVEL) : undefined,
     follows: nodes.length <= 3 && prng.chance(0.55) ? prng.pick(quorums) : undefined,
     triggers: ['ring changes', 'election reports', 'chunks'],
     delayMs: prng.pick([0.1, 0.5, 2]),

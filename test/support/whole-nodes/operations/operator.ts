@@ -4,11 +4,6 @@
 import assert from 'node:assert/strict'
 import { ClusterError } from '../../../../src/library/core/errors.js'
 import { holdServices } from '../../../../src/library/operations/services.js'
-import {
-  FEATURE_LEVEL,
-  type FeatureRule,
-  hasRule,
-} from '../../../../src/library/replication/consensus/feature-rules.js'
 import { describe, type Host } from '../../coordination/history/deployment.js'
 import type { Stage } from '../../coordination/history/stage.js'
 import { Audit, SERVE_MS } from './audit.js'
@@ -48,11 +43,6 @@ export class Operator {
   /** True if both sides of a partition have quorum. */
   get canSplit(): boolean {
     return this.followsQuorum && this.stage.setup.engine!.follows !== 'auto_tie_breaker'
-  }
-
-  /** True if the level has had this rule from the start. */
-  hasRule(rule: FeatureRule): boolean {
-    return hasRule(this.stage.setup.engine!.heldLevel ?? FEATURE_LEVEL, rule)
   }
 
   /** True if these nodes must continue when all others fail. */

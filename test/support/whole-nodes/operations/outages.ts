@@ -60,7 +60,7 @@ export async function splitBrain(operator: Operator): Promise<void> {
     const key = writers.includes(side) ? await operator.continueOn(side[0]!) : undefined
     if (key === undefined) await audit.browse(side[0]!)
     else keys.push(key)
-    if (key !== undefined && (writers.length > 1 || !operator.hasRule('lateWriters'))) audit.mayLose(true, [key])
+    if (key !== undefined && writers.length > 1) audit.mayLose(true, [key])
     if (!setup.isDurable || prng.chance(0.6)) continue
     operator.kill(side)
     await operator.start(side)
@@ -92,7 +92,7 @@ export async function sickDisks(operator: Operator): Promise<void> {
   stage.fault('sick disks', `the disks of ${sick.map(({ nodeId }) => nodeId).join(' ')} ${hangs ? 'hang' : 'fail'}`)
   if (hangs) for (const host of sick) host.disksHangUntil = until
   else for (const disk of disks) disk.failsAt = { call: disk.calls + 1, isForEver: true }
-  const takesOver = operator.followsQuorum && operator.hasRule('sickDiskTakeover')
+  const takesOver = operator.followsQuorum
   if (!isRestarting && (takesOver || stage.deployment.isMajority(healthy)))
     await operator.continueOn(healthy[0]!, SICK_MS)
   else await audit.tryServe(healthy[0]!, SICK_MS)

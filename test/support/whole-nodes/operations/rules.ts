@@ -53,11 +53,11 @@ export const OPERATION_RULES: readonly BrokenRule[] = [
     ['half-of-the-directories-suffice', NOT_READY, 1],
   ]),
   ...rulesOf(['rollingRestart'], onDisks(2, { follows: 'two_node' }), [['hand-over-the-vote', FALSE_LOSS, 4]]),
-  ...rulesOf(['rollingRestart'], onDisks(3, { heldLevel: 6 }), [
+  ...rulesOf(['rollingRestart'], onDisks(3, { heldLevel: 8 }), [
     ['upgrade-needs-all-voters', LEVEL, 1],
     ['any-member-holds-level', LEVEL, 1],
   ]),
-  ...rulesOf(['rollingRestart'], onDisks(2, { follows: 'two_node', heldLevel: 6 }), [
+  ...rulesOf(['rollingRestart'], onDisks(2, { follows: 'two_node', heldLevel: 8 }), [
     ['takeover-keeps-level', LEVEL, 8],
   ]),
   ...rulesOf(['crashes'], IN_MEMORY, [

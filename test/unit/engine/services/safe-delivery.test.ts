@@ -48,6 +48,7 @@ describe('a CPG connection with safe delivery', () => {
     const directoryId = { nodeId: 2, pid: 20, incarnation: 1 }
     const receipt = encodeGroupMessage({
       type: GroupMessage.STORED,
+      fingerprint: [1, 2],
       incarnation: 1,
       term: NO_TERM,
       directoryId,
@@ -79,7 +80,15 @@ describe('a CPG connection with safe delivery', () => {
     const { layer, queue } = world.nodes[0]!
     const record = queue.position
     assert.deepEqual([early.look().length, layer.awaitsSafe()], [1, true])
-    early.mcast(encodeGroupMessage({ type: GroupMessage.STORED, ...header, directoryId: NO_REPLICA, length: 1 }))
+    early.mcast(
+      encodeGroupMessage({
+        type: GroupMessage.STORED,
+        ...header,
+        directoryId: NO_REPLICA,
+        fingerprint: [1, 2],
+        length: 1,
+      }),
+    )
     world.run()
     assert.equal(early.look().length, 0)
     layer.safeReached(record)

@@ -21,7 +21,7 @@ export function withoutDefeated(reports: readonly StatusReport[], primary: Prima
   )
   const older = logs.filter(log => own.some(winner => defeatsOlderLog(primary, winner, log)))
   if (defeated.length + older.length === 0) return reports
-  // A replica of release 0.3.0 must find the same winner, from what a defeated replica reports to it.
+  // A replica without a primary component must find the same winner, from what a defeated replica reports to it.
   const isShared = older.length === 0 && reports.some(({ log }) => log.historyRoot === undefined)
   return reports.map(report => {
     const { log } = report

@@ -85,7 +85,7 @@ export class PrimaryLineage {
     return this.#announced.get(addressKey(member))
   }
 
-  /** This replica has the log of a term. Release 0.3.0 announces no root for its terms. */
+  /** This replica has the log of a term. A node without a primary component announces no root. */
   follow(announced: number | undefined): void {
     const root = announced ?? this.#context.options.service?.primary?.root
     this.#isUnstored ||= root !== this.#root

@@ -7,7 +7,15 @@ import { BASE_LEVEL, hasRule } from '../feature-rules.js'
 import type { NewStateId, TermRequest } from '../kernel/opening.js'
 import type { ReplicaId } from '../replica-id.js'
 import { assures, isBackup, remembers, type StatusReport } from '../status/report.js'
-import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from '../upgrade.js'
+import {
+  commonLevel,
+  directoryIdsOf,
+  durableDirectoryIds,
+  hasOldLog,
+  levelOfOldLog,
+  lowestLevelOf,
+  nodesWithoutDirectory,
+} from '../upgrade.js'
 import { blockingOf } from '../voters.js'
 import type { Choice, ChoiceInput, NoChoice } from './input.js'
 
@@ -24,11 +32,7 @@ export function termRequestOf(choice: WinningChoice, input: ChoiceInput, context
   const isNew = choice.kind === 'new'
   const moved = choice.kind === 'log' && choice.best.log.hasMoved ? choice.best.log : undefined
   const voters = moved?.voters ?? votersOf(choice, members, input, context)
-  const knowsLevels = input.rules.isService && reports.length === context.group.members.length
-  const level = Math.max(
-    isNew ? BASE_LEVEL : log.features.level,
-    knowsLevels ? commonLevel(context, voters, reports, isNew) : BASE_LEVEL,
-  )
+  const level = levelOf(cause, voters, input, context)
   const directoryIds = moved?.directoryIds ?? votingDirectoriesOf(choice, level, voters, input, context)
   // A replica that holds the old state may miss this OPEN, and must not block the new state.
   const givesUpState = choice.kind !== 'log' && reports.some(remembers)
@@ -41,6 +45,22 @@ export function termRequestOf(choice: WinningChoice, input: ChoiceInput, context
   // rule: forced-recovery-starts-era
   const startsEra = recovery !== undefined || givesUpState || outranksAbsent
   return { ...request, newStateId: { cause, voters, directoryIds, level, startsEra } }
+}
+
+function levelOf(
+  cause: NewStateId['cause'],
+  voters: readonly number[],
+  input: ChoiceInput,
+  context: ReplicaContext,
+): number {
+  const { group, kernel, options } = context
+  const isNew = cause === 'new state'
+  // The administrator wants this state to run, so a hold that was left from an upgrade must not stop it.
+  const ignoresHolds = cause === 'restore' || cause === 'forced recovery'
+  if (!isNew && hasOldLog(context)) return levelOfOldLog(context, ignoresHolds)
+  const knowsLevels = input.rules.isService && input.reports.length === group.members.length
+  const lowest = isNew ? lowestLevelOf(options.service) : kernel.log.features.level
+  return Math.max(lowest, knowsLevels ? commonLevel(context, voters, input.reports, isNew) : BASE_LEVEL)
 }
 
 /** Undefined if the log continues as it is. */

@@ -24,9 +24,10 @@ import {
   ReplicaLog,
 } from '../log.js'
 import type { OpenMessage } from '../messages.js'
-import { keepsState, type ReplicaId } from '../replica-id.js'
+import { keepsState, type ReplicaId, sameReplica } from '../replica-id.js'
 import { decodeHistory } from '../stored-history.js'
-import { areInOrder, compareTerms, type LogPoint, NO_TERM, nextTerm, sameFingerprint, type Term } from '../term.js'
+import { areInOrder, compareTerms, NO_TERM, nextTerm, sameFingerprint, type Term } from '../term.js'
+import { hasOldLog } from '../upgrade.js'
 import {
   changesStateId,
   type OpeningFacts,
@@ -159,14 +160,6 @@ export class Kernel {
       output.committed(each)
     }
     return true
-  }
-
-  /** Starts the log of a state from a release without logs. */
-  inherit(beginning: LogBeginning, origin: LogPoint, remembers: boolean): void {
-    this.#log.inherit(beginning, origin)
-    this.#remembers = remembers
-    this.#see(origin.term)
-    if (remembers) this.rewrite()
   }
 
   /** Stores the whole log again, as after a failure of the disk. */
@@ -307,6 +300,9 @@ export class Kernel {
   /** Appends the next entry of the open term. A duplicate or an outdated change has no effect. */
   append(entry: LogEntry): void {
     this.#assert(this.#hasTermLog && entry.term === this.#term, 'an entry is appended outside its term')
+    const isSubmitted = entry.kind === EntryKind.COMMAND || entry.kind === EntryKind.SYNC
+    const isTooEarly = isSubmitted && hasOldLog(this.#context) && sameReplica(entry.from, this.#context.options.self)
+    this.#assert(!isTooEarly, 'this replica has sent a command below the lowest running level')
     this.#append(entry)
   }
 

@@ -1,7 +1,7 @@
 // Release 0.3.0 has a primary component, but does not label a log with the history to which it belongs. In: two logs of
 // a merge. Out: whether the one from that release has lost.
 
-import type { PrimaryView } from '../context.js'
+import type { PrimaryView, ReplicaContext } from '../context.js'
 import { areUnrelated } from '../election/unrelated.js'
 import { hasRule } from '../feature-rules.js'
 import { mayHaveWrites, type ReportedLog } from '../status/report.js'
@@ -15,4 +15,14 @@ export function defeatsOlderLog(primary: PrimaryView, a: ReportedLog, b: Reporte
   if (!hasLabel(a) || hasLabel(b) || !areUnrelated(a, b) || a.restoredAt !== b.restoredAt) return false
   // rule: upgraded-log-defeats-older-one
   return primary.outranksOlderRelease && primary.relationTo(a.historyRoot ?? 0) === 'own' && mayHaveWrites(a)
+}
+
+/**
+ * The members of the primary that may have the log which has defeated this one, and whose replicas have not joined. A
+ * switch of level labels the log. If 1 had lost against 2 and 3, and switched before they joined, it could then win.
+ */
+export function unheardRivals({ group, kernel, rules }: ReplicaContext): readonly number[] {
+  const { primary } = rules
+  if (!primary?.outranksOlderRelease || hasRule(kernel.log.features.level, 'historyLabels')) return []
+  return primary.members.filter(node => !group.members.some(({ nodeId }) => nodeId === node))
 }

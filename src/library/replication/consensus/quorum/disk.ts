@@ -4,7 +4,6 @@
 
 import { type ChoiceInput, votersWithout, waitForVoters, waitOn } from '../election/input.js'
 import { votesFor } from '../election/unrelated.js'
-import { hasRule } from '../feature-rules.js'
 import { sameReplica } from '../replica-id.js'
 import { assures, hasDirectory, type StatusReport } from '../status/report.js'
 import { compareLogs, compareTerms, sameFingerprint } from '../term.js'
@@ -40,10 +39,7 @@ export function hasHalfOfTheDisks({ log }: StatusReport, { reports, rules }: Cho
   const { voters, directoryIds } = log
   if (log.votersMayChange) return false
   const isSure = (report: StatusReport): boolean =>
-    assures(report, 'isSure') &&
-    sameFingerprint(report.log.stateId, log.stateId) &&
-    // Older releases report that they are sure even if another voter may have taken over.
-    (!rules.allowsTakeover || hasRule(report.supportedLevel, 'takeoverDoubt'))
+    assures(report, 'isSure') && sameFingerprint(report.log.stateId, log.stateId)
   // After a takeover, one lost directory may have had the only copy. The state of an application needs the same proof.
   const needsSure = rules.allowsTakeover || !rules.isService
   if (needsSure && !(/* rule: sure-half-suffices */ reports.some(isSure))) return false

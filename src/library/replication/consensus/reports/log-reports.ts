@@ -11,10 +11,9 @@ export class LogReports {
   readonly #context: ReplicaContext
   readonly #term: Term
   readonly #direct: DirectReports
-  /** The stored log length that this replica last reported: in any way, in order, and in order without a checksum. */
+  /** The stored log length that this replica last reported: in any way, and in order. */
   #sentLength = 0
   #orderedLength = 0
-  #plainLength = 0
   /** The length that the ordered reports of this replica must reach, and that it has asked of the others. */
   #dueLength = 0
   #requestedLength = 0
@@ -75,7 +74,6 @@ export class LogReports {
     return this.#sentLength === this.#orderedLength ? undefined : this.takeStored(true)
   }
 
-  /** Each report is repeated without its checksum while a member may run an older release. */
   takeStored(mustOrder = false): StoredMessage | DirectStoredMessage | undefined {
     const { comparison, journal, kernel, options, rules, mayCommit } = this.#context
     const { directoryId, self } = options
@@ -88,11 +86,7 @@ export class LogReports {
     const { incarnation } = self
     const term = this.#term
     const length = journal.storedLength < kernel.log.openedAt ? 0 : journal.storedLength
-    if (length === this.#orderedLength) {
-      if (length === this.#plainLength || comparison.areAllComparing) return undefined
-      this.#plainLength = length
-      return { type: GroupMessage.STORED, incarnation, term, directoryId, fingerprint: undefined, length }
-    }
+    if (length === this.#orderedLength) return undefined
     const mayPutOff = !mustOrder && this.#mayPutOff(length)
     // Even when an ordered report is due, the direct one comes first: it shows the others that none was lost.
     // rule: memory-commits-need-no-direct-report
@@ -108,11 +102,10 @@ export class LogReports {
 
   /** True if the ordered report of this length may wait. */
   #mayPutOff(length: number): boolean {
-    const { comparison, mayHaveGaps, usesDirectReports } = this.#context
+    const { mayHaveGaps, usesDirectReports } = this.#context
     if (!usesDirectReports) return false
-    // Replicas can disagree on this for a whole term, so it does not keep them from counting the reports of others.
-    // rule: direct-reports-need-this-release
-    if (mayHaveGaps || !comparison.areAllComparing) return false
+    // rule: direct-reports-need-safe-delivery
+    if (mayHaveGaps) return false
     // After a disk error the length is 0. That report must not wait, or the others would count entries that the disk
     // may have lost.
     // rule: withdrawal-is-ordered
@@ -127,9 +120,8 @@ export class LogReports {
     return this.#direct.isSteady
   }
 
-  /** A report that cannot be compared counts only if it commits nothing, or comes from an older release. */
+  /** A report that cannot be compared counts only if it commits nothing. */
   check({ fingerprint, length }: StoredMessage): 'counts' | 'ignored' | 'different' {
-    if (fingerprint === undefined) return 'counts'
     const { comparison, kernel } = this.#context
     const result = comparison.compare({ length, fingerprint })
     if (result === 'different') return result

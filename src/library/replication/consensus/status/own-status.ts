@@ -1,24 +1,25 @@
 // Builds the STATUS message of this replica. In: its kernel, its directory and its host. Out: the fields of codec.ts.
 
-import type { ConsensusOptions, OwnRequest, ReplicaContext } from '../context.js'
+import type { OwnRequest, ReplicaContext } from '../context.js'
 import { BASE_LEVEL } from '../feature-rules.js'
 import { GroupMessage, type ReleaseMessage, type WireStatus } from '../messages.js'
 import { NO_REPLICA } from '../replica-id.js'
 import type { Term } from '../term.js'
-import { allowedLevelOf } from '../upgrade.js'
+import { reportedHoldOf } from '../upgrade.js'
 import { logFieldsOf } from './codec.js'
 
-export function reportedLevels({ service }: ConsensusOptions): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> {
-  const supportedLevel = service?.level ?? BASE_LEVEL
-  return { supportedLevel, heldBack: supportedLevel - allowedLevelOf(service) }
+export function reportedLevels(context: ReplicaContext): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> {
+  const supportedLevel = context.options.service?.level ?? BASE_LEVEL
+  return { supportedLevel, heldBack: supportedLevel - reportedHoldOf(context) }
 }
 
 export function ownStatus(
-  { kernel, certainty, rules, options, journal, lineage, transferPhase, isQuorate }: ReplicaContext,
+  context: ReplicaContext,
   ring: Term,
   inTerm: boolean,
   { asks = false, answered = 0, recovery }: OwnRequest,
 ): WireStatus {
+  const { kernel, certainty, rules, options, journal, lineage, transferPhase, isQuorate } = context
   const { log, remembers, sawBeginning, seen, hasRestarted, isDamaged, unreadable } = kernel
   // Any voter may take over, so it is not enough that fewer than a majority have been away. For example, 1 takes over
   // in a partition, writes, and gets a new disk. If 2 were sure, it would continue without the write.
@@ -42,9 +43,9 @@ export function ownStatus(
     wasDurable: marker?.wasDurable ?? false,
     directoryId: options.directoryId ?? NO_REPLICA,
     promised: journal.promised,
-    ...reportedLevels(options),
+    ...reportedLevels(context),
     ...logFieldsOf(log, unreadable),
-    // Release 0.3.0 knows no defeated histories, but prefers a log that is in use.
+    // A node without a primary component knows no defeated histories, but prefers a log that is in use.
     ...(lineage.isDefeated && { isUnused: true }),
     inTerm,
     hasTransfer: transferPhase === 'receiving' || transferPhase === 'catching up',

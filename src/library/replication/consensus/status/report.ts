@@ -62,7 +62,7 @@ export interface ReportedLog {
   readonly restoredAt: number
   readonly level: number
   readonly point: LogPoint
-  /** True if all of the log is committed. Otherwise a CHECKSUM precedes the report, from version 0.4.0 on. */
+  /** True if all of the log is committed. Otherwise a CHECKSUM precedes the report. */
   readonly isCommitted: boolean
   /** The end of a torn or damaged last batch on disk. The log may have been stored up to there. */
   readonly unreadable: LogBound | undefined

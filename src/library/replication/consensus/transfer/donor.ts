@@ -4,7 +4,6 @@
 
 import { type SnapshotView, STEP_BYTES } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
-import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
 import {
   type CatchUpMarker,
   type DecodedMessage,
@@ -216,8 +215,7 @@ export class Donor {
   #baseOf(report: StatusReport): CatchUpMarker['base'] | undefined {
     const { log } = this.#context.kernel
     const { term, length } = report.log.point
-    if (!report.supportedLevel || !remembers(report) || !sameFingerprint(report.log.stateId, log.stateId))
-      return undefined
+    if (!remembers(report) || !sameFingerprint(report.log.stateId, log.stateId)) return undefined
     const fingerprint = this.#context.cache.recent.checksumAt(length)
     const ownTerm = log.terms.termAt(length)
     const isPrefix = ownTerm !== undefined && compareTerms(ownTerm, term) === 0
@@ -225,15 +223,14 @@ export class Donor {
   }
 
   /** Starts a snapshot once this replica's MARKER is delivered. */
-  sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly StatusReport[]): void {
-    const { certainty, group, kernel, options, sent, send } = this.#context
-    const level = Math.min(...receivers.map(({ supportedLevel }) => supportedLevel))
-    const isForOlder = !hasRule(kernel.log.features.level, 'reportedLevel') && !supportsLevel(level, BASE_LEVEL)
+  sendSnapshot(counter: number, isForWitnesses: boolean): void {
+    const { certainty, group, kernel, options, rules, sent, send } = this.#context
     const transfer = sent.begin(counter)
-    transfer.progress = hasRule(level, 'transferProgress') ? { offset: 0, silentTicks: 0 } : undefined
+    // Only a service decodes a snapshot while it arrives.
+    transfer.progress = rules.isService ? { offset: 0, silentTicks: 0 } : undefined
     this.#send(transfer)
     certainty.isOnlyCopy = false
-    const history = encodeTransferHistory(kernel.log, group, isForOlder)
+    const history = encodeTransferHistory(kernel.log, group)
     if (isForWitnesses) {
       sent.start(transfer, new OutgoingState(counter, history, NO_BYTES))
       return

@@ -234,8 +234,7 @@ export class TransferReceiver {
 
   /**
    * Stops only if the holders of the other log are a majority. Otherwise this log may be the one that continues, and
-   * the replica asks again. For example, 2 runs release 0.3.0 and opens a term alone. If 1 and 3 stopped, they would
-   * stay out after its upgrade.
+   * the replica asks again. For example, 2 is the only holder of a term. If 1 and 3 stopped, no majority would remain.
    */
   #refuseDiverged(reason: HaltReason, { voters }: ReadonlyLog, holders: readonly ReplicaId[]): void {
     const { comparison, options, halt } = this.#context

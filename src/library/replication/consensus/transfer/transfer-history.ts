@@ -40,12 +40,12 @@ function readHolders(fields: FieldReader): Holders {
   return { holders, stored }
 }
 
-/** Encodes a log and its holders. `isForOlder` omits the extension, for replicas that predate feature levels. */
-export function encodeTransferHistory(log: ReadonlyLog, group: ReplicaGroup, isForOlder: boolean): Uint8Array {
+/** Encodes a log and its holders. */
+export function encodeTransferHistory(log: ReadonlyLog, group: ReplicaGroup): Uint8Array {
   const fields = new FieldWriter()
   log.write(fields)
   writeHolders(fields, group)
-  if (!isForOlder) log.writeExtension(fields)
+  log.writeExtension(fields)
   return fields.finish()
 }
 

@@ -6,7 +6,7 @@ import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from './transfer.js'
 
 const FIRST_CREDIT_BYTES = MAX_BACKLOG_BYTES / 4
 
-/** The receiver's limit. It leaves room for commands in flight, and for writers of releases that keep no pace. */
+/** The receiver's limit. It leaves room for commands in flight. */
 export function backlogLimitOf(transferBytes: number): number {
   return MAX_BACKLOG_BYTES + transferBytes / 2
 }
@@ -25,7 +25,7 @@ export class TransferPace {
     return this.#creditBytes < FIRST_CREDIT_BYTES / 4
   }
 
-  /** `hasFixedLimit`: the receiver may be of version 0.1.0, whose limit does not grow with the state. */
+  /** `hasFixedLimit`: the receiver is an application, whose queue behind a slow restore has a fixed limit. */
   chunkDelivered({ counter, offset, total, data }: TransferChunk, hasFixedLimit: boolean): void {
     this.#hasProgressed = true
     // Each resumed part must be shorter than the one before it, or frequent elections would interrupt all of them.

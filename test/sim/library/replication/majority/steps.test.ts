@@ -5,7 +5,6 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FieldReader } from '../../../../../src/library/codecs/fields.js'
 import { bytesOf } from '../../../../../src/library/codecs/snapshot-view.js'
-import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
 import { isStateChunk } from '../../../../../src/library/replication/consensus/messages.js'
 import { STALL_TICKS } from '../../../../../src/library/replication/consensus/stalled-voters.js'
@@ -186,8 +185,8 @@ describe('the receiver of a state transfer that decodes slowly', () => {
   const stepBytes = UNDECODED_BYTES_MAX / 16
 
   /** The state has 24 chunks, and node 3 has decoded none. */
-  async function slowTransfer(level = FEATURE_LEVEL): Promise<[Ring, Process, Process, Process]> {
-    const [ring, donor, two] = await cluster(false, Object.assign(new Ring(), { stepBytes, level }))
+  async function slowTransfer(): Promise<[Ring, Process, Process, Process]> {
+    const [ring, donor, two] = await cluster(false, Object.assign(new Ring(), { stepBytes }))
     donor.machine.stateBytes = 23.5 * stepBytes
     const slow = await ring.create(3)
     ring.form(donor, two, slow)
@@ -234,11 +233,6 @@ describe('the receiver of a state transfer that decodes slowly', () => {
   it('is sent all chunks at once if it is needed for commits', async () => {
     const [ring, donor, , slow] = await slowTransfer()
     ring.change(donor, slow)
-    assert.equal(donor.machine.openViews, 0)
-  })
-
-  it('is sent all chunks at once if it runs an old release that reports no progress', async () => {
-    const [, donor] = await slowTransfer(V0_1_LEVEL)
     assert.equal(donor.machine.openViews, 0)
   })
 })

@@ -4,8 +4,8 @@
 
 import {
   FEATURE_LEVEL,
+  LOWEST_RUNNING_LEVEL,
   RELEASE_LEVELS,
-  V0_1_LEVEL,
 } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { waitFor } from '../availability.js'
 import { Violation } from '../checker.js'
@@ -129,7 +129,7 @@ export class TieBreaker extends Scenario {
   override finish(): void {
     const { cluster, setup } = this
     this.recover()
-    awaitLevel(this, cluster.running, V0_1_LEVEL)
+    awaitLevel(this, cluster.running, LOWEST_RUNNING_LEVEL)
     setup.trace?.(`the daemon of ${setup.names[this.#slot]} is upgraded`)
     cluster.hosts.set(setup.mode.nodes[this.#slot]!, {
       version: '1',

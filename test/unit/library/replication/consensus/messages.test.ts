@@ -77,7 +77,13 @@ const SAMPLES: readonly AnyGroupMessage[] = [
   { type: GroupMessage.READY, ...header },
   { type: GroupMessage.RELEASE, ...header, supportedLevel: 5, heldBack: 1, version: '0.2.0' },
   { type: GroupMessage.SYNC, ...header, number: 7 },
-  { type: GroupMessage.STORED, ...header, directoryId: { nodeId: 2, pid: 2, incarnation: 3 }, length: 2 ** 40 },
+  {
+    type: GroupMessage.STORED,
+    ...header,
+    directoryId: { nodeId: 2, pid: 2, incarnation: 3 },
+    fingerprint: [1, 2],
+    length: 2 ** 40,
+  },
   {
     type: GroupMessage.DIRECT_STORED,
     ...header,

@@ -17,7 +17,13 @@ function report(nodeId: number, record: Partial<PrimaryRecord> = {}, more: Parti
     isLeaving: false,
     forcesRecovery: false,
   }
-  return { nodeId, record: { ...emptyRecord(nodeId), ...record }, ...flags, ...more }
+  return {
+    nodeId,
+    record: { ...emptyRecord(nodeId), ...record },
+    details: { profile: undefined, identities: [] },
+    ...flags,
+    ...more,
+  }
 }
 
 function formed(root: number, ...nodes: readonly number[]) {

@@ -13,12 +13,12 @@ const FLAGS = {
   forcesRecovery: false,
 }
 
-/** The reports of a primary whose root is its lowest id. Without a profile, its nodes run release 0.3.0. */
-function primary(nodes: readonly number[], profile?: Partial<HistoryProfile>, era = 0): readonly NodeReport[] {
+/** The reports of a primary whose root is its lowest id. */
+function primary(nodes: readonly number[], profile: Partial<HistoryProfile>, era = 0): readonly NodeReport[] {
   const root = nodes[0]!
   const members = nodes.map(nodeId => ({ nodeId, recordId: nodeId }))
   const history = { root, era, peak: nodes.length, founders: members, last: { number: 1, members }, ambiguous: [] }
-  const details = profile && { identities: [], profile: { ...newProfile(root), hasData: true, ...profile } }
+  const details = { identities: [], profile: { ...newProfile(root), hasData: true, ...profile } }
   return nodes.map(nodeId => ({ ...FLAGS, nodeId, record: { id: nodeId, history, abandoned: [] }, details }))
 }
 
@@ -59,14 +59,4 @@ describe('the ranking of competing primary components', () => {
     const forced = primary([3], { origin: 1, ancestors: [{ root: 1, number: 1 }] }, 1)
     assert.deepEqual(outcome(primary([1, 2], { defeated: [9] }), forced), [3, 9])
   })
-
-  it('falls back to the rule of release 0.3.0 while a node of that release is present', () => {
-    assert.deepEqual(outcome(primary([1], { ageMs: 99 }), primary([2, 3], {}), primary([4]).map(withoutHistory)), [2])
-    assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { ageMs: 99 })), [1, 4])
-    assert.deepEqual(outcome(primary([1, 2, 3]), primary([4], { isOfOlderRelease: true })), [1])
-  })
 })
-
-function withoutHistory(report: NodeReport): NodeReport {
-  return { ...report, record: { ...report.record, history: undefined } }
-}
