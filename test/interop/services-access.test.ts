@@ -7,7 +7,7 @@ import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { connect } from '../../src/index.js'
 import { CallClient } from '../../src/library/call-protocol/client.js'
-import { SERVER_VERSION } from '../../src/library/coordination/common/server-frames.js'
+import { CLIENT_LEVELS, SERVER_VERSION } from '../../src/library/coordination/common/server-frames.js'
 import { askServer } from '../../src/library/coordination/server-connection/server-requests.js'
 import { NetworkClient, tokenHandshake } from '../support/access/network-client.js'
 import { makeSecrets } from '../support/access/secrets.js'
@@ -46,7 +46,7 @@ it("corosync-services admits both its socket's group and uidgid users, but only 
     process.setgroups!(groups)
     process.setegid!(gid)
     process.seteuid!(uid)
-    const asking = askServer(path, { kind: 'open', version: SERVER_VERSION, service })
+    const asking = askServer(path, { kind: 'open', version: SERVER_VERSION, service: `${service}?${CLIENT_LEVELS[0]}` })
     process.seteuid!(0)
     process.setegid!(0)
     const reply = await asking

@@ -90,8 +90,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
 // biome-ignore format: a table
 const PARTS: Readonly<Record<string, string>> = {
   'engine/totem':           '. ordering membership failure-detection single-ring',
-  'library/replication':    'consensus primary machine storage majority optimistic upgrade .',
-  'library/coordination':   `state common replica server-connection compat lifecycle maps queues locks channels
+  'library/replication':    'consensus primary machine storage majority optimistic .',
+  'library/coordination':   `state common replica server-connection client-copy lifecycle maps queues locks channels
                              handlers server`,
   'library/health':         'explain check .',
   'library/availability':   'manager agent .',
@@ -109,8 +109,8 @@ const PURE = [
   /^runtime\/observe\/(departure|explain-(links|membership)|keys|membership-\w+|recent|refused-packets|sick-nodes|sickness|token-losses|words)$/,
   /^library\/codecs\//,
   /^library\/core\/(validation\/arguments|errors|events|members)$/,
-  /^library\/replication\/(consensus|primary|machine|majority|optimistic|upgrade)\//,
-  /^library\/coordination\/(state\/|locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|legacy|mass-delete|snapshot)$)/,
+  /^library\/replication\/(consensus|primary|machine|majority|optimistic)\//,
+  /^library\/coordination\/(state\/|locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|mass-delete|snapshot)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
   /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
   /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
@@ -279,7 +279,7 @@ describe('the source folders (layers) of src/', () => {
     assert.equal(loaded.size, 12)
     for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
     const forbidden =
-      /^(engine|runtime|base\/sys(?!\/errno)|library\/replication)\/|coordination\/((replica|compat|handlers)\/|\w+\/(state|local|writes)$)/
+      /^(engine|runtime|base\/sys(?!\/errno)|library\/replication(?!\/consensus\/feature-rules))\/|coordination\/((replica|client-copy|handlers)\/|\w+\/(state|local|writes)$)/
     assert.deepEqual(
       [...loaded].filter(file => forbidden.test(file)),
       [],
@@ -290,7 +290,7 @@ describe('the source folders (layers) of src/', () => {
     const found = files
       .filter(({ file }) => /^library\/coordination\/\w+\/(api|service)$/.test(file))
       .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))
-      .filter(line => /\/(server-connection|compat|replica)\/|\/(local|remote|state)$|replica$/.test(line))
+      .filter(line => /\/(server-connection|client-copy|replica)\/|\/(local|remote|state)$|replica$/.test(line))
     assert.deepEqual(found, [])
   })
 

@@ -109,7 +109,7 @@ export class CredentialSources {
 
   /** Resolves when no read of the locks can miss a change that this node's maps have. */
   async confirmCopy(): Promise<void> {
-    let mayBeStale = this.maps.supports('credentialCopy') || this.#locks.supports('credentialCopy')
+    let mayBeStale = true
     while (mayBeStale) {
       try {
         const locks = await this.#readLocks()
@@ -128,8 +128,6 @@ export class CredentialSources {
     const locks = this.#locks.clients.replica
     if (locks === undefined || this.#isRepairing || locks.credentials.json === original) return
     if (locks.sessions.size === 0 && locks.credentials.stamp === 0) return
-    // A server of an earlier release would revoke in the maps only.
-    if (!this.maps.supports('credentialCopy') || !this.#locks.supports('credentialCopy')) return
     this.#isRepairing = true
     try {
       if (locks.credentials.stamp === 0) await replaceCopy(locks, 0, '')

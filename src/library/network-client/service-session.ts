@@ -5,6 +5,7 @@
 import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallClient } from '../call-protocol/client.js'
 import { applyTicketChanges, type ClientTicket, type TicketChanges } from '../coordination/common/call-protocol.js'
+import { isOldServerLevel, oldServerError } from '../coordination/common/server-level.js'
 import type { StateIdentity } from '../coordination/common/service-backend.js'
 import { HEARTBEAT_BATCH_MS, heartbeatLeadMs, isInterruption } from '../coordination/common/session-protocol.js'
 import type { WriteTerms } from '../coordination/common/store-access.js'
@@ -106,8 +107,6 @@ export class ServiceSession {
   readonly lease: SessionLease
   /** The requests for locks or jobs, as the last server that confirmed the session has reported them. */
   tickets = new ShortLivedMap<number, ClientTicket>()
-  /** The feature level at the last heartbeat or renewal. */
-  level: number | undefined
   readonly #options: ServiceSessionOptions
   readonly #listener: ServiceSessionListener
   readonly #calls = new CallQueue()
@@ -195,7 +194,7 @@ export class ServiceSession {
     if (this.#session === undefined) {
       await this.read(client => client.call('service.probe', { service }))
       this.lease.confirm(sentAt)
-    } else this.level = ((await this.write('session.renew', { service })) as HeartbeatReply).level
+    } else await this.write('session.renew', { service })
   }
 
   /** Refuses further calls, and resolves when the pending ones have their results. */
@@ -369,6 +368,10 @@ export class ServiceSession {
     this.#watch()
     try {
       const reply = await connection.client.send<HeartbeatReply>({ ...request, acknowledged: this.#calls.acknowledged })
+      if (request.call === 'session.open' && isOldServerLevel(reply.level)) {
+        await connection.client.call('session.close', { service: this.#options.service })
+        throw oldServerError(this.#options.service)
+      }
       // A reason that has arrived meanwhile may be later than the reply.
       connection.expectsEvents ||= connection.reason !== reason
       if (connection === this.#connection && session === this.#session) this.#confirmed(connection, reply, sentAt)
@@ -395,8 +398,7 @@ export class ServiceSession {
   }
 
   #confirmed(connection: Connection, reply: HeartbeatReply, sentAt: number): void {
-    const { session, leaseMs, nowMicros, identity, level } = reply
-    this.level = level
+    const { session, leaseMs, nowMicros, identity } = reply
     if (session !== undefined) {
       this.#session = { id: session, epoch: 0, confirmedEpoch: 0 }
       this.lease.opened(sentAt, leaseMs!)

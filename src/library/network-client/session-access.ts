@@ -1,15 +1,12 @@
 // Lets the services of locks, maps and queues run on a session, as they do on a replica or a coordination server.
 // In: reads and named writes. Out: calls on a remote store, of which each connection has its own.
 
-import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../call-protocol/client.js'
 import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
-import { sessionSupports } from '../coordination/common/session-level.js'
 import type {
   OwnershipPeriod,
   StateListener,
   StoreAccess,
-  StoreRule,
   WriteArguments,
   WriteTable,
   WriteTerms,
@@ -17,7 +14,7 @@ import type {
 import type { StoreConnection } from '../coordination/server-connection/connection.js'
 import { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import type { ClusterContext } from '../core/context.js'
-import { ClusterError, conditionOf, withFate } from '../core/errors.js'
+import { conditionOf } from '../core/errors.js'
 import type { Timers } from '../core/timers.js'
 import { ServiceSession, type ServiceSessionOptions } from './service-session.js'
 
@@ -160,16 +157,6 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
 
   now(): number | undefined {
     return this.session.lease.serviceTime()
-  }
-
-  supports(rule: StoreRule): boolean {
-    return sessionSupports(this.session.level, rule)
-  }
-
-  checkSupport(rule: StoreRule, operation: string): void {
-    if (this.supports(rule)) return
-    const message = `${operation} is not available until the service '${this.#options.service}' is upgraded`
-    throw withFate(new ClusterError(CsError.NOT_SUPPORTED, `${message}; see corosync-services --versions`), 'no')
   }
 
   createLease(holder: LeaseHolder): HeldLease {

@@ -81,7 +81,6 @@ export async function endSession(
   const { service, owner } = parseListedSessionId(id)
   const replica = calledReplica(cluster, service)
   const backend = await upToDate(replica)
-  replica.checkSupport('revokedSessions', 'session.end')
   const session = backend.sessions.of(owner)
   if (session === undefined || listedSessionId(service, session) !== id)
     throw withFate(new ClusterError(CsError.NOT_EXIST, `there is no session ${id}; it may have expired`), 'no')

@@ -21,8 +21,8 @@ import { fakeCluster } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 import { peerCredentials } from './peer-credentials.js'
 
-/** `submitting` is a client of a server of version 0.1.0, and `replicating` one of a server before that. */
-export const STORE_KINDS = ['local', 'remote', 'submitting', 'replicating', 'tls'] as const
+/** `replicating` is a client that keeps a copy of the state, like a component of an embedded node. */
+export const STORE_KINDS = ['local', 'remote', 'replicating', 'tls'] as const
 type StoreKind = (typeof STORE_KINDS)[number]
 
 /** The lease of sessions. It outlasts a membership change. */
@@ -34,13 +34,6 @@ function callsWithout(names: RegExp): CallTable {
 
 const CALLS: Partial<Record<StoreKind, CallTable>> = {
   remote: callsWithout(/^service\.submit$/),
-  submitting: {
-    ...callsWithout(/^retained\.|\.(swap|request|renew|release|acknowledge)$/),
-    'service.attach': async (args, call) => ({
-      ...((await SERVER_CALLS['service.attach']!(args, call)) as object),
-      namedWrites: undefined,
-    }),
-  },
 }
 
 export class StoreCluster {

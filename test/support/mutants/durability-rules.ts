@@ -314,13 +314,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'rejects the commands of later releases': [
       ['new map commands apply at any level', skip('map-commands-begin-at-switch')],
     ],
-    'stays in sync with the replica of an older': [
-      ['older clients count versions themselves', set('legacy-versions', '0')],
-    ],
   }),
   ...caughtIn('unit/library/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
-    'refuse newer operations, count downtime': [
+    'count the downtime towards': [
       ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
       ['downtime does not count', skip('downtime-counts')],
     ],
@@ -479,7 +476,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'refuse the commands of later releases': [
       ['job options apply before the switch', force('job-options-begin-at-switch', true)],
     ],
-    'keeps a restored replica and an older': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
   }),
   ...caughtIn('integration/library/coordination/stores', {
     'a cancelled take': [
@@ -497,9 +493,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'are taken again if the services may': [['a late marker is accepted', force('late-marker-repeats-backup', false)]],
     'are taken again if another node uses': [
       ['a first write during a backup is missed', force('unused-service-stays-unused', true)],
-    ],
-    'are refused while a service has replicas': [
-      ['older replicas take part in a backup', force('backup-needs-pausing-replicas', true)],
     ],
   }),
   ...caughtIn('unit/engine/services/safe-delivery', {

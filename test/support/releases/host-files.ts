@@ -71,7 +71,8 @@ export async function writeHostFiles(build: string, folder: string, version: Rel
     await programs.services('set shop/orders 4711 nail')
     await as('admin', 'credential add reader secrets/reader.json --role read --prefix shop/ --hosts n1.example.org')
     await as('admin', 'credential add former secrets/former.json --hosts n1.example.org')
-    if (releaseHas(version, 'credentialCopy')) await lockOverTls(build, host, as.server)
+    // The locks have a copy of the credentials since the same release.
+    if (releaseHas(version, 'revokedSessions')) await lockOverTls(build, host, as.server)
     if (releaseHas(version, 'recordedRecoveries')) await programs.services(`backup ${BACKUP}`)
     await as('admin', 'credential revoke former')
     if (isPipelined) await writePipelined(join(host, 'socket'))

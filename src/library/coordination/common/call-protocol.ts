@@ -18,8 +18,8 @@ export interface EventBatch<Event> {
 
 /** The reply to `service.attach`: the connection as an owner. */
 export interface AttachReply extends Owner {
-  /** Absent if the server is of version 0.1.0, which lacks the calls for some writes. */
-  readonly namedWrites?: true
+  /** Without it, a client of 0.5.0 sends all its writes as commands. */
+  readonly namedWrites: true
 }
 
 /** The fields that a client needs of its request for a lock or a job. */

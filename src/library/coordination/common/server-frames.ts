@@ -1,4 +1,4 @@
-// The stream protocol between clients (../compat/server-connection.ts) and the coordination server
+// The stream protocol between clients (../client-copy/server-connection.ts) and the coordination server
 // (../server/server.ts). A connection serves one service. Each frame is a little-endian u32 length, followed by a u32
 // tag and the fields in the tables below.
 
@@ -28,11 +28,11 @@ import {
   ResultUnknownError,
   withCondition,
 } from '../../core/errors.js'
-import { RELEASE_LEVELS } from '../../replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../replication/consensus/feature-rules.js'
 import { OWNER } from '../state/tickets.js'
 
 export const SERVER_VERSION = 1
-/** Opened in place of a service to ask for the status. An older server replies that it has no such service. */
+/** Opened in place of a service to ask for the status. */
 export const STATUS_QUERY = '?status'
 /** Opened in the same way to ask for the data of the status page. The reply is `status` or `failed`. */
 export const USAGE_QUERY = '?usage'
@@ -45,10 +45,10 @@ export const STOP_QUERY = '?stop '
 /** Opened in the same way to finalize an upgrade. The reply is `finalized` or `failed`. */
 export const FINALIZE_QUERY = '?finalize'
 /**
- * A client appends `?` and its feature level to the name of a service. An older server replies that it has no such
- * service, and the client asks again with the next of these levels, and finally without one.
+ * A client appends `?` and its feature level to the name of a service. A server of the previous release replies that it
+ * has no such service, and the client asks again with the next of these levels.
  */
-export const CLIENT_LEVELS: readonly number[] = RELEASE_LEVELS
+export const CLIENT_LEVELS: readonly number[] = [FEATURE_LEVEL, V0_5_LEVEL]
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 
@@ -80,7 +80,7 @@ const CLIENT_FRAMES = {
   begin: [4, recordOf({ service: TEXT })],
   /** Requests consistent snapshots (../server/server-backup.ts). Sent instead of `open`. */
   backup: [5, recordOf({ services: listOf(TEXT) })],
-  /** Renews the lease. Available from feature level 4; the reply is `synced`. */
+  /** Renews the lease. The reply is `synced`. */
   heartbeat: [6, recordOf({ number: U53 })],
 } as const
 
@@ -93,12 +93,10 @@ const SERVER_FRAMES = {
   synced: [21, recordOf({ number: U53 })],
   failed: [22, recordOf({ number: U53, error: ERROR })],
   begun: [23, recordOf({ isNeeded: FLAG })],
-  // Older clients skip the following frames.
   identity: [24, recordOf({ stateId: TEXT, isUsed: FLAG, isDurable: FLAG })],
   lost: [25, recordOf({ message: TEXT })],
   status: [26, recordOf({ json: TEXT })],
   backupPart: [27, recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, state: REST })],
-  // This frame and the next two are sent only to clients that support feature level 4.
   level: [28, recordOf({ level: U32 })],
   /**
    * `stateMicros`: the service time of the frames that follow. `nowMicros`: the server's current service time, or 0 if

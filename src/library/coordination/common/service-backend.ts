@@ -1,5 +1,5 @@
 // The source of a service's state: a replica in this process (../replica/local-replica.ts), or the coordination server
-// of this host, with a copy of the state in this process (../compat/server-connection.ts) or without one
+// of this host, with a copy of the state in this process (../client-copy/server-connection.ts) or without one
 // (../server-connection/connection.ts).
 
 import type { ReplicaState } from '../../replication/machine/types.js'
@@ -12,12 +12,12 @@ export interface StateIdentity {
   readonly isDurable: boolean
 }
 
-/** A command, or a function that makes it for the feature level of the state, and may throw. */
-export type CommandSource = Uint8Array | ((level: number) => Uint8Array)
+/** A command, or a function that returns it when it can be sent, and may throw. */
+export type CommandSource = Uint8Array | (() => Uint8Array)
 
 export interface ServiceBackend<Result> {
   readonly state: ReplicaState
-  /** The identity of the state. Undefined if there is no state, or the coordination server is of an older release. */
+  /** The identity of the state. Undefined if there is no state. */
   readonly identity: StateIdentity | undefined
   /** The service time in microseconds. Undefined while it is not known. */
   now(): number | undefined

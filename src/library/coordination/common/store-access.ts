@@ -4,12 +4,7 @@
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
-import type { FeatureRule } from '../../replication/consensus/feature-rules.js'
 import type { HeldLease, LeaseHolder } from './lease.js'
-import type { CommandSource } from './service-backend.js'
-
-/** The rules that code above a store may ask for. */
-export type StoreRule = Extract<FeatureRule, 'serviceTime' | 'mapRevisions' | 'jobOptions' | 'jobHistory' | 'lockSets'>
 
 export interface StateListener {
   /** A replica in this process is about to join its group. `directory` is undefined if it has none. */
@@ -45,11 +40,7 @@ export interface ServiceView {
   readonly stall?: string | undefined
   /** Why the replica in this process cannot write to its disk. */
   readonly diskError?: Error | undefined
-  /** True if the feature level of the state has this rule. */
-  supports(rule: StoreRule): boolean
-  /** Throws CS_ERR_NOT_SUPPORTED, naming the operation, unless the state has this rule. */
-  checkSupport(rule: StoreRule, operation: string): void
-  /** The service time in microseconds. Undefined at level 1, and until a command has had a time. */
+  /** The service time in microseconds. Undefined until a command has had a time. */
   now(): number | undefined
   /** Resolves when the state has every write that was acknowledged on any node before the call. */
   sync(): Promise<unknown>
@@ -69,12 +60,8 @@ export interface ServiceView {
 
 /** Submits the command of one write, on behalf of the owner of what it creates. */
 export interface CommandSink<Result> {
-  submit(command: CommandSource): Promise<Result>
-  readonly service: {
-    readonly timers: Timers
-    /** The error for an operation that needs a higher feature level. */
-    unsupported(operation: string): Error
-  }
+  submit(command: Uint8Array): Promise<Result>
+  readonly service: { readonly timers: Timers }
 }
 
 /** The writes of a feature, by the names of their calls. Each submits its command before it awaits anything. */

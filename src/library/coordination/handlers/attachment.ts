@@ -7,7 +7,6 @@ import { ClosedError, ClusterError, CommandOutdatedError } from '../../core/erro
 import type { Timer } from '../../core/timers.js'
 import type { AttachmentEvent } from '../common/call-protocol.js'
 import { LeaseLength } from '../common/lease.js'
-import type { CommandSource } from '../common/service-backend.js'
 import type { CommandSink } from '../common/store-access.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
@@ -79,7 +78,7 @@ export class ServiceAttachment implements StateFollower {
   }
 
   /** It never starts a replica: the client has given up on its writes when the last one closed. */
-  async #submit(command: CommandSource, isOwner: boolean): Promise<unknown> {
+  async #submit(command: Uint8Array, isOwner: boolean): Promise<unknown> {
     const { clients, timers } = this.replica
     if (clients.replica === undefined) throw new ClosedError('the service')
     const write = clients.replica.submit(command, undefined, isOwner ? this.self.pid : undefined, this.acceptsMemory)

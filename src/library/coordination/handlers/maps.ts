@@ -128,7 +128,6 @@ async function openWatch(
   const { replica, service } = mapsOf(session.cluster)
   signal.throwIfAborted()
   if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')
-  if (afterRevision !== undefined) replica.checkSupport('mapRevisions', 'watch with afterRevision')
   const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES }
   const { revision, changes } = watchStartOf(table, request)
   const copiedBytes = changes.reduce(

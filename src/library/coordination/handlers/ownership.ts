@@ -67,9 +67,7 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
     }
     if ((mark ?? refused) === refused && known === this.#marks.get(service)) {
       const place = (): ReturnType<typeof placeMarks> =>
-        placeMarks(service, held.holders, holder =>
-          placeMark({ service, submit: command => service.submit(command) }, holder),
-        )
+        placeMarks(held.holders, holder => placeMark({ service, submit: command => service.submit(command) }, holder))
       this.#marks.set(service, confirmedMark(held, place, refused !== undefined))
     }
     return this.#marks.get(service)!
@@ -91,9 +89,7 @@ export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTick
     if (!held.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
     const { driver, machine, self } = this.#replica
     const isReserved =
-      driver?.isClosed === false &&
-      this.#replica.supports('absentOwners') &&
-      held.claims.every(({ number }) => machine.find(self, number) !== undefined)
+      driver?.isClosed === false && held.claims.every(({ number }) => machine.find(self, number) !== undefined)
     return { reason: held.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
   }
 

@@ -134,8 +134,6 @@ export const QUEUE_CALLS: CallTable = {
         ...failureOf(error, options, STRICT),
         details: details && truncatedText(details, ERROR_DETAILS_LENGTH_MAX),
       }
-      if (session.get(handle, ServedJob).claim.state === 'held')
-        queuesOf(session.cluster).replica.checkSupport('jobOptions', 'job.fail')
       return endJob(session, handle, (jobs, claim) => jobs.end(claim, failure))
     },
   }),
@@ -143,8 +141,6 @@ export const QUEUE_CALLS: CallTable = {
     required: HANDLE_CHECKS,
     optional: { delayMs: FAIL_CHECKS.delayMs },
     run({ handle, delayMs }, { session }) {
-      if (session.get(handle, ServedJob).claim.state === 'held')
-        queuesOf(session.cluster).replica.checkSupport('jobHistory', 'job.postpone')
       return endJob(session, handle, (jobs, claim) => jobs.end(claim, postponementOf(delayMs)))
     },
   }),

@@ -1,4 +1,4 @@
-// The call with which clients of version 0.1.0 write, and ../compat/submitting-connection.ts. A server cannot authorize
+// The call with which ../server-connection/submitting-connection.ts sends very long writes. A server cannot authorize
 // it by name, so it has a table of its own.
 
 import type { CallTable } from '../../call-protocol/session.js'

@@ -15,8 +15,6 @@ import {
   withCondition,
   withFate,
 } from '../../core/errors.js'
-import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
-import type { CommandSource } from '../common/service-backend.js'
 import { isInterruption, type SessionEvent } from '../common/session-protocol.js'
 import type { CommandSink } from '../common/store-access.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
@@ -139,7 +137,7 @@ export class ServedSession implements SessionMember {
     return { service: this.replica, submit: command => this.#write(call, command) as Promise<Result> }
   }
 
-  async #write({ sequence = 0, acknowledged = 0 }: RunningCall, command: CommandSource): Promise<unknown> {
+  async #write({ sequence = 0, acknowledged = 0 }: RunningCall, command: Uint8Array): Promise<unknown> {
     if (this.#interruption !== undefined) throw this.#interruption
     const connection = this.#connection!
     const { backend } = this.#service!
@@ -153,10 +151,7 @@ export class ServedSession implements SessionMember {
     } catch (cause) {
       if (cause instanceof GrantsPausedError) {
         const seconds = Math.ceil(grantPauseMs(cause.gate) / 1000)
-        if (
-          seconds > 0 &&
-          isNonBlockingRequest(typeof command === 'function' ? command(RULE_LEVELS.sessions) : command)
-        ) {
+        if (seconds > 0 && isNonBlockingRequest(command)) {
           const timeout = new WaitTimeoutError(`${ERROR_SENTENCES.grants_paused}, in at most ${seconds} s`)
           throw withFate(withCondition(timeout, 'grants_paused'), 'no')
         }
@@ -190,8 +185,6 @@ export class ServedSession implements SessionMember {
   async #connect(command: SessionCommand<'open' | 'resume'>, epoch: number): Promise<SessionService> {
     const { replica } = this
     const service = await this.#join()
-    if (!hasRule(replica.level, 'sessions')) await service.backend.sync()
-    replica.checkSupport('sessions', 'a session')
     const turn = command.kind === 'resume' && service.resumeTurn()
     if (turn) await turn
     const owner = (await service.backend.submitForSessions(command)) as Owner

@@ -3,7 +3,6 @@
 
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { batchDelayMs, isPreferredBatch } from '../common/session-protocol.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
@@ -122,7 +121,7 @@ export class SessionService implements StateFollower {
     const { gate, sessions } = backend
     if (gate === undefined || sessions.maxLeaseMs > 0) return
     await backend.sync()
-    while (gate.state.isPaused && hasRule(gate.level, 'sessions') && sessions.maxLeaseMs === 0) {
+    while (gate.state.isPaused && sessions.maxLeaseMs === 0) {
       if ((await announcedLeaseMs(this.#replica.cluster)) > 0) return
       // A state without any command stays paused.
       await backend.submitForSessions({ kind: 'renew', sessions: [] })

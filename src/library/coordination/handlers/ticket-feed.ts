@@ -49,7 +49,7 @@ export class TicketFeed {
 
   /** True if the service takes back the requests of a client whose connection has closed. */
   get returnsUnsent(): boolean {
-    return this.#replica.machine.commandAtDisconnect !== undefined && this.#replica.supports('disconnectedWorkers')
+    return this.#replica.machine.commandAtDisconnect !== undefined
   }
 
   /** The tickets whose job this feed has never reported. It is final only once the connection has closed. */

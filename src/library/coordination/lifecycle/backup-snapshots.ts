@@ -19,7 +19,6 @@ import {
   WaitTimeoutError,
 } from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { BACKUP_PAUSE_MAX_MS, backupMarker } from '../replica/backup-pause.js'
 import { withHistories } from './saved-histories.js'
@@ -91,7 +90,7 @@ async function syncService({ service, replica }: Omit<RunningService, 'driver'>)
     if (!(error instanceof NoQuorumError)) throw error
     throw new NoQuorumError(0, 0, `the service '${service}' cannot be backed up: ${error.reason}`)
   }
-  return { service, replica, driver: pausingDriver(service, replica) }
+  return { service, replica, driver: runningDriver(service, replica) }
 }
 
 /**
@@ -104,14 +103,11 @@ function isProvablyUnused({ driver, self }: AnyServiceReplica): boolean {
   return state === 'readonly' && index === 0 && voters.length === 2 && voters.includes(self.nodeId)
 }
 
-function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaDriver<unknown> {
+function runningDriver(service: string, { driver }: AnyServiceReplica): ReplicaDriver<unknown> {
   if (driver === undefined) {
     throw new ClusterError(CsError.TRY_AGAIN, `the service '${service}' restarted during the backup; try again`)
   }
-  // rule: backup-needs-pausing-replicas
-  if (hasRule(driver.status.featureLevel, 'backupPause')) return driver
-  const reason = `the service '${service}' is not upgraded yet: a voter is absent, or a replica runs an older release`
-  throw new ClusterError(CsError.NOT_SUPPORTED, `no consistent backup can be taken, because ${reason}`)
+  return driver
 }
 
 /**

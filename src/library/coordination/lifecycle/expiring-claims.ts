@@ -19,8 +19,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   protected abstract override restartTtl(claim: Claim<Request, Held>, signal?: AbortSignal): Promise<void>
   protected abstract holderOf(claim: Claim<Request, Held>): HolderName
 
-  protected override ttlLeftMs(claim: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
-    if (!this.access.supports('serviceTime')) return claim.wasRenewed ? undefined : claim.request.ttlMs
+  protected override ttlLeftMs(_claim: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
     const now = ticket?.expiresAt ? this.access.now() : undefined
     return now === undefined ? undefined : (ticket!.expiresAt! - now) / 1000
   }

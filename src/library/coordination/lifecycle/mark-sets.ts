@@ -1,28 +1,19 @@
-// The marks of a holder of several locks, as the one argument `mark` of its writes (spec: sessions 3). A server that
-// predates them refuses that argument as too long, and so never ignores a mark.
+// The marks of a holder of several locks, as the one argument `mark` of its writes (spec: sessions 3).
 
-import type { ServiceView } from '../common/store-access.js'
 import type { HolderName } from './mark-writes.js'
 
 /** The marks of one write, and so the locks of one call. Each lock costs a round trip. */
 export const WRITE_MARKS_MAX = 64
-export const SET_OPERATION = 'a call under several locks'
 /** Joins the ids of several marks in the argument `mark`. No id contains it. */
 const SEPARATOR = ','
 
 /** Places the mark of each holder. The result stands for all of them. */
 export async function placeMarks(
-  service: Pick<ServiceView, 'supports' | 'checkSupport' | 'sync'>,
   holders: readonly HolderName[],
   place: (holder: HolderName) => Promise<{ readonly mark: string }>,
 ): Promise<{ readonly mark: string }> {
   // rule: set-places-every-mark
   const placed = await Promise.all(holders.map(place))
-  // Only now is the service open. A session learns of a higher level with its next renewal.
-  if (holders.length > 1 && !service.supports('lockSets')) {
-    await service.sync()
-    service.checkSupport('lockSets', SET_OPERATION)
-  }
   return { mark: placed.map(({ mark }) => mark).join(SEPARATOR) }
 }
 

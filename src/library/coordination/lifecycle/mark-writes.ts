@@ -2,14 +2,11 @@
 // commands.
 
 import { randomBytes } from 'node:crypto'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { markDigestOf } from '../common/process-roles.js'
 import type { CommandSink } from '../common/store-access.js'
 import { markedCommand, placeMarkCommand } from '../state/holder-marks.js'
-import { markIdsOf, SET_OPERATION } from './mark-sets.js'
-import { submitUpgraded } from './upgraded-command.js'
+import { markIdsOf } from './mark-sets.js'
 
-const OPERATION = 'a call under a lock, leadership or job'
 const ID_BYTES = 12
 
 export const HOLDER_KINDS = ['lock', 'election', 'job'] as const
@@ -29,20 +26,11 @@ export function placeMark(
 ): Promise<{ readonly mark: string }> {
   const key = markDigestOf(`${kind} ${id} ${name}`)
   const command = placeMarkCommand({ key, id: randomBytes(ID_BYTES).toString('base64url'), isShared: shared })
-  return submitUpgraded(sink as CommandSink<{ readonly mark: string }>, 'holderMarks', OPERATION, command)
+  return sink.submit(command) as Promise<{ readonly mark: string }>
 }
 
 export function withMark<Result>(sink: CommandSink<Result>, mark: string | undefined): CommandSink<Result> {
   if (mark === undefined) return sink
-  const { service } = sink
   const ids = markIdsOf(mark)
-  return {
-    service,
-    submit: source =>
-      sink.submit(level => {
-        if (!hasRule(level, 'holderMarks')) throw service.unsupported(OPERATION)
-        if (ids.length > 1 && !hasRule(level, 'lockSets')) throw service.unsupported(SET_OPERATION)
-        return markedCommand(ids, typeof source === 'function' ? source(level) : source)
-      }),
-  }
+  return { service: sink.service, submit: command => sink.submit(markedCommand(ids, command)) }
 }

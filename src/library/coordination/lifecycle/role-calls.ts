@@ -10,8 +10,6 @@ import { roleLostError } from '../state/role-marks.js'
 import { failureOfMark, MarkedCalls, type MarkSource } from './marked-calls.js'
 
 export interface RoleService {
-  /** False until the service is open. */
-  supportsRoles(): boolean
   open(): Promise<unknown>
   /** `wrap` takes a command of the service that changes nothing. */
   commit(wrap: (command: Uint8Array) => Uint8Array): Promise<unknown>
@@ -24,7 +22,7 @@ const UNMARKED: MarkSource<Mark> = { place: async () => undefined }
 
 class TenureMark implements MarkSource<Mark> {
   readonly tenure: Tenure
-  state: 'new' | 'claimed' | 'unsupported' = 'new'
+  isClaimed = false
   readonly #service: RoleService
 
   constructor(tenure: Tenure, service: RoleService) {
@@ -35,17 +33,13 @@ class TenureMark implements MarkSource<Mark> {
   async place(): Promise<Mark> {
     try {
       await this.#service.open()
-      if (!this.#service.supportsRoles()) {
-        this.state = 'unsupported'
-        return undefined
-      }
       // A mark ends only with a successor or with a loss of data, and the numbers cannot tell which.
-      let isClaimed = this.state !== 'claimed' && (await this.#claim(''))
+      let isClaimed = !this.isClaimed && (await this.#claim(''))
       while (!isClaimed) isClaimed = await this.#claimAfterChallenge()
     } catch (error) {
       throw failureOfMark(error as Error)
     }
-    this.state = 'claimed'
+    this.isClaimed = true
     return this.tenure.mark
   }
 
@@ -99,15 +93,14 @@ export class RoleCalls {
   /** The mark of a write that is sent while `isReady` holds. */
   get mark(): Mark {
     const source = this.#source
-    return source instanceof TenureMark && source.state === 'claimed' ? source.tenure.mark : undefined
+    return source instanceof TenureMark && source.isClaimed ? source.tenure.mark : undefined
   }
 
   get #source(): MarkSource<Mark> {
     const { tenure } = this.#roles
     // rule: active-marks-its-writes
     if (tenure === undefined) return UNMARKED
-    const isUpgraded = this.#latest?.state === 'unsupported' && this.#service.supportsRoles()
-    if (this.#latest?.tenure !== tenure || isUpgraded) this.#latest = new TenureMark(tenure, this.#service)
+    if (this.#latest?.tenure !== tenure) this.#latest = new TenureMark(tenure, this.#service)
     return this.#latest
   }
 

@@ -6,10 +6,10 @@ import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.
 import { FeatureKey } from '../../core/context.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { ServerConnection, type ServerConnectionOptions } from '../client-copy/server-connection.js'
 import type { ServiceBackend } from '../common/service-backend.js'
-import { ServerConnection, type ServerConnectionOptions } from '../compat/server-connection.js'
-import { SubmittingConnection } from '../compat/submitting-connection.js'
 import { checkSocketAccess } from '../server-connection/server-refusal.js'
+import { SubmittingConnection } from '../server-connection/submitting-connection.js'
 import type { Owner } from '../state/tickets.js'
 
 const THIN_SERVICES = new FeatureKey<Set<string>>()

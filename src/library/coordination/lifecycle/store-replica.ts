@@ -4,10 +4,10 @@
 import { abortable, abortableWrite } from '../../core/abortable.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { processRolesOf, type RoleSource } from '../common/process-roles.js'
-import type { CommandSource, ServiceBackend } from '../common/service-backend.js'
+import type { ServiceBackend } from '../common/service-backend.js'
 import type { StateListener, StoreAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
-import type { SubmittingConnection } from '../compat/submitting-connection.js'
 import type { ThinConnection } from '../server-connection/connection.js'
+import type { SubmittingConnection } from '../server-connection/submitting-connection.js'
 import type { OwnedMachine } from '../state/owned-machine.js'
 import { addMark } from './mark-sets.js'
 import { placeMark, withMark } from './mark-writes.js'
@@ -50,7 +50,6 @@ export class StoreReplica<
     this.#options = options
     this.#roles = options.emptyCommand ? processRolesOf(cluster) : WITHOUT_ROLES
     this.#calls = new RoleCalls(this.#roles, {
-      supportsRoles: () => this.supports('roleMarks'),
       open: () => this.lifecycle.read(async () => this.hasState && this.copy.open()),
       commit: wrap => this.submit(wrap(options.emptyCommand!)),
     })
@@ -130,10 +129,10 @@ export class StoreReplica<
       sending()
       return this.#send(name, args)
     }
-    return this.#submit(name, args, source =>
-      this.copy.submit(level => {
+    return this.#submit(name, args, command =>
+      this.copy.submit(() => {
         sending()
-        return typeof source === 'function' ? source(level) : source
+        return command
       }),
     )
   }
@@ -147,7 +146,7 @@ export class StoreReplica<
   #submit(
     name: string,
     args: { readonly mark?: string },
-    submit: (command: CommandSource) => Promise<Result>,
+    submit: (command: Uint8Array) => Promise<Result>,
   ): Promise<unknown> {
     return this.#options.writes[name]!(withMark({ submit, service: this }, args.mark), args as never)
   }

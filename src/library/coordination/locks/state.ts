@@ -25,7 +25,6 @@ import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.j
 import type { GatedLocks } from '../state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
 import { Invariants, type ViolationListener } from '../state/invariants.js'
-import type { LegacyView } from '../state/owned-machine.js'
 import { stateSizeOf, utf8Length } from '../state/size-limit.js'
 import { collect, eachOf, encodedView, type Work } from '../state/steps.js'
 import {
@@ -232,14 +231,6 @@ export class LockTable {
     recover: floor => this.prepareRestore(floor),
     tokens: { highest: () => Math.max(this.#fence, this.#clock), pending: () => this.#tickets.size, clamp: clampClock },
   }
-  /** The copies of older clients have no values. */
-  readonly legacy: LegacyView = {
-    snapshot: () => bytesOf(this.#openSnapshot(false)),
-    snapshotAt: level =>
-      bytesOf(this.#openSnapshot(hasRule(this.#level, 'serviceTime'), hasRule(level, 'leaderValues'))),
-    effect: () => (this.#hadValue ? 'snapshot' : 'same'),
-    isUnknownAt: level => !hasRule(level, 'leaderValues') && this.#hadValue,
-  }
   readonly #output: LockOutput
   readonly #invariants: Invariants
   #views = new HeapViews()
@@ -254,8 +245,6 @@ export class LockTable {
   /** The total length of the names in all tickets. */
   #nameBytes = 0
   #valueBytes = 0
-  /** True if the last change was a command with a value. */
-  #hadValue = false
   #fence = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
@@ -359,9 +348,7 @@ export class LockTable {
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): LockAnswer {
-    this.#hadValue = false
     const command = hasRule(this.#level, 'leaderValues') ? decodeWith(COMMAND, bytes) : decodeWith(FIRST_COMMAND, bytes)
-    this.#hadValue = 'value' in command
     switch (command.kind) {
       case 'acquire':
         return this.#acquire(command, owner)
@@ -384,7 +371,6 @@ export class LockTable {
 
   /** Releases all tickets of owners that have left. */
   left(owners: readonly Owner[], timeOfDay = 0): void {
-    this.#hadValue = false
     // The clock stays as it is: fencing tokens follow it, and only commands are clamped to their ceiling.
     // rule: release-locks-of-departed
     this.#free(this.#tickets.of(owners), Math.max(this.#clock, timeOfDay))
@@ -519,11 +505,8 @@ export class LockTable {
   }
 
   openSnapshot(): SnapshotView {
-    return this.#openSnapshot(hasRule(this.#level, 'serviceTime'))
-  }
-
-  #openSnapshot(isTimed: boolean, keepsValues = isTimed): SnapshotView {
-    const hasValues = keepsValues && this.#valueBytes > 0
+    const isTimed = hasRule(this.#level, 'serviceTime')
+    const hasValues = isTimed && this.#valueBytes > 0
     const view = this.#views.open()
     const locks = this.#locks
     const head = { fence: this.#fence, clock: this.#clock }

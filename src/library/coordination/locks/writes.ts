@@ -3,7 +3,6 @@
 
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
-import { submitUpgraded } from '../lifecycle/upgraded-command.js'
 import { LockKind } from './kind.js'
 import type { LockAnswer, LockRequest } from './state.js'
 import { acquireCommand, publishCommand, releaseCommand, renewCommand } from './state.js'
@@ -25,11 +24,11 @@ export const LOCK_WRITES = {
 
   'lock.campaign'(sink: Sink, args: Published & Omit<LockRequest, 'clock' | 'kind' | 'isShared'>): Promise<LockAnswer> {
     const request = { ...args, kind: LockKind.ELECTION, isShared: false, clock: clock(sink.service.timers) }
-    return submitUpgraded(sink, 'leaderValues', 'elect with a value', acquireCommand(request, args.value))
+    return sink.submit(acquireCommand(request, args.value))
   },
 
   'lock.publish'(sink: Sink, { number, value }: Published): Promise<LockAnswer> {
-    return submitUpgraded(sink, 'leaderValues', 'lead.publish', publishCommand(number, value))
+    return sink.submit(publishCommand(number, value))
   },
 
   'lock.renew'(sink: Sink, { number }: { readonly number: number }): Promise<LockAnswer> {

@@ -125,7 +125,6 @@ export class SharedMap<Value> {
   async getEntry(key: string, options: ReadOptions & CallOptions = {}): Promise<EntryInfo<Value> | undefined> {
     checkSurplusArguments('map.getEntry', arguments, ['key', 'options'], STRICT)
     const entry = await this.#find('map.getEntry', key, options)
-    this.#maps.access.checkSupport('mapRevisions', 'getEntry')
     if (entry === undefined) return undefined
     const { value, version, ttlMs, ephemeral } = entry
     return { value: this.#decode(key, value), version, ttlMs, ephemeral }

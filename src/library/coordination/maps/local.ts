@@ -192,7 +192,6 @@ export class LocalMapStore extends MapReader implements MapStore {
     const table = await this.settled((table, now) => table.store.overdue(request.map, request.prefix, now))
     request.signal?.throwIfAborted()
     if (table !== this.replica.machine) throw new ClosedError('the service of maps')
-    if (request.afterRevision !== undefined) this.replica.checkSupport('mapRevisions', 'watch with afterRevision')
     const { watch, loaded } = this.#watchers.open(table, request)
     // An outage may have started since the table was read.
     if (this.replica.restarter?.isRestarting) this.#watchers.suspend(table, this.replica.blockingReason ?? '')
@@ -206,7 +205,7 @@ export class LocalMapStore extends MapReader implements MapStore {
     const table = await this.table()
     if (table !== this.replica.machine || !this.replica.isActive) return
     watchers.resume(table)
-    // These watches have followed a coordination server, which an older one has replaced.
+    // These watches have followed a coordination server, which one without calls has replaced.
     for (const cursor of watchers.interrupted) {
       watchers.attach(cursor.watcher)
       cursor.catchUp(table)

@@ -28,7 +28,6 @@ import { COUNTER_BYTES_MAX, decodeCounter, encodeCounter } from './counter.js'
 import { copiedEntry, entryBytes, entryDeadline, mapBytes, type PlacedEntry, type SharedEntry } from './entry-record.js'
 import { EntryStore } from './entry-store.js'
 import { ChangeHistory, HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX, type StoredChange } from './history.js'
-import { LegacyEffects } from './legacy.js'
 import { deleteOfMap, type MassDelete, OwnerDelete, recordMassDeletes } from './mass-delete.js'
 import { decodeMaps, openMapsSnapshot } from './snapshot.js'
 
@@ -96,7 +95,6 @@ export class MapTable {
       this.#history.limit(bytesMax)
     },
   }
-  readonly legacy = new LegacyEffects(() => openMapsSnapshot(this.#version, this.#store, undefined))
   readonly #wake: MapOutput
   readonly #options: MapTableOptions
   #store: EntryStore
@@ -221,7 +219,6 @@ export class MapTable {
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): MapAnswer {
-    this.legacy.beginSame()
     const command = decodeMapCommand(bytes, this.#isTimed)
     if (this.#store.mayLackDeadlines && this.#time > 0) {
       this.#store.addDeadlines(this.#version, this.#time)
@@ -247,7 +244,6 @@ export class MapTable {
 
   /** Deletes the ephemeral entries of owners that have left. */
   left(owners: readonly Owner[]): void {
-    this.legacy.beginSame()
     const deletes = [...new Map(owners.map(owner => [ownerKey(owner), owner])).values()].flatMap(owner => {
       const totals = this.#store.owners.totalsOf(owner)
       return totals === undefined ? [] : new OwnerDelete(this.#store, owner, totals)
@@ -278,28 +274,21 @@ export class MapTable {
 
   #change(request: MapCommand<'change'>, owner: Owner): MapAnswer {
     const { flags, map, key, expected, clock } = request
-    this.legacy.beginList()
     const before = this.#current(map, key)
     const version = before?.version ?? 0
     // rule: compare-version
-    if ((flags & MapFlag.EXPECTED) !== 0 && expected !== version) return this.#unchanged(owner, version)
+    if ((flags & MapFlag.EXPECTED) !== 0 && expected !== version) return { isDone: false, version }
     if ((flags & MapFlag.DELETE) === 0) {
       // The other flags have no meaning in this command.
       const write = { flags: flags & MapFlag.EPHEMERAL, key, ttlMs: request.ttlMs, value: request.value }
       return { isDone: true, version: this.#write(map, write, before, owner, this.#time || clock) }
     }
-    if (before === undefined) return this.#unchanged(owner, 0)
-    this.#delete(before, owner)
+    if (before === undefined) return { isDone: false, version: 0 }
+    this.#delete(before)
     return { isDone: true, version: 0 }
   }
 
-  #unchanged(sender: Owner, version: number): MapAnswer {
-    this.legacy.refused(sender)
-    return { isDone: false, version }
-  }
-
   #transact({ map, conditions, writes }: MapCommand<'transact'>, owner: Owner): MapAnswer {
-    this.legacy.beginList()
     checkDistinctKeys(writes)
     const versionOf = (key: string): number => this.#current(map, key)?.version ?? 0
     // rule: transaction-checks-versions
@@ -314,7 +303,6 @@ export class MapTable {
   }
 
   #increment({ map, key, isNegative, amount, ttlMs }: MapCommand<'increment'>, owner: Owner): MapAnswer {
-    this.legacy.beginList()
     const before = this.#current(map, key)
     const previous = before === undefined ? 0 : decodeCounter(before.value)
     const count = (previous ?? Number.NaN) + (isNegative ? -amount : amount)
@@ -422,18 +410,15 @@ export class MapTable {
     this.#record(name, key, before, after)
     this.#store.put(after, before)
     this.#store.tidy(TIDY_FACTOR * entryWork(after))
-    this.legacy.written(after)
     if (ttlMs !== 0) this.#wake(after)
     return version
   }
 
-  /** Deletes an entry. `sender` is the client that awaits the result of this delete. */
-  #delete(entry: PlacedEntry, sender?: Owner): void {
+  #delete(entry: PlacedEntry): void {
     // rule: deletes-have-revisions
     if (this.#isTimed) this.#version = Math.max(this.#version + 1, this.#time)
     this.#record(entry.map, entry.key, entry, undefined)
     this.#store.delete(entry)
-    this.legacy.deleted(entry, sender)
   }
 
   /** Precedes the change of the store, which overwrites the value of `before`. */

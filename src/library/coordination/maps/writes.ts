@@ -3,12 +3,10 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { placeMark } from '../lifecycle/mark-writes.js'
-import { submitUpgraded } from '../lifecycle/upgraded-command.js'
-import type { Expected, MapWriteRequest, VersionCondition } from './commands.js'
+import type { MapWriteRequest, VersionCondition } from './commands.js'
 import { changeCommand, clearCommand, incrementCommand, transactCommand } from './commands.js'
 import type { CheckedTransaction, CheckedWrite } from './options.js'
 import type { MapAnswer } from './state.js'
@@ -25,9 +23,9 @@ export interface SwapArguments extends AtKey {
   readonly version: number
   /** Undefined deletes the entry. */
   readonly value?: Uint8Array | undefined
-  /** 0 removes the expiry. If undefined, the entry keeps it where the feature level allows that. */
+  /** 0 removes the expiry. If undefined, the entry keeps it. */
   readonly ttlMs?: number | 'keep' | undefined
-  /** If undefined, the entry keeps its owner where the feature level allows that. */
+  /** If undefined, the entry keeps its owner. */
   readonly ephemeral?: boolean | undefined
 }
 
@@ -36,13 +34,13 @@ export const MAP_WRITES = {
 
   async 'map.set'(sink: Sink, args: { readonly map: string } & CheckedWrite): Promise<void> {
     const write = requestOf(args)
-    if (write.ttlMs === 'keep')
-      await submitUpgraded(sink, 'mapTransactions', "ttlMs: 'keep'", transactCommand(args.map, [], [write]))
-    else await sink.submit(replaceCommand(sink, args.map, write, 'any'))
+    await sink.submit(
+      write.ttlMs === 'keep' ? transactCommand(args.map, [], [write]) : replaceCommand(sink, args.map, write),
+    )
   },
 
   async 'map.delete'(sink: Sink, { map, key }: AtKey): Promise<{ readonly existed: boolean }> {
-    return { existed: (await sink.submit(replaceCommand(sink, map, requestOf({ key }), 'any'))).isDone }
+    return { existed: (await sink.submit(replaceCommand(sink, map, requestOf({ key })))).isDone }
   },
 
   async 'map.clear'(sink: Sink, { map }: { readonly map: string }): Promise<void> {
@@ -53,12 +51,7 @@ export const MAP_WRITES = {
     sink: Sink,
     { map, key, by = 1, ttlMs = 0 }: AtKey & { readonly by?: number; readonly ttlMs?: number | undefined },
   ): Promise<{ readonly count: number }> {
-    const { isDone, count } = await submitUpgraded(
-      sink,
-      'mapTransactions',
-      'increment',
-      incrementCommand(map, key, by, ttlMs),
-    )
+    const { isDone, count } = await sink.submit(incrementCommand(map, key, by, ttlMs))
     if (isDone) return { count: count! }
     const reason = count === undefined ? 'its value is not a safe integer' : `${count} + ${by} is not a safe integer`
     const error = new ClusterError(
@@ -74,7 +67,7 @@ export const MAP_WRITES = {
     { map, conditions, writes }: { readonly map: string } & CheckedTransaction,
   ): Promise<{ readonly succeeded: boolean; readonly versions: readonly VersionCondition[] }> {
     const command = transactCommand(map, conditions, writes.map(requestOf))
-    const { isDone, versions } = await submitUpgraded(sink, 'mapTransactions', 'transaction', command)
+    const { isDone, versions } = await sink.submit(command)
     return { succeeded: isDone, versions: Array.from(versions!, ([key, version]) => ({ key, version })) }
   },
 
@@ -83,11 +76,7 @@ export const MAP_WRITES = {
     { map, key, version, value, ttlMs, ephemeral }: SwapArguments,
   ): Promise<{ readonly succeeded: boolean }> {
     const write: MapWriteRequest = { key, value, isEphemeral: ephemeral ?? 'keep', ttlMs: ttlMs ?? 'keep' }
-    const { isDone } = await sink.submit(level => {
-      if (hasRule(level, 'mapTransactions')) return transactCommand(map, [{ key, version }], [write])
-      if (ttlMs === 'keep') throw sink.service.unsupported("ttlMs: 'keep'")
-      return replaceCommand(sink, map, write, version)
-    })
+    const { isDone } = await sink.submit(transactCommand(map, [{ key, version }], [write]))
     return { succeeded: isDone }
   },
 }
@@ -96,18 +85,17 @@ function requestOf({ key, value, ttlMs = 0, ephemeral = false }: CheckedWrite): 
   return { key, value, isEphemeral: ephemeral, ttlMs }
 }
 
-/** The command that all feature levels know. It keeps neither the expiry nor the owner. */
+/** The command of a plain write. It keeps neither the expiry nor the owner. */
 function replaceCommand(
   { service }: Sink,
   map: string,
   { key, value, isEphemeral, ttlMs }: MapWriteRequest,
-  expected: Expected,
 ): Uint8Array {
   return changeCommand({
     map,
     key,
     value,
-    expected,
+    expected: 'any',
     isEphemeral: isEphemeral === true,
     ttlMs: ttlMs === 'keep' ? 0 : ttlMs,
     clock: clock(service.timers),

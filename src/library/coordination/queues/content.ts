@@ -187,13 +187,12 @@ export class QueueContent {
     this.dueUntil = 0
   }
 
-  /** Makes the jobs pending that are due at this time. Returns false if there are none. */
-  promote(time: number): boolean {
-    if (this.#dueAt > time) return false
+  /** Makes the jobs pending that are due at this time. */
+  promote(time: number): void {
+    if (this.#dueAt > time) return
     this.dueUntil = Math.max(this.dueUntil, time)
     this.#backingOff.takeUntil(time)
     this.fresh.append(this.#scheduled.takeUntil(time))
-    return true
   }
 
   shiftPending(): QueuedJob | undefined {

@@ -75,7 +75,7 @@ export abstract class Holder {
     const format = valueFormatOf(name, options, 'map', this.#services.context)
     const maps = this.#services.maps()
     this.#maps ??= new HolderAccess(maps.access, claim, () =>
-      placeMarks(maps.access, claim.holders, holder => maps.access.write('map.mark', holder, { signal: claim.signal })),
+      placeMarks(claim.holders, holder => maps.access.write('map.mark', holder, { signal: claim.signal })),
     )
     return new SharedMap(maps, name, format, this.#maps)
   }
@@ -94,9 +94,7 @@ export abstract class Holder {
     const calls =
       this.#queues ??
       new HolderAccess(jobs.access, claim, () =>
-        placeMarks(jobs.access, claim.holders, holder =>
-          jobs.access.write('queue.mark', holder, { signal: claim.signal }),
-        ),
+        placeMarks(claim.holders, holder => jobs.access.write('queue.mark', holder, { signal: claim.signal })),
       )
     this.#queues = calls
     return { name, put: (...given) => jobs.put(calls, name, format, given) }

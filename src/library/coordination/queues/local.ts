@@ -86,7 +86,6 @@ export class LocalQueueStore implements QueueStore {
     turn?: ScanTurn,
   ): Promise<readonly StoredDeadLetter[]> {
     const table = await this.#copy.sync()
-    this.#replica.checkSupport('jobOptions', 'deadLetters')
     const time = readClock(this.#replica)
     const { timers } = this.#replica
     return scanInTurn(turn, async () => {

@@ -5,7 +5,6 @@ import { escapeControls } from '../../../base/printable.js'
 import type { ClusterContext } from '../../core/context.js'
 import type { Requester } from '../../core/departure.js'
 import { OwnershipLostError } from '../../core/errors.js'
-import type { Timer } from '../../core/timers.js'
 import type { CallOptions } from '../../core/validation/call-options.js'
 import { checkSurplusArguments } from '../../core/validation/surplus-arguments.js'
 import type { ValueFormat } from '../../core/validation/values.js'
@@ -18,11 +17,6 @@ import { checkedPutOptions, jobErrorText, type PutOptions, type TakeOptions } fr
 import { type DeliveryEnd, deliveryEnd, UNSEEN } from './records.js'
 import type { OwnJobTicket, QueueAccess, QueueCalls } from './store.js'
 
-/**
- * At feature level 1, a worker holds undecodable jobs back, and requeues them once it has seen no new one for this
- * long.
- */
-const SET_ASIDE_MS = 5000
 /** At most one warning about undecodable jobs in this time. */
 const WARNING_INTERVAL_MS = 60_000
 
@@ -56,8 +50,6 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   readonly handBacks = new WeakMap<JobClaim, Promise<void>>()
   readonly handlerStarts = new HandlerStarts()
   readonly #postponed = new WeakSet<JobClaim>()
-  readonly #setAside: JobClaim[] = []
-  #setAsideTimer: Timer | undefined
   #warnedAt = Number.NEGATIVE_INFINITY
 
   constructor(access: QueueAccess, maps: () => MapService) {
@@ -111,26 +103,17 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     }
   }
 
-  async #skip(claim: JobClaim, error: Error): Promise<void> {
-    const hasDeadLetters = this.access.supports('jobOptions')
-    this.#warn(claim, error, hasDeadLetters)
+  #skip(claim: JobClaim, error: Error): Promise<void> {
+    this.#warn(claim, error)
     // rule: undecodable-job-leaves-queue
-    if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', jobErrorText(error.message)))
-    // Hold the undecodable job for a while: releasing it now would put it back at the head of the queue.
-    this.#setAside.push(claim)
-    this.#setAsideTimer?.cancel()
-    const release = (): void => {
-      for (const held of this.#setAside.splice(0)) this.end(held, UNSEEN)
-    }
-    this.#setAsideTimer = this.context.timers.after(SET_ASIDE_MS, release).unref()
+    return this.end(claim, deliveryEnd('rejected', jobErrorText(error.message)))
   }
 
-  #warn({ request, ticket }: JobClaim, error: Error, isDead: boolean): void {
+  #warn({ request, ticket }: JobClaim, error: Error): void {
     const now = this.context.timers.now()
     if (now < this.#warnedAt + WARNING_INTERVAL_MS) return
     this.#warnedAt = now
-    const fate = isDead ? 'is now a dead letter' : 'is skipped and stays in the queue'
-    const message = `Job ${ticket!.job!.id} of the queue '${request.queue}' cannot be decoded, and ${fate}`
+    const message = `Job ${ticket!.job!.id} of the queue '${request.queue}' cannot be decoded, and is now a dead letter`
     this.context.alert('warning', escapeControls(`${message}: ${error.message}.`))
   }
 
@@ -150,12 +133,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   /** Releases the job without acknowledging it. Does nothing if the delivery has already ended. */
   async end(claim: JobClaim, end: DeliveryEnd): Promise<void> {
     if (claim.state !== 'held') return
-    const needsSwitch = end.outcome === 'failed' || end.outcome === 'rejected'
-    if (needsSwitch) this.access.checkSupport('jobOptions', 'job.fail')
-    if (end.outcome === 'postponed') {
-      this.access.checkSupport('jobHistory', 'job.postpone')
-      this.#postponed.add(claim)
-    }
+    if (end.outcome === 'postponed') this.#postponed.add(claim)
     this.#deliveries.set(claim.number, { claim, end })
     await this.release(claim)
   }
@@ -193,10 +171,7 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     const delivery = this.#deliveries.get(number)
     // rule: cancelled-take-is-unseen
     if (delivery === undefined) return UNSEEN
-    const { end } = delivery
-    if (end !== undefined && this.access.supports('jobHistory')) return end
-    // An older server would refuse the whole release, again and again.
-    if (end !== undefined && end.outcome !== 'postponed') return { ...end, details: undefined }
+    if (delivery.end !== undefined) return delivery.end
     const loss: Error | undefined = delivery.claim.signal.reason
     return deliveryEnd(
       'abandoned',

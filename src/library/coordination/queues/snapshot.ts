@@ -1,6 +1,6 @@
-// The snapshot formats of job queues. Version 1 is written at feature level 1, and for older clients of a
-// coordination server: a head, and the lists of pending jobs and of tickets. Version 2 adds the lists of delayed jobs,
-// dead letters and remembered ids, and version 3 the losses and error details of each job. layout.ts has the records.
+// The snapshot formats of job queues. Version 1 is written at feature level 1: a head, and the lists of pending jobs
+// and of tickets. Version 2 adds the lists of delayed jobs, dead letters and remembered ids, and version 3 the losses
+// and error details of each job. layout.ts has the records.
 
 import { recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { type FieldReader, FieldWriter } from '../../codecs/fields.js'

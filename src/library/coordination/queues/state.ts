@@ -7,7 +7,6 @@ import { decodeWith } from '../../codecs/codecs.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
-import type { LegacyView } from '../state/owned-machine.js'
 import { STATE_BYTES_MAX, stateSizeOf, type WriteKind } from '../state/size-limit.js'
 import { AT_ONCE, type Background } from '../state/steps.js'
 import { findExpired, type Owner, type Stake } from '../state/tickets.js'
@@ -15,7 +14,6 @@ import {
   type AddJobRequest,
   endDeliveriesCommand,
   type JobCommand,
-  putCommand,
   QUEUE_COMMAND,
   REMOVING_QUEUE_COMMAND,
   returnCommand,
@@ -97,15 +95,6 @@ export class QueueTable {
         this.find(owner, (this.#decode(request) as TakeRequest).number) !== undefined,
     },
   )
-  /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
-  readonly legacy: LegacyView = {
-    snapshot: () => encodeQueues(this.#set, this.#head(1)),
-    snapshotAt: level => bytesOf(this.#openSnapshot(hasRule(level, 'jobHistory'))),
-    effect: () => this.#oldEffect(),
-    isUnknownAt: level =>
-      (!hasRule(level, 'jobHistory') && this.#usedHistory) ||
-      (!hasRule(level, 'queueRemovals') && ['forget', 'cancel'].includes(this.#last?.command.kind ?? '')),
-  }
   readonly #output: QueueOutput
   readonly #background: Background
   #set: QueueSet
@@ -115,8 +104,6 @@ export class QueueTable {
   #isTimed = false
   #hasRemovals = false
   #hasHistory = false
-  /** True if the last call has done what a state machine without `jobHistory` would not. */
-  #usedHistory = false
   /** True if the state was restored from version 2 or later. It then keeps that format at any feature level. */
   #wasTimed = false
   /** The same for version 3: a backup is restored at a lower level. */
@@ -127,10 +114,6 @@ export class QueueTable {
   #time = 0
   /** The service time of the last command. It stands in for `#time` when owners leave at an unknown time. */
   #lastTime = 0
-  /** The last command, kept to translate it for older clients. Cleared when owners leave. */
-  #last: { readonly command: JobCommand; readonly owner: Owner } | undefined
-  /** How the last call changed the pending jobs. `other` means that the commands of older clients cannot express it. */
-  #change: 'none' | 'appended' | 'other' = 'none'
 
   /** `background` frees the records of deleted jobs. */
   constructor(output: QueueOutput, background = AT_ONCE) {
@@ -207,11 +190,7 @@ export class QueueTable {
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): QueueAnswer {
-    this.#last = undefined
-    this.#change = 'none'
     const command = this.#decode(bytes)
-    this.#last = { command, owner }
-    this.#usedHistory = command.kind === 'detailedEnd'
     this.#lastTime = this.#time
     if ('clock' in command) this.#clock = command.clock
     switch (command.kind) {
@@ -254,9 +233,6 @@ export class QueueTable {
   /** Ends the deliveries, and cancels the requests, of owners that have left. */
   left(owners: readonly Owner[], timeOfDay = 0): void {
     this.#clock = Math.max(this.#clock, timeOfDay)
-    this.#last = undefined
-    this.#change = 'none'
-    this.#usedHistory = false
     // rule: requeue-jobs-of-departed
     this.#endAll(this.#set.tickets.of(owners), () => DEPARTED)
   }
@@ -316,7 +292,6 @@ export class QueueTable {
     const job = newJob(id, queue.name, value, retry, deduplication)
     if (this.#hasHistory) job.at = this.#time
     queue.register(job)
-    if (this.#change === 'none') this.#change = 'appended'
     this.#enqueue(queue, job, delayMs)
     this.#settle(queue)
     return { state: 'added', id }
@@ -370,7 +345,6 @@ export class QueueTable {
 
   #cancel(queue: QueueContent, id: number): QueueAnswer {
     const isFound = queue.cancel(id, this.#time)
-    if (isFound) this.#change = 'other'
     this.#settle(queue)
     return { state: 'changed', count: Number(isFound) }
   }
@@ -395,7 +369,6 @@ export class QueueTable {
       else queue.remove(job, this.#time)
     }
     const count = before - queue.dead.size
-    if (requeues && count > 0) this.#change = 'other'
     this.#settle(queue)
     return { state: 'changed', count }
   }
@@ -430,7 +403,6 @@ export class QueueTable {
     job.at = this.#time || this.#lastTime
     // rule: keep-dead-letter
     queue.addDead(job)
-    this.#change = 'other'
   }
 
   /** Returns the least delay of the job. A worker that itself reports `crashed` has not lost its lease. */
@@ -439,9 +411,7 @@ export class QueueTable {
     if (!this.#hasHistory) return 0
     if (end.outcome !== 'abandoned' && end !== DEPARTED) return 0
     job.losses++
-    const delayMs = lossDelayMs(job, end)
-    this.#usedHistory ||= delayMs > 0
-    return delayMs
+    return lossDelayMs(job, end)
   }
 
   /** Stores the error text of an attempt. At the size limit the text is dropped, so that the delivery can still end. */
@@ -457,23 +427,16 @@ export class QueueTable {
   }
 
   #enqueue(queue: QueueContent, job: QueuedJob, delayMs: number): void {
-    if (delayMs > 0) {
-      job.at = timeAfter(this.#time || this.#lastTime, delayMs)
-      this.#change = 'other'
-    }
+    if (delayMs > 0) job.at = timeAfter(this.#time || this.#lastTime, delayMs)
     queue.enqueue(job, delayMs > 0)
   }
 
-  /**
-   * Returns the queue after making its due jobs pending and forgetting its expired deduplication ids. Of the commands
-   * that older clients know, only `take` may call this: those clients reapply a command after a snapshot, which would
-   * duplicate a `put`.
-   */
+  /** Returns the queue after making its due jobs pending and forgetting its expired deduplication ids. */
   #upToDate(name: string): QueueContent {
     const queue = this.#set.change(name)
     // rule: delayed-job-waits
     const dueUntil = this.#time
-    if (queue.promote(dueUntil)) this.#change = 'other'
+    queue.promote(dueUntil)
     queue.ids?.forgetUntil(this.#time)
     return queue
   }
@@ -502,21 +465,6 @@ export class QueueTable {
     this.#output.settled?.(queue)
   }
 
-  #oldEffect(): ReturnType<LegacyView['effect']> {
-    // rule: old-queue-copy-gets-snapshot
-    if (this.#change === 'other') return 'snapshot'
-    if (this.#last === undefined) return 'same'
-    const { command, owner } = this.#last
-    if (command.kind === 'add' && this.#change === 'appended') {
-      return [{ owner, command: putCommand(command.queue, command.value, command.clock) }]
-    }
-    if (!['add', 'end', 'detailedEnd', 'wake', 'requeueDead', 'removeDead', 'forget', 'cancel'].includes(command.kind))
-      return 'same'
-    // With no ticket numbers, the `return` command only updates the older client's clock.
-    const numbers = 'ends' in command ? [...new Set(command.ends.map(({ number }) => number))] : []
-    return [{ owner, command: returnCommand(numbers, this.#clock) }]
-  }
-
   snapshot(): Uint8Array {
     return bytesOf(this.openSnapshot())
   }
@@ -526,15 +474,11 @@ export class QueueTable {
   }
 
   openSnapshot(): SnapshotView {
-    return this.#openSnapshot(true)
-  }
-
-  #openSnapshot(mayHaveHistory: boolean): SnapshotView {
     const isTimed = this.#isTimed || this.#wasTimed
-    if (!isTimed && this.#mayHaveOptions) return viewOf(this.legacy.snapshot())
+    if (!isTimed && this.#mayHaveOptions) return viewOf(encodeQueues(this.#set, this.#head(1)))
     if (!isTimed) return openQueuesSnapshot(this.#set, this.#head(1))
     const hasHistory = this.#hasHistory || this.#hadHistory
-    return openQueuesSnapshot(this.#set, this.#head(mayHaveHistory && hasHistory ? 3 : 2))
+    return openQueuesSnapshot(this.#set, this.#head(hasHistory ? 3 : 2))
   }
 
   #head(version: QueuesHead['version']): QueuesHead {

@@ -155,10 +155,7 @@ export class QueueWorker {
   async #abort(postpones: boolean): Promise<void> {
     if (this.#isAborting) return
     const held = [...this.#running].filter(({ state }) => state === 'held')
-    for (const claim of postpones ? held : []) {
-      this.#jobs.access.checkSupport('jobHistory', 'worker.stop with postpone')
-      this.#postponed.add(claim)
-    }
+    if (postpones) for (const claim of held) this.#postponed.add(claim)
     this.#isAborting = true
     const { context } = this.#jobs
     const timer = context.timers.after(RELEASE_MS, () => {
@@ -247,7 +244,7 @@ export class QueueWorker {
     this.#advance()
   }
 
-  /** Feature level 1 has no `fail`, and so no backoff. */
+  /** `fail` rejects if the error cannot be converted to text. */
   async #putBackLater(job: Job<unknown>): Promise<void> {
     await new Promise<void>(resolve => this.#jobs.context.timers.after(RETRY_MS, resolve))
     await job.putBack()

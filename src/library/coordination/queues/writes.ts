@@ -3,11 +3,9 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { placeMark } from '../lifecycle/mark-writes.js'
-import { submitUpgraded } from '../lifecycle/upgraded-command.js'
 import type { NumberedEnd, TakeRequest } from './commands.js'
 import {
   addJobCommand,
@@ -17,9 +15,7 @@ import {
   doneCommand,
   endDeliveriesCommand,
   forgetIdsCommand,
-  putCommand,
   renewJobCommand,
-  returnCommand,
   takeCommand,
 } from './commands.js'
 import type { CheckedPutOptions } from './options.js'
@@ -49,13 +45,8 @@ export const QUEUE_WRITES = {
   ): Promise<{ readonly id: number }> {
     const { queue, value } = args
     const { delayMs, retry, deduplication } = jobSettingsOf(args)
-    const answer = await sink.submit(level => {
-      const now = clock(sink.service.timers)
-      if (hasRule(level, 'jobOptions'))
-        return addJobCommand({ clock: now, queue, value, delayMs, retry, deduplication })
-      if (delayMs > 0 || retry || deduplication) throw sink.service.unsupported('put with options')
-      return putCommand(queue, value, now)
-    })
+    const now = clock(sink.service.timers)
+    const answer = await sink.submit(addJobCommand({ clock: now, queue, value, delayMs, retry, deduplication }))
     if (!('id' in answer)) throw noAnswer(queue)
     return { id: answer.id }
   },
@@ -64,7 +55,7 @@ export const QUEUE_WRITES = {
     sink: Sink,
     { queue, id }: InQueue & { readonly id: number },
   ): Promise<{ readonly cancelled: boolean }> {
-    const answer = await submitUpgraded(sink, 'queueRemovals', 'queue.cancel', cancelJobCommand(queue, id))
+    const answer = await sink.submit(cancelJobCommand(queue, id))
     if (answer.state !== 'changed') throw noAnswer(queue)
     return { cancelled: answer.count > 0 }
   },
@@ -74,7 +65,7 @@ export const QUEUE_WRITES = {
   },
 
   async 'queue.forgetDeduplicationIds'(sink: Sink, { queue }: InQueue): Promise<{ readonly count: number }> {
-    const answer = await submitUpgraded(sink, 'queueRemovals', 'forgetDeduplicationIds', forgetIdsCommand(queue))
+    const answer = await sink.submit(forgetIdsCommand(queue))
     if (answer.state !== 'changed') throw noAnswer(queue)
     return { count: answer.count }
   },
@@ -103,15 +94,7 @@ export const QUEUE_WRITES = {
   },
 
   'queue.release'(sink: Sink, { ends }: { readonly ends: readonly NumberedEnd[] }): Promise<QueueAnswer> {
-    const now = clock(sink.service.timers)
-    // Older replicas would requeue a job twice if its number were repeated.
-    const numbers = [...new Set(ends.map(({ number }) => number))]
-    return sink.submit(level => {
-      if (hasRule(level, 'jobHistory')) return endDeliveriesCommand(ends, now)
-      if (ends.some(({ outcome }) => outcome === 'postponed')) throw sink.service.unsupported('job.postpone')
-      const plain = ends.map(end => ({ ...end, details: undefined }))
-      return hasRule(level, 'jobOptions') ? endDeliveriesCommand(plain, now) : returnCommand(numbers, now)
-    })
+    return sink.submit(endDeliveriesCommand(ends, clock(sink.service.timers)))
   },
 }
 
@@ -122,7 +105,7 @@ async function changeDead(
   { queue, ids }: SelectedLetters,
 ): Promise<{ readonly count: number }> {
   const request = { clock: clock(sink.service.timers), queue, ids: ids === 'all' ? undefined : ids }
-  const answer = await submitUpgraded(sink, 'jobOptions', `${kind}Letters`, deadLettersCommand(kind, request))
+  const answer = await sink.submit(deadLettersCommand(kind, request))
   if (answer.state !== 'changed') throw noAnswer(queue)
   return { count: answer.count }
 }

@@ -8,7 +8,6 @@ import { includesMember, nodesInWords } from '../../core/members.js'
 import { ConfiguredNodes } from '../../core/nodelist/configured-nodes.js'
 import { SYSTEM_TIMERS, type Timers } from '../../core/timers.js'
 import { submitCommand } from '../../replication/commands.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock } from '../common/clock.js'
 import { LEASE_MARGIN_MS, LeaseLength } from '../common/lease.js'
@@ -121,7 +120,7 @@ class GrantKeeper {
   get remainingPauseMs(): number {
     const { key, sinceMs, announcedMs, absenceMs } = this.#pause
     if (!this.#gate.state.isPaused || key !== this.#pauseKey) return 0
-    const leaseMs = hasRule(this.#gate.level, 'sessions') ? Math.max(announcedMs, this.#sessions?.maxLeaseMs ?? 0) : 0
+    const leaseMs = Math.max(announcedMs, this.#sessions?.maxLeaseMs ?? 0)
     const lengthMs = Math.max(absenceMs, leaseMs === 0 ? 0 : leaseMs + LEASE_MARGIN_MS)
     return Math.max(0, Math.ceil(sinceMs + lengthMs - this.#timers.now()))
   }
@@ -207,8 +206,7 @@ class GrantKeeper {
   }
 
   async #compareClocks(): Promise<void> {
-    // Replicas of older releases do not reply.
-    if (this.#clocks === undefined || !hasRule(this.#gate.level, 'clockOffsets')) return
+    if (this.#clocks === undefined) return
     const poll = await this.#clocks.poll()
     if (poll.readings.size < this.#clocks.needed && poll.silent.length > 0) throw silentClocksError(poll)
     // rule: ceiling-by-median-clock
@@ -271,7 +269,7 @@ class GrantKeeper {
 
   /** A client keeps its session's locks without a connection, until its lease ends. Returns true after a wait. */
   async #awaitSessions(isOver: () => boolean): Promise<boolean> {
-    if (this.#sessions === undefined || !hasRule(this.#gate.level, 'sessions')) return false
+    if (this.#sessions === undefined) return false
     const leaseMs = Math.max(await this.#readAnnouncedMs(), this.#sessions.maxLeaseMs)
     const ms = Math.ceil(this.#pause.sinceMs + leaseMs + LEASE_MARGIN_MS - this.#timers.now())
     if (leaseMs === 0 || ms <= 0) return false

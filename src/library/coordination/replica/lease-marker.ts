@@ -1,6 +1,6 @@
-// Shows the engines that a service waits for the lease of a removed node, which it does not at feature level 1. Until
-// then, `totem.remove_slow_nodes` removes no node. In: the level of a replica. Out: a membership in an idle process
-// group, which every node knows and which ends with the process. Older releases never join it.
+// Shows the engines that a service waits for the lease of a removed node; without that, `totem.remove_slow_nodes`
+// removes no node. One member speaks for all replicas, so none joins while others may run an old log without leases.
+// In: the level of a replica. Out: a membership in an idle process group, which ends with the process.
 
 import { leaseGroupOf } from '../../../engine/services/cpg/shared-groups.js'
 import type { ClusterHandle } from '../../core/handle.js'

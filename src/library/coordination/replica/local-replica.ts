@@ -20,7 +20,7 @@ import {
   syncReplica,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { LOWEST_RUNNING_LEVEL, supportsLevel } from '../../replication/consensus/feature-rules.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { LogProgress, ReplicaState } from '../../replication/machine/types.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
@@ -97,7 +97,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #marker: LeaseMarker | undefined
   /** Defined for locks. */
   readonly #revocation: LeaseRevocation | undefined
-  /** Commands that wait for the feature level or for the clock. */
+  /** Commands that wait for the clock. */
   #waiting = 0
 
   /** Resolves when the join is delivered. The state may arrive later. */
@@ -134,8 +134,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
     const lease = LeaseLength.of(cluster)
     const keepsAbsentOwners = (): boolean =>
-      machine.keepsAbsentOwners &&
-      (!machine.hasOwnLeases || (lease.coversRemovals && hasRule(machine.level, 'absentAgents') && !voters.canSplit))
+      machine.keepsAbsentOwners && (!machine.hasOwnLeases || (lease.coversRemovals && !voters.canSplit))
     const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
@@ -272,7 +271,11 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (leaseRenewal === 'none') return
     // The level of the log may be uncommitted, and that of the state machine may belong to a replaced state.
     const level = (): number => Math.min(machine.level, driver.status.featureLevel)
-    const marker = new LeaseMarker(cluster, service, () => !driver.isClosed && hasRule(level(), 'absentOwners'))
+    const marker = new LeaseMarker(
+      cluster,
+      service,
+      () => !driver.isClosed && supportsLevel(level(), LOWEST_RUNNING_LEVEL),
+    )
     machine.observers.add({ levelChanged: () => marker.review() })
     this.#marker = marker
   }
@@ -303,7 +306,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
   get keepsOwnership(): boolean {
     const { control, state } = this.driver.algorithm
-    if (this.#evictor === undefined || !hasRule(this.#machine.level, 'absentOwners') || state === 'closed') return false
+    if (this.#evictor === undefined || state === 'closed') return false
     if (this.isRevoked) return false
     // rule: removal-keeps-ownership
     if (this.#lease.coversRemovals) return true
@@ -380,7 +383,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   #commandOf(source: CommandSource): Uint8Array {
-    return typeof source === 'function' ? source(this.#machine.level) : source
+    return typeof source === 'function' ? source() : source
   }
 
   /** Submits a command with a session as its owner. The server limits each client. */
@@ -433,7 +436,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   get #canBatch(): boolean {
-    return hasRule(this.#machine.level, 'commandBatches') && this.#time?.clock.isKnown === true
+    return this.#time?.clock.isKnown === true
   }
 
   /** Stamps a command that the caller submits at once. */
@@ -476,7 +479,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   heartbeat(): Promise<void> {
     if (this.memoryLeases !== undefined) return this.memoryLeases.renew()
-    if (this.#heartbeats === undefined || !hasRule(this.#machine.level, 'absentOwners')) return syncReplica(this.driver)
+    if (this.#heartbeats === undefined) return syncReplica(this.driver)
     const revocation = this.#revocation
     return revocation === undefined ? this.#heartbeats.send() : this.#heartbeats.send().then(() => revocation.confirm())
   }
@@ -494,7 +497,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const read = (): Promise<void> => {
       this.#batches.flush()
       this.#sessionBatches.flush()
-      // A client renews its lease by reading until it learns of level 4, so the other replicas must see such reads.
+      // Where there are leases, a read is a log entry, so that the other replicas hear from this node.
       return (this.#hasLeases ? syncReplica : readReplica)(this.driver)
     }
     await (mayOvertake ? read() : this.#space.admission.submit(undefined, read))

@@ -326,10 +326,7 @@ export class PrimaryComponent implements Leaver {
     if (this.hasOtherFolder) return
     this.#reportMerge()
     if (isChanging || isPrimary === undefined || (this.#file === undefined && !this.voting.lacksDurableRecord)) return
-    if ([...this.#drivers].some(({ algorithm }) => algorithm.control?.primary === undefined)) {
-      const reason = 'it needs feature level 6, so both sides of a partition continue until all nodes are upgraded'
-      this.#log('decision', 'warning', `totem.vsftype: ykd is not in force: ${reason}.`)
-    } else if (isPrimary) {
+    if (isPrimary) {
       const tie = members.length % 2 === 0 ? ` tie_breaker=${members[0]}` : ''
       this.#log(
         'decision',

@@ -66,8 +66,7 @@ export class ServedClients implements MachineFollower {
     try {
       return await this.replica.relayFor(connection, number, command)
     } catch (error) {
-      // Delay the error while grants are paused, because clients of older releases retry a refused lock request at
-      // once.
+      // Delay the error while grants are paused, because the client repeats a refused lock request at once.
       await grantsResumed(error, this.#served.timers)
       throw error
     }

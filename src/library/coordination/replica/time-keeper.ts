@@ -7,7 +7,6 @@ import { ResultUnknownError } from '../../core/errors.js'
 import { includesMember } from '../../core/members.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { relayCommand, submitCommand, syncReplica } from '../../replication/commands.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock, JUMP_LIMIT_MICROS } from '../common/clock.js'
 import { ServiceClock } from '../common/service-clock.js'
@@ -94,19 +93,18 @@ export class TimeKeeper implements MachineObserver {
 
   /** True if `stamp` may be called now. Otherwise the caller must await `settle` first. */
   get isReady(): boolean {
-    if (!hasRule(this.#machine.level, 'serviceTime')) return this.#driver.algorithm.state === 'active' && this.#isLive
     // rule: ask-before-stamping
     return this.clock.isKnown && (this.#settling === undefined || !this.#lacksReport)
   }
 
-  /** True if the state outlasts a stop of all nodes, and all its replicas report their wall clocks. */
+  /** True if the state outlasts a stop of all nodes. */
   get #needsWallClocks(): boolean {
-    return hasRule(this.#machine.level, 'clockOffsets') && this.#driver.status.isDurable
+    return this.#driver.status.isDurable
   }
 
   /** True if a downtime could not be measured yet, and another node is about to report its offset. */
   get #lacksReport(): boolean {
-    if (this.#machine.offsets.median !== undefined || !hasRule(this.#machine.level, 'clockOffsets')) return false
+    if (this.#machine.offsets.median !== undefined) return false
     // rule: commands-wait-for-second-report
     return (
       this.wallClocks.needed > 1 &&
@@ -121,8 +119,7 @@ export class TimeKeeper implements MachineObserver {
 
   /** Without a reading, the stamp may start the service time, and then adds `downtimeMicros` to it. */
   stamp(command: Uint8Array, reading = this.clock.now() ?? 0, downtimeMicros?: number): Uint8Array {
-    const { level, time } = this.#machine
-    if (!hasRule(level, 'serviceTime')) return command
+    const { time } = this.#machine
     const own = clock(this.#timers)
     if (reading > 0) {
       // rule: command-follows-clock-report
@@ -161,7 +158,7 @@ export class TimeKeeper implements MachineObserver {
   #watchOffset(): void {
     this.#offsetTimer?.cancel()
     const reading = this.clock.now()
-    if (reading === undefined || this.#driver.isClosed || !hasRule(this.#machine.level, 'serviceTime')) return
+    if (reading === undefined || this.#driver.isClosed) return
     this.#reportOffset(reading, clock(this.#timers))
     // rule: idle-replica-reports-clock
     this.#offsetTimer = this.#timers.after(OFFSET_CHECK_MS, () => this.#watchOffset()).unref()
@@ -184,7 +181,7 @@ export class TimeKeeper implements MachineObserver {
   review(): void {
     // The host may have been suspended: it then loses its ring, and its monotonic clock pauses.
     if (this.#driver.algorithm.state !== 'active') this.#doubt()
-    const isDue = hasRule(this.#machine.level, 'serviceTime') && !this.clock.isKnown && !this.#isUnused
+    const isDue = !this.clock.isKnown && !this.#isUnused
     if (isDue && this.#driver.algorithm.state === 'active') this.settle().catch(() => {})
   }
 
@@ -197,16 +194,15 @@ export class TimeKeeper implements MachineObserver {
   async #settle(): Promise<void> {
     await syncReplica(this.#driver)
     this.#isLive = true
-    if (!hasRule(this.#machine.level, 'serviceTime')) return
     let unansweredEpoch: number | undefined
     const isTrusted = (): boolean => {
-      const { level, timeEpoch } = this.#machine
+      const { timeEpoch } = this.#machine
       // rule: own-start-is-trusted
       if (this.#hasStartedEpoch) return true
       // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
       // not jump when a replica with a running clock returns.
       // rule: observed-stamps-are-no-clock
-      return this.#wasKnown || (unansweredEpoch ?? timeEpoch) !== timeEpoch || !hasRule(level, 'timeEpochs')
+      return this.#wasKnown || (unansweredEpoch ?? timeEpoch) !== timeEpoch
     }
     for (let questions = 1; !this.clock.isKnown; questions++) {
       if (!this.#machine.time.isRunning && (!this.#isUnused || this.#needsWallClocks)) await this.#estimate()

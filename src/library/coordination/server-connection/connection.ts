@@ -16,6 +16,7 @@ import {
   type ClientTicket,
 } from '../common/call-protocol.js'
 import { LeaseLength } from '../common/lease.js'
+import { isOldServerLevel, oldServerError } from '../common/server-level.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import { ServiceClock } from '../common/service-clock.js'
 import type { Owner } from '../state/tickets.js'
@@ -71,9 +72,6 @@ export class ThinConnection {
   identity: StateIdentity | undefined
   /** Called when one of `tickets` was added, changed or removed. */
   onTicketChange: (number: number) => void = () => {}
-  /** The feature level of the state. The server reports it before the connection opens. */
-  protected level = 0
-  protected hasNamedWrites = false
   readonly #options: ServiceConnectionOptions
   readonly #clock: ServiceClock
   #writes = 0
@@ -97,13 +95,12 @@ export class ThinConnection {
   /** Undefined if no server listens, 'ending' if it is exiting, and 'older' if its clients must replicate. */
   async open(): Promise<this | 'ending' | 'older' | undefined> {
     const { server } = this
+    let reply: AttachReply
     try {
       await server.greet()
-      const reply = await server.call<AttachReply>('service.attach', { service: this.#options.service })
+      reply = await server.call<AttachReply>('service.attach', { service: this.#options.service })
       // It precedes every write. A server of 0.5.0 rejects it, and accepts those writes anyway.
       if (this.#options.cluster.context.isMemoryOnly) server.call('service.acceptMemory').catch(() => {})
-      this.#attached(reply)
-      return this
     } catch (error) {
       server.client.close()
       const absence = server.absenceOf(error)
@@ -111,6 +108,12 @@ export class ThinConnection {
       if (absence === undefined || this.#hasClusterEnded) throw error
       return absence
     }
+    if (isOldServerLevel(this.#firstStatus?.level)) {
+      server.client.close()
+      throw oldServerError(this.#options.service)
+    }
+    this.#attached(reply)
+    return this
   }
 
   now(): number | undefined {
@@ -136,8 +139,7 @@ export class ThinConnection {
     return this.server.call('service.heartbeat')
   }
 
-  #attached({ nodeId, pid, namedWrites }: AttachReply): void {
-    this.hasNamedWrites = namedWrites === true
+  #attached({ nodeId, pid }: AttachReply): void {
     this.#options.welcomed({ nodeId, pid })
     this.#options.replaced()
     this.state = 'readonly'
@@ -150,7 +152,6 @@ export class ThinConnection {
       case 'status':
         this.#observe(message.nowMicros)
         this.identity = message.identity ?? this.identity
-        this.level = message.level
         LeaseLength.of(options.cluster).ms = message.leaseMs
         options.levelChanged?.(message.level)
         if (message.reason !== undefined) options.blocked?.(message.reason)

@@ -22,6 +22,8 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { NodeMemory } from '../../core/node-memory.js'
 import { SYSTEM_TIMERS } from '../../core/timers.js'
 import { settledWithin } from '../../core/validation/wait-options.js'
+import { FEATURE_LEVEL, supportsLevel } from '../../replication/consensus/feature-rules.js'
+import { ClientFeed } from '../client-copy/client-feed.js'
 import {
   CLIENT_LEVELS,
   type ClientFrame,
@@ -36,7 +38,6 @@ import {
   STOP_QUERY,
   USAGE_QUERY,
 } from '../common/server-frames.js'
-import { ClientFeed } from '../compat/client-feed.js'
 import type { AnyServiceReplica } from '../lifecycle/service-replica.js'
 import { changesCredentials } from '../maps/commands.js'
 import { MapTable } from '../maps/state.js'
@@ -67,6 +68,7 @@ const PROCESS_CONNECTIONS_MAX = 1024
 const BUSY_MS = 500
 /** How long a stopping server waits for the ring to accept posted messages. */
 const POSTS_MS = 10_000
+const OLD_CLIENT = 'the coordination server refused this client: it is older than 0.5.0; upgrade corosync-ts in it'
 /** The peer of a TCP connection: no process, and no valid user. */
 const NETWORK_PEER: PeerCredentials = { pid: 0, uid: -1, gid: -1 }
 
@@ -510,9 +512,12 @@ class ServedClient {
         this.serveCalls(calls)
         return
       }
-      const suffix = CLIENT_LEVELS.find(each => service.endsWith(`?${each}`))
-      const replica = await this.#serviceOf(suffix === undefined ? service : service.slice(0, service.lastIndexOf('?')))
-      await this.#awaitState(replica, suffix === undefined)
+      const [, name = service, offered] = /^(.+)\?(\d+)$/.exec(service) ?? []
+      const level = Number(offered ?? 0)
+      // A later client must be told that there is no such service, so that it offers its next level.
+      const replica = await this.#serviceOf(supportsLevel(FEATURE_LEVEL, level) ? name : service)
+      if (!CLIENT_LEVELS.includes(level)) throw new ClusterError(CsError.NOT_SUPPORTED, OLD_CLIENT)
+      await this.#awaitState(replica)
       if (this.#socket.destroyed) return
       this.#replica = replica
       const self = { nodeId: replica.self.nodeId, pid: this.#connection }
@@ -521,7 +526,7 @@ class ServedClient {
         socket: this.#socket,
         replica,
         self,
-        level: suffix ?? 1,
+        level,
         unreadBytesMax,
         onBehind: () => this.#count(0, 0),
       })
@@ -532,10 +537,10 @@ class ServedClient {
     }
   }
 
-  async #awaitState(replica: AnyServiceReplica, isLegacy: boolean): Promise<void> {
+  async #awaitState(replica: AnyServiceReplica): Promise<void> {
     const explain = (): void =>
       this.#send({ kind: 'blocked', keepsOwnership: false, reason: replica.blockingReason ?? '' })
-    const timer = isLegacy ? undefined : setInterval(explain, BLOCKED_MS)
+    const timer = setInterval(explain, BLOCKED_MS)
     try {
       await replica.open()
     } finally {

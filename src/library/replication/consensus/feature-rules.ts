@@ -69,8 +69,6 @@ export const RULE_LEVELS = {
   admission: V0_1_LEVEL,
   /** A restart of all replicas pauses grants and stops the service time. */
   restartRecovery: V0_1_LEVEL,
-  /** Replicas pause at a marker, so that a backup is consistent across services. */
-  backupPause: V0_1_LEVEL,
   /** Replicas report their wall clocks, and snapshots have the offsets. */
   clockOffsets: V0_2_LEVEL,
   /** Each downtime starts a new epoch of the service time. */
@@ -86,16 +84,12 @@ export const RULE_LEVELS = {
 
   // Locks, maps and queues
 
-  /** Changes of maps have revisions, and a history from which watches resume. */
+  /** Maps have transactions, increments, revisions, and a history from which watches resume. */
   mapRevisions: V0_1_LEVEL,
-  /** Transactions, increments, and writes that keep a time to live. */
-  mapTransactions: V0_1_LEVEL,
   /** Delays, retries, deduplication and dead letters. */
   jobOptions: V0_1_LEVEL,
   /** The ceiling of fencing tokens follows the median wall clock, without a fixed margin. */
   clockedTokenCeiling: V0_2_LEVEL,
-  /** The locks have a copy of the credentials, so that leases do not depend on the maps. */
-  credentialCopy: V0_3_LEVEL,
   /** Leaders publish a value. */
   leaderValues: V0_2_LEVEL,
   /** Waiting jobs and deduplication ids can be removed. */

@@ -131,9 +131,9 @@ export class CheckpointContent {
   }
 
   /** Without an epoch, the snapshot is of version 1. */
-  openSnapshot(epoch = this.epoch): SnapshotView {
+  openSnapshot(): SnapshotView {
     const view = this.#views.open()
-    const { last, checkpoints } = this
+    const { last, checkpoints, epoch } = this
     const kind = epoch === 0 ? 'plain' : 'guarded'
     const head = encodeWith(CHECKPOINTS_HEAD, { kind, last, checkpoints: checkpoints.size, epoch })
     return encodedView(head.length + this.sizes.snapshotBytes, view, function* (fields) {

@@ -4,11 +4,9 @@
 
 import { clock } from '../../coordination/common/clock.js'
 import type { Timers } from '../../core/timers.js'
-import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_TRY_AGAIN, type SaAisErrorT } from '../common/ais.js'
 import { lossReasonOf } from '../common/pipelining.js'
 import { codeOf, SaError } from '../common/session.js'
-import { warn } from '../common/warnings.js'
 import type { ChangeGuard, DeferredChange } from '../fencing/guard.js'
 import { encodeCheckpointCommand, piecesOf, type SectionPiece } from './layout.js'
 import type { CheckpointRequest, CheckpointState } from './replica.js'
@@ -24,7 +22,6 @@ const ITEM_BYTES = 128
 const RETRY_MS = 100
 /** As long as a command waits for a majority. */
 const RETRY_FOR_MS = 10_000
-const BELOW_LEVEL = `${WRITE_PIPELINING_KEY} has no effect below feature level ${RULE_LEVELS.pipelinedWrites}`
 const REASONS: Partial<Record<CheckpointRefusal, string>> = {
   gone: 'the checkpoint was deleted',
   missing: 'a section or the active replica no longer exists',
@@ -64,9 +61,7 @@ export function pipelineWrite(
 function mayReturnEarly({ replica }: CheckpointState, id: number, pieces: readonly SectionPiece[]): boolean {
   const checkpoint = replica.isActive ? replica.machine.find(id) : undefined
   if (checkpoint === undefined || (checkpoint.attributes.creationFlags & SA_CKPT_WR_ALL_REPLICAS) !== 0) return false
-  if (hasRule(replica.level, 'pipelinedWrites')) return isUsable(checkpoint) && checkpoint.sections.canWrite(pieces)
-  warn(BELOW_LEVEL)
-  return false
+  return isUsable(checkpoint) && checkpoint.sections.canWrite(pieces)
 }
 
 /** Consecutive writes of one session, as one command. */
@@ -97,7 +92,7 @@ class WriteBatch implements DeferredChange {
     this.#commands.push(command)
   }
 
-  readEpoch(): Promise<number | undefined> {
+  readEpoch(): Promise<number> {
     return this.#session.state.readEpoch()
   }
 

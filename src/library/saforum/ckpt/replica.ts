@@ -11,7 +11,6 @@ import { FIRST_CONNECTION } from '../../coordination/state/envelope.js'
 import { markedCommand } from '../../coordination/state/holder-marks.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
@@ -117,7 +116,6 @@ export class CheckpointState {
     const calls =
       this.#roleCalls.get(roles) ??
       new RoleCalls(roles, {
-        supportsRoles: () => this.replica.supports('roleMarks'),
         open: () => this.known(),
         commit: wrap => this.#commit(wrap(NO_CHANGE), undefined),
       })
@@ -125,10 +123,9 @@ export class CheckpointState {
     return calls
   }
 
-  async readEpoch(): Promise<number | undefined> {
+  async readEpoch(): Promise<number> {
     await this.#resumed()
     const table = await this.known()
-    if (!hasRule(this.replica.level, 'checkpointFencing')) return undefined
     if (table.epoch === 0) await this.change({ kind: 'revoke' })
     if (table.epoch === 0) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
     return table.epoch

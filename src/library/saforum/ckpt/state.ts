@@ -5,7 +5,6 @@
 
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
-import type { LegacyView } from '../../coordination/state/owned-machine.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, stateSizeOf } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf } from '../../coordination/state/steps.js'
@@ -84,14 +83,6 @@ export class CheckpointTable {
   )
   /** The start times of the deadlines, keyed by deadline number. */
   readonly starts = new RetentionStarts()
-  readonly legacy: LegacyView = {
-    level: RULE_LEVELS.checkpointFencing,
-    snapshot: () => bytesOf(this.#content.openSnapshot(0)),
-    effect: () => this.#legacyEffect,
-    isUnknownAt: level => this.#wasBatch && !hasRule(level, 'pipelinedWrites'),
-  }
-  #wasBatch = false
-  #legacyEffect: ReturnType<LegacyView['effect']> = 'same'
   #level = BASE_LEVEL
   readonly #output: CheckpointDeadlineOutput
   readonly #background: Background
@@ -137,12 +128,9 @@ export class CheckpointTable {
 
   /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): CheckpointAnswer {
-    this.#legacyEffect = 'same'
-    this.#wasBatch = false
     const command = decodeCheckpointCommand(bytes)
     if (!hasRule(this.#level, 'checkpointFencing') || (command.kind !== 'guarded' && command.kind !== 'revoke'))
       return this.#apply(command, owner)
-    this.#legacyEffect = []
     if (command.kind === 'revoke') {
       // The first epoch follows the wall clock, so that it differs from those of a lost state.
       this.#content.epoch = Math.max(this.epoch + 1, command.clock)
@@ -150,7 +138,6 @@ export class CheckpointTable {
     }
     // rule: ended-epoch-refuses-changes
     if (command.epoch !== this.epoch) return { isRevoked: true }
-    this.#legacyEffect = [{ owner, command: command.command }]
     return this.#apply(decodeCheckpointCommand(command.command), owner)
   }
 
@@ -192,22 +179,16 @@ export class CheckpointTable {
     if (!hasRule(this.#level, 'pipelinedWrites'))
       throw new RangeError(`the command 'batch' needs feature level ${RULE_LEVELS.pipelinedWrites}`)
     const writes = commands.map(decodeBatchedWrite)
-    const applied: { owner: Owner; command: Uint8Array }[] = []
-    this.#legacyEffect = applied
-    this.#wasBatch = true
     for (const write of writes) {
       const answer = this.#apply(write, owner)
       // rule: refusal-ends-batch
       if (answer.refusal !== undefined) return answer
-      applied.push({ owner, command: commands[applied.length]! })
     }
     return DONE
   }
 
   /** Closes all checkpoints that these departed owners had open. */
   left(owners: readonly Owner[]): void {
-    this.#legacyEffect = 'same'
-    this.#wasBatch = false
     this.#close(this.#content.openings.of(owners), 0)
     for (const { checkpoint, owner: active } of this.#content.active.of(owners)) {
       // The active replica belongs to the node, and stays active while another client there has the checkpoint open.

@@ -197,12 +197,3 @@ export function eventOf(content: EventContent, channel: number, owner: Owner, nu
     renewals: 0,
   }
 }
-
-/** The commands that replace a pipelining command for an older client. They use as many event numbers. */
-export function legacyCommandsOf(command: Extract<EvtCommand, { kind: 'reserve' | 'batch' }>): readonly Uint8Array[] {
-  if (command.kind === 'batch')
-    return command.events.map(({ channel, content }) => publishEventCommand(channel, content))
-  // No real channel or handle has the number 0, so these events reach no subscriber.
-  const fillers = Array<Uint8Array>(command.count).fill(publishEventCommand(0, FRESH_EVENT))
-  return [changeOpensCommand([], [{ number: 0, channel: 0, name: '' }]), ...fillers, changeOpensCommand([0], [])]
-}

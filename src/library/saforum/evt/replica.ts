@@ -8,12 +8,9 @@ import { ServiceReplica } from '../../coordination/lifecycle/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
-import { warn } from '../common/warnings.js'
-import { PIPELINING_KEY } from './limits.js'
 import {
   type BatchedEvent,
   changeOpensCommand,
@@ -136,12 +133,6 @@ export class EvtState {
 
   /** Resolves with the first of `count` ids for `publishBatch`, or with undefined if they cannot be reserved. */
   async reserve(count: number): Promise<bigint | undefined> {
-    if (!hasRule(this.replica.level, 'pipelinedEvents')) {
-      warn(
-        `${PIPELINING_KEY} needs feature level ${RULE_LEVELS.pipelinedEvents}. Until then, each publication waits for its commit.`,
-      )
-      return undefined
-    }
     const { isDone, event } = await this.#submit(reserveIdsCommand(count))
     return isDone ? event : undefined
   }

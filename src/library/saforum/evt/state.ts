@@ -6,7 +6,6 @@ import { encodeWith, listOf, recordOf, STRICT_FLAG, TEXT, U32, U53, versioned } 
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { type HeapView, HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
-import type { LegacyView } from '../../coordination/state/owned-machine.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf, encodedView, type Work } from '../../coordination/state/steps.js'
@@ -23,7 +22,6 @@ import {
   isEvtBookkeeping,
   isEvtPipelining,
   LAST_RESERVED_ID,
-  legacyCommandsOf,
   RETAINED_EVENT,
   type ServiceEvent,
 } from './messages.js'
@@ -94,12 +92,6 @@ export class ChannelTable {
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** The start of each event's retention time, keyed by `retentionIdOf`. */
   readonly starts = new RetentionStarts()
-  readonly legacy: LegacyView = {
-    level: RULE_LEVELS.pipelinedEvents,
-    snapshot: () => this.snapshot(),
-    effect: () => this.#legacyEffect?.() ?? 'same',
-  }
-  #legacyEffect: LegacyView['effect'] | undefined
   #level = BASE_LEVEL
   readonly #output: ChannelOutput
   readonly #background: Background
@@ -154,7 +146,6 @@ export class ChannelTable {
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): EvtAnswer {
-    this.#legacyEffect = undefined
     const command = decodeEvtCommand(bytes)
     switch (command.kind) {
       case 'open':
@@ -177,7 +168,6 @@ export class ChannelTable {
 
   /** Closes the handles of owners that have left. Their retained events stay. */
   left(owners: readonly Owner[]): void {
-    this.#legacyEffect = undefined
     for (const open of this.#opens.of(owners)) this.#close(open)
   }
 
@@ -287,11 +277,8 @@ export class ChannelTable {
   #pipeline(command: CommandOf<'reserve' | 'batch'>, owner: Owner): EvtAnswer {
     if (!hasRule(this.#level, 'pipelinedEvents'))
       throw new RangeError(`the command '${command.kind}' needs feature level ${RULE_LEVELS.pipelinedEvents}`)
-    this.#legacyEffect = () => []
     if (command.kind === 'batch' && command.events.some(({ channel }) => !this.#channels.has(channel))) return NOT_FOUND
-    const answer = command.kind === 'batch' ? this.#publishBatch(command, owner) : this.#reserve(command, owner)
-    this.#legacyEffect = () => legacyCommandsOf(command).map(each => ({ owner, command: each }))
-    return answer
+    return command.kind === 'batch' ? this.#publishBatch(command, owner) : this.#reserve(command, owner)
   }
 
   /** Fails if the numbers are not consecutive, which is possible once they wrap. */

@@ -16,14 +16,13 @@ const COMMIT_INTERVAL_MS = 10
 export interface GuardedLocks {
   isConfirmedIn(epoch: number): boolean
   /** Resolves if the locks were held at some time after the call. Otherwise the ledger knows of the loss. */
-  confirm(epoch: number | undefined): Promise<void>
+  confirm(epoch: number): Promise<void>
 }
 
 export interface GuardedChange<Answer> {
   /** See `LockLedger.refusalOf`. */
   readonly losses: number
-  /** Undefined below feature level 5. The locks are then confirmed before each change. */
-  readEpoch(): Promise<number | undefined>
+  readEpoch(): Promise<number>
   /** Resolves with undefined if the change must be repeated, as after a change of epoch. */
   send(epoch: number | undefined): Promise<Answer | undefined>
 }

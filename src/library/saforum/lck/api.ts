@@ -1,11 +1,9 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
 // results, and callbacks that the client dispatches. Must not know: how the nodes agree (see replica.ts).
 
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
   SA_AIS_ERR_TIMEOUT,
-  SA_AIS_ERR_TRY_AGAIN,
   SA_AIS_OK,
   SA_TIME_END,
   type SaAisErrorT,
@@ -33,12 +31,11 @@ import {
   SaSession,
   waitMsOf,
 } from '../common/session.js'
-import { warn } from '../common/warnings.js'
 import { callingProcess, type SaProcess } from '../fencing/process.js'
 import { HeldLocks } from './held.js'
 import type { LckLock } from './locks.js'
 import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck, wantedLck } from './replica.js'
-import { ORPHAN_KEY, readOrphansOnClose } from './settings.js'
+import { readOrphansOnClose } from './settings.js'
 import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
 
 /** A handle of the lock service, from `saLckInitialize`. */
@@ -427,13 +424,6 @@ function want(
   signal: SaLckWaiterSignalT,
 ): WantedLck {
   const { session, opened } = resources.get(handle)
-  const { replica } = session.state
-  if ((flags & SA_LCK_LOCK_ORPHAN) !== 0 && session.user.orphansOnClose && !hasRule(replica.level, 'orphansOnClose')) {
-    if (!replica.isActive) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
-    const error = replica.unsupported(`SA_LCK_LOCK_ORPHAN with ${ORPHAN_KEY}`)
-    warn(error.message)
-    throw error
-  }
   return session.state.want(opened, {
     isExclusive: mode === SA_LCK_EX_LOCK_MODE,
     isOrphanable: (flags & SA_LCK_LOCK_ORPHAN) !== 0,

@@ -3,7 +3,6 @@
 // of a writer, or clear that mark.
 
 import { LEASE_MARGIN_MS } from '../../coordination/common/lease.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { SA_AIS_ERR_FAILED_OPERATION, SA_AIS_ERR_NOT_EXIST, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError, type SaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
@@ -84,18 +83,13 @@ export class HeldLocks implements GuardedLocks {
     return epoch === this.#epoch && this.#unconfirmed.size === 0
   }
 
-  async confirm(epoch: number | undefined): Promise<void> {
-    const { replica, owner, revoker } = this.#state
-    const isNew = epoch === undefined || epoch !== this.#epoch
-    if (isNew) this.#unconfirmed = new Set(this.#held.keys())
+  async confirm(epoch: number): Promise<void> {
+    const { owner, revoker } = this.#state
+    if (epoch !== this.#epoch) this.#unconfirmed = new Set(this.#held.keys())
     // A late reply must not confirm the locks for a later epoch.
     const unconfirmed = this.#unconfirmed
     const locks = [...unconfirmed]
     if (locks.length === 0) return
-    if (epoch === undefined || !hasRule(replica.level, 'checkpointFencing')) {
-      await replica.sync()
-      return
-    }
     this.#epoch = epoch
     for (const lock of locks) this.#held.set(lock, this.#held.get(lock) ?? this.#process.guard.failures)
     const answer = await owner.submit(markLckCommand(locks.map(({ number }) => number)))

@@ -8,7 +8,6 @@ import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import type { GatedLocks } from '../../coordination/state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
 import { Invariants, type ViolationListener } from '../../coordination/state/invariants.js'
-import type { LegacyView } from '../../coordination/state/owned-machine.js'
 import { utf8Length } from '../../coordination/state/size-limit.js'
 import { eachOf, encodedView, stepsOf } from '../../coordination/state/steps.js'
 import { OWNER, type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
@@ -70,12 +69,6 @@ const SNAPSHOT = variantOf(
 
 export class LckTable {
   readonly gated: GatedLocks = { isRequest: isLockLckCommand, recover: () => this.#dropWaiting() }
-  readonly legacy: LegacyView = {
-    level: RULE_LEVELS.checkpointFencing,
-    snapshot: () => bytesOf(this.#openSnapshot([])),
-    effect: () => this.#legacyEffect,
-  }
-  #legacyEffect: ReturnType<LegacyView['effect']> = 'same'
   #level = BASE_LEVEL
   #writers = new LckWriters()
   readonly #output: LckOutput
@@ -154,7 +147,6 @@ export class LckTable {
   /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): LckAnswer {
     const isNew = isNewLckCommand(bytes)
-    this.#legacyEffect = isNew ? [] : 'same'
     const command = readLckCommand(bytes)
     const rule = command.kind === 'orphan' ? 'orphansOnClose' : 'checkpointFencing'
     if (isNew && !hasRule(this.#level, rule))
@@ -166,7 +158,6 @@ export class LckTable {
         for (const writer of command.writers) this.#writers.delete(writer)
         return 'done'
       case 'orphan': {
-        this.#legacyEffect = 'snapshot'
         const orphans = knownOf(this.#locks, owner, command.orphans)
         const opens = knownOf(this.#opens, owner, command.opens)
         this.#addOrphans(orphans)
@@ -195,7 +186,6 @@ export class LckTable {
   /** Releases the locks of departed owners. Granted locks with the orphan flag stay as orphans. */
   left(owners: readonly Owner[]): void {
     const locks = this.#locks.of(owners)
-    this.#legacyEffect = 'same'
     this.#addOrphans(locks)
     this.#end(locks, this.#opens.of(owners))
   }
@@ -411,10 +401,7 @@ export class LckTable {
   }
 
   openSnapshot(): SnapshotView {
-    return this.#openSnapshot(this.#writers.list())
-  }
-
-  #openSnapshot(writers: readonly LckWriter[]): SnapshotView {
+    const writers = this.#writers.list()
     const view = this.#views.open()
     const resources = this.#resources
     const kind = writers.length === 0 ? 'plain' : 'marked'

@@ -10,7 +10,6 @@ import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
 import { spaceOf } from '../../../../src/library/coordination/replica/disk/service-space.js'
-import { HOLD_VARIABLE } from '../../../../src/library/coordination/replica/level-hold.js'
 import { memoryOf, replicaBudgetsOf } from '../../../../src/library/core/node-memory.js'
 import { isStored, onSmallVolumes } from '../../../support/coordination/full-volumes.js'
 import { eventually } from '../../../support/processes/eventually.js'
@@ -162,20 +161,4 @@ describe('the storage quota', { timeout: 600_000 }, () => {
       await fill(i => on(i).queue(`${i}`).clear())
       assert.equal(await fill(i => on(i).map(`${i}`).set('k', 1)), Math.floor(20_000 / (132 + 132)))
     }))
-
-  it('causes a warning if the state will exceed it after a cluster upgrade (to feature level 6)', t => {
-    process.env[HOLD_VARIABLE] = '5'
-    t.after(() => delete process.env[HOLD_VARIABLE])
-    return onSmallVolumes({ sizes: ONE, quotas: [20_000] }, async ({ cluster, lines }) => {
-      const queue = (i: number) => cluster.node(1).queue(`${10 + i}`)
-      assert.equal(await cluster.advanceUntil(countStored(20, i => queue(i).put(1))), 20)
-      await cluster.advance(2000)
-      assert.match(lines.join(), /From feature level 6 on, the data counts as 43620 bytes, above the 20000/)
-      await cluster.advanceUntil(cluster.node(1).finalizeUpgrade())
-      await cluster.restart(1)
-      assert.equal(await cluster.advanceUntil(isStored(queue(0).put(1))), false)
-      for (let i = 0; i < 12; i++) await (await queue(i).take()).done()
-      await queue(0).put(1)
-    })
-  })
 })

@@ -26,8 +26,7 @@ it('a call that waits for several locks fails when its node closes, and leaves n
 const CLIENTS = {
   local: 'an embedded node',
   remote: 'a client of a coordination server',
-  submitting: 'a client of a server of release 0.1.0',
-  replicating: 'a client of a server older than release 0.1.0',
+  replicating: 'a client that keeps a copy of the state',
   tls: 'a TLS network client',
 }
 
@@ -42,8 +41,7 @@ for (const kind of STORE_KINDS) {
     describe('maps', () => mapBehaviour(stores))
     describe('channels', () => channelBehaviour(stores))
     describe('abort signals', () => signalBehaviour(stores))
-    // Only a server below feature level 6 has the other kinds of client.
-    if (kind !== 'replicating' && kind !== 'submitting') {
+    if (kind !== 'replicating') {
       describe('lock holders', () => holderBehaviour(stores))
       describe('calls for several locks', () => lockSetBehaviour(stores))
     }

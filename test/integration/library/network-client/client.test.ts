@@ -10,6 +10,7 @@ import { type ClientOptions, type ClusterClient, type Coordinator, connect } fro
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
 import { ClientListener } from '../../../../src/library/access/listener.js'
 import { sessionsOf } from '../../../../src/library/coordination/lifecycle/session-list.js'
+import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { parseServerAddress, resolveServer } from '../../../../src/library/network-client/addresses.js'
 import { openCallClient } from '../../../../src/library/network-client/connector.js'
 import { usageOf } from '../../../../src/library/operations/usage/reading.js'
@@ -170,22 +171,19 @@ describe('the session of a network client', () => {
     assert.equal(await client.map('m').increment('n'), 1)
   })
 
-  it('is refused with an explanation by an older cluster (below feature level 5), and opens after the upgrade', async t => {
-    process.env.COROSYNC_MAX_FEATURE_LEVEL = '4'
-    t.after(() => delete process.env.COROSYNC_MAX_FEATURE_LEVEL)
+  it('is refused with an explanation while the server reports a feature level below 8', async t => {
     const node = await start()
     await node.map('m').set('n', 1)
+    const level = t.mock.getter(mapsOf(node).replica, 'level', () => 7)
     const client = await open()
     const refusal = {
       code: 'CS_ERR_NOT_SUPPORTED',
       applied: 'no',
-      message: /a session is not available until .* upgraded/,
+      message: /below feature level 8.*--finalize-upgrade/,
     }
-    await assert.rejects(client.map('m').increment('n'), refusal)
-    await assert.rejects(client.lock('l'), refusal)
-    await assert.rejects(client.queue('q').take(), refusal)
+    for (let attempt = 0; attempt < 2; attempt++) await assert.rejects(client.map('m').increment('n'), refusal)
     assert.equal(await client.map('m').get('n'), 1)
-    await node.finalizeUpgrade()
+    level.mock.restore()
     assert.equal(await client.map('m').increment('n'), 2)
   })
 

@@ -211,7 +211,7 @@ describe('an SA Forum lock holder that has not lost its lock', () => {
     assert.deepEqual(await nodes.run(Promise.all(calls)), [OK, OK, OK, 4, OK])
   })
 
-  it('is recorded for fencing in snapshots, except in snapshots for older clients or for a restore', async t => {
+  it('is recorded for fencing in snapshots, except in snapshots for a restore', async t => {
     const { nodes, epoch } = await start(t)
     const locks = new LckTable({ changed: ignore, openChanged: ignore, blocked: ignore })
     const checkpoints = new CheckpointTable({ began: ignore, ended: ignore })
@@ -219,7 +219,7 @@ describe('an SA Forum lock holder that has not lost its lock', () => {
     checkpoints.restore(ckptStateOf(nodes.cluster(2)).replica.machine.snapshot())
     assert.deepEqual([locks.writerCount, checkpoints.epoch], [1, epoch()])
     for (const table of [locks, checkpoints]) {
-      assert.deepEqual([table.snapshot()[0], table.legacy.snapshot()[0]], [2, 1])
+      assert.equal(table.snapshot()[0], 2)
       table.prepareRestore(0)
       assert.equal(table.snapshot()[0], 1)
     }

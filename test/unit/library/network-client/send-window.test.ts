@@ -35,7 +35,7 @@ async function flooded(requestBytes = 100) {
     batch() {},
     async send({ call }: { call: string }) {
       server.calls.push(call)
-      if (call !== 'map.set') return call === 'session.open' ? { session: 1, leaseMs: 20_000 } : {}
+      if (call !== 'map.set') return call === 'session.open' ? { session: 1, leaseMs: 20_000, level: 8 } : {}
       server.sentBytes += requestBytes
       return new Promise(resolve => inFlight.push(resolve))
     },

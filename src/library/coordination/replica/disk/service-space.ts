@@ -7,7 +7,6 @@ import { type ClusterContext, FeatureKey } from '../../../core/context.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { Timer } from '../../../core/timers.js'
 import { readReplica } from '../../../replication/commands.js'
-import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import { majorityOf } from '../../../replication/consensus/voters.js'
 import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
 import { Volume } from '../../../replication/storage/volume.js'
@@ -127,7 +126,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   }
 
   readonly review = (): void => {
-    const { service, driver, machine, directory } = this.#options
+    const { service, driver, directory } = this.#options
     const { quotaBytes, volume, log } = this.#node
     if (driver.isClosed || driver.presence.members === undefined) return
     this.memory.review()
@@ -144,7 +143,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const reports = this.#reports.all
     const quotas = reports.flatMap(({ nodeId, quotaBytes: bytes }) => (bytes === undefined ? [] : [{ nodeId, bytes }]))
     this.quota = quotas.sort((a, b) => a.bytes - b.bytes)[0]
-    const { isDurable, isReady } = driver.status
+    const { isDurable } = driver.status
     const room =
       isDurable && reports.length > 0 ? this.#rooms[/* rule: majority-has-room */ this.#neededDisks - 1] : undefined
     this.room = room?.bytes === UNLIMITED ? undefined : room
@@ -153,21 +152,16 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const share = Math.min(this.#limitBytes / 16, FLIGHT_BYTES_MAX) / (driver.presence.members.length || 1)
     const isBounded = directory !== undefined || isDurable || this.quota !== undefined
     this.#windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
-    // A new state has its level only once its first entry is committed.
-    const isExact = hasRule(machine.level, 'replicatedQuota')
-    if (traitsOf(service).managesSpace && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
+    if (traitsOf(service).managesSpace && this.hasState) log.quotaIs(this.quota?.bytes, reports, voters)
     const { dataLimit } = this.memory
-    const nextLimit = hasRule(machine.level, 'memoryCounts') || !this.stored ? undefined : (this.quota ?? dataLimit)
-    if (nextLimit !== undefined && isReady) log.nextCountIs(this.#nextCountBytes, nextLimit.bytes)
     if (this.quota !== undefined && dataLimit?.nodeId === this.#nodeId) log.memoryIs(dataLimit.bytes, this.quota.bytes)
     this.#timer?.cancel()
-    if (reports.length > 0 || log.isPending || (nextLimit !== undefined && this.stored!.bytes > 0))
-      this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
+    if (reports.length > 0 || log.isPending) this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
   }
 
   /** The quota, or else what fits the memory. */
   get dataLimit(): NodeLimit | undefined {
-    return this.quota ?? (hasRule(this.#options.machine.level, 'memoryCounts') ? this.memory.dataLimit : undefined)
+    return this.quota ?? this.memory.dataLimit
   }
 
   get #limitBytes(): number {
@@ -259,14 +253,6 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return this.#otherQuotaBytes + (this.stored?.bytes ?? 0) + this.overheadBytes + this.admission.growthBytes
   }
 
-  /** The bytes that the quota will count from feature level 6 on. */
-  get #nextCountBytes(): number {
-    let bytes = 0
-    for (const { stored } of this.#node.services.values())
-      bytes += (stored?.bytes ?? 0) + (stored?.overhead?.bytes ?? 0)
-    return bytes
-  }
-
   get #countedBytes(): number {
     return (this.stored?.bytes ?? 0) + (this.stored?.historyBytes?.() ?? 0)
   }
@@ -296,7 +282,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
 
   /** Adds the quota to a command of ../../state/envelope.ts, so that it also holds against writes of other nodes. */
   withQuota(command: Uint8Array): Uint8Array {
-    if (this.quota === undefined || !hasRule(this.#options.machine.level, 'replicatedQuota')) return command
+    if (this.quota === undefined) return command
     return quotaCommand({ ...this.quota, otherBytes: this.#otherQuotaBytes }, command)
   }
 

@@ -17,7 +17,6 @@ export class SpaceLog {
   #current = NO_QUOTA
   #changedAt = 0
   #wasFull = false
-  #wasAboveNextLimit = false
   #wasAboveMemory = false
   #nextRefusalAt = Number.NEGATIVE_INFINITY
 
@@ -30,13 +29,8 @@ export class SpaceLog {
     return this.#current !== this.#logged
   }
 
-  /** `nodes` are the running voters. `isExact`: the replicas check the quota when they apply a command. */
-  quotaIs(
-    bytes: number | undefined,
-    reports: readonly SpaceReport[],
-    nodes: readonly number[],
-    isExact: boolean,
-  ): void {
+  /** `nodes` are the running voters. */
+  quotaIs(bytes: number | undefined, reports: readonly SpaceReport[], nodes: readonly number[]): void {
     const setting = [...new Set(reports.filter(each => each.quotaBytes === bytes).map(each => each.nodeId))]
     const others = nodes.filter(node => !setting.includes(node))
     let line = NO_QUOTA
@@ -45,23 +39,14 @@ export class SpaceLog {
       if (others.length > 0) {
         line += ` It is set on ${nodesInWords(setting)}, and overrides the higher or missing setting of ${nodesInWords(others)}.`
       }
-      if (!isExact) line += ' Below feature level 5, concurrent writes and nodes of older releases can exceed it.'
     }
     const now = this.#context.timers.now()
     if (line !== this.#current) this.#changedAt = now
     this.#current = line
     if (!this.isPending || now < this.#changedAt + SETTLE_MS) return
     this.#logged = line
-    if (bytes !== undefined && others.length === 0 && isExact) this.#context.log('notice', line)
+    if (bytes !== undefined && others.length === 0) this.#context.log('notice', line)
     else this.#context.alert('warning', line)
-  }
-
-  nextCountIs(bytes: number, limitBytes: number): void {
-    if (this.#wasAboveNextLimit || bytes <= limitBytes) return
-    this.#wasAboveNextLimit = true
-    const fact = `From feature level 6 on, the data counts as ${bytes} bytes, above the ${limitBytes} that the quota or the memory allows`
-    const advice = 'Delete data, or set a higher quota, before you finish the upgrade'
-    this.#context.alert('warning', `${fact}, so writes that add data will be refused. ${advice}.`)
   }
 
   memoryIs(dataBytes: number, quotaBytes: number): void {

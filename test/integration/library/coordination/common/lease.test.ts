@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
-import { ServerConnection } from '../../../../../src/library/coordination/compat/server-connection.js'
+import { ServerConnection } from '../../../../../src/library/coordination/client-copy/server-connection.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'

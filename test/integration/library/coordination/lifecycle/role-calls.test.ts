@@ -6,9 +6,8 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { ProcessRoles, processRolesOf } from '../../../../../src/library/coordination/common/process-roles.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
-import { RULE_LEVELS } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
-import { Fixture, PLAIN_ENGINE } from '../../../../support/coordination/history/fixture.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import type { Focus } from '../../../../support/coordination/history/setup.js'
 import { ROLE_LOST, role } from '../../../../support/coordination/roles.js'
 
@@ -166,25 +165,5 @@ describe('an active process', () => {
         assert.deepEqual(await Promise.all(counts), [1, 2, 3, 4, 5])
       }),
     )
-  })
-
-  it('writes as before under a hold, and is protected from the switch on', () => {
-    const engine = { ...PLAIN_ENGINE, heldLevel: RULE_LEVELS.roleMarks - 1 }
-    const { fixture, on } = start({ kind: 'embedded', engine })
-    const [one, two] = fixture.hosts
-    const write = (host: Host) =>
-      on(host, cluster =>
-        cluster
-          .map('m')
-          .increment('k')
-          .catch(({ name }) => name),
-      )
-    return fixture.play(async () => {
-      await on(one, async (_, roles) => roles.add(role('a', 5), no))
-      await on(two, async (_, roles) => roles.add(role('b', 9), unexpected))
-      assert.deepEqual([await write(two), await write(one)], [1, 2])
-      await on(two, cluster => cluster.finalizeUpgrade())
-      assert.deepEqual([await write(two), await write(one)], [3, 'OwnershipLostError'])
-    })
   })
 })

@@ -5,7 +5,6 @@ import { describe, it } from 'node:test'
 import { loadedReplicas } from '../../../../../src/library/coordination/lifecycle/service-replica.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { clockOffsetOf } from '../../../../../src/library/coordination/replica/downtime.js'
-import { HOLD_VARIABLE } from '../../../../../src/library/coordination/replica/level-hold.js'
 import { ABSENT_REPORTS_MAX } from '../../../../../src/library/coordination/state/clock-offsets.js'
 import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import { controlCommand, stampedCommand } from '../../../../../src/library/coordination/state/envelope.js'
@@ -205,9 +204,7 @@ describe('a downtime of the whole cluster', () => {
 })
 
 describe('a new replica whose peers do not answer its clock queries', () => {
-  it('gets the replicated clock from a peer that already knows it, in an older cluster (feature level 4)', async t => {
-    process.env[HOLD_VARIABLE] = '4'
-    t.after(() => delete process.env[HOLD_VARIABLE])
+  it('gets the replicated clock from a peer that already knows it', async () => {
     // One of these falls between the start of the time and the first reply of its sender.
     for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
       const fixture = new DeadlineFixture([1, 2, 3], false)

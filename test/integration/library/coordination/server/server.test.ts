@@ -5,12 +5,13 @@ import { linkSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { ServerConnection } from '../../../../../src/library/coordination/client-copy/server-connection.js'
 import {
   decodeFrame,
   encodeFrame,
   type ServerFrame,
 } from '../../../../../src/library/coordination/common/server-frames.js'
-import { ServerConnection } from '../../../../../src/library/coordination/compat/server-connection.js'
+import { thinServicesOf } from '../../../../../src/library/coordination/lifecycle/server-choice.js'
 import {
   type AnyServiceReplica,
   ServiceReplica,
@@ -19,8 +20,10 @@ import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
+import { askServer } from '../../../../../src/library/coordination/server-connection/server-requests.js'
 import { NoQuorumError, QueueFullError } from '../../../../../src/library/core/errors.js'
 import type { StateLostEvent } from '../../../../../src/library/core/handle.js'
+import { FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 import { fakeCluster, quiesce, skipIdleTime } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -200,6 +203,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     t.after(() => other.close())
     const a = program(1)
     a.context.serverSocket = pathOf(4)
+    frames.push({ kind: 'level', level: FEATURE_LEVEL })
     frames.push({ kind: 'welcome', self: { nodeId: 1, pid: 2 ** 31 }, snapshot: new Uint8Array([9, 0, 0, 0]) })
     await assert.rejects(run(a.lock('printer')), /the lock state has format version 9, not 1/)
     await run(a.close())
@@ -236,6 +240,33 @@ describe('the coordination server', { timeout: 280_000 }, () => {
     await run(a.close())
   })
 
+  it('refuses a client before 0.5.0 that keeps a copy, and lets a later one offer its next level', async t => {
+    const { pathOf, run } = await threeHosts(t)
+    const open = async (service: string) => {
+      const reply = await run(askServer(pathOf(1), { kind: 'open', version: 1, service }))
+      return reply?.kind === 'failed' ? reply.error.message : 'admitted'
+    }
+    for (const service of ['maps', 'maps?4', 'maps?7']) assert.match(await open(service), /older than 0\.5\.0; upgrade/)
+    for (const service of ['maps?8', `maps?${FEATURE_LEVEL}`]) assert.equal(await open(service), 'admitted')
+    assert.match(await open(`maps?${FEATURE_LEVEL + 1}`), /there is no service/)
+  })
+
+  it('is refused by its clients while it reports a feature level below 8', async t => {
+    const { options, program, run } = await threeHosts(t)
+    const level = t.mock.getter(mapsOf(options[0]!.calls!.cluster).replica, 'level', () => 7)
+    const [thin, withCopy] = [program(1), program(1)]
+    thinServicesOf(withCopy).clear()
+    const refusal = {
+      code: 'CS_ERR_NOT_SUPPORTED',
+      applied: 'no',
+      message: /below feature level 8.*--finalize-upgrade/,
+    }
+    for (const client of [thin, withCopy]) await assert.rejects(run(client.map('m').set('k', 1)), refusal)
+    level.mock.restore()
+    assert.deepEqual([await run(thin.map('m').increment('k')), await run(withCopy.map('m').increment('k'))], [1, 2])
+    await run(Promise.all([thin.close(), withCopy.close()]))
+  })
+
   it('serves other clients while one client overloads it', async t => {
     const { pathOf } = await threeHosts(t)
     const submitted: { connection: number; commit: () => void }[] = []
@@ -243,7 +274,7 @@ describe('the coordination server', { timeout: 280_000 }, () => {
       self: { nodeId: 1, pid: 1 },
       machine: new MapTable(() => {}),
       cluster: fakeCluster(new FakeCpg(), 1).cluster,
-      level: 1,
+      level: FEATURE_LEVEL,
       stateTime: 0,
       violations: { count: 0 },
       now: () => undefined,

@@ -324,21 +324,13 @@ describe('the queue of a slow SA Forum event subscriber', () => {
 
 describe('SA Forum event ids that a publisher reserves in advance', () => {
   it('are assigned to no other event, and are refused in an older cluster (below feature level 5)', () => {
-    const [channels, older] = [new Channels(), new Channels()]
+    const channels = new Channels()
     const channel = channels.open('a', 1)
-    older.open('a', 1)
-    const apply = (command: Uint8Array) => {
-      const answer = channels.table.apply(command, owner(1))
-      const effect = channels.table.legacy.effect()
-      assert.ok(typeof effect !== 'string')
-      for (const each of effect) older.table.apply(each.command, each.owner)
-      assert.deepEqual(older.table.snapshot(), channels.table.snapshot())
-      return answer
-    }
+    const apply = (command: Uint8Array) => channels.table.apply(command, owner(1))
     assert.throws(() => apply(reserveIdsCommand(2)), /feature level 5/)
     channels.table.featureLevelChanged(5)
     const first = apply(reserveIdsCommand(2)).event
-    for (const each of [channels, older]) each.publish(channel, 'x')
+    channels.publish(channel, 'x')
     const event = { channel, number: 1002, content: FRESH_EVENT }
     assert.equal(apply(publishBatchCommand([event, { ...event, channel: 99 }])).isDone, false)
     apply(publishBatchCommand([event]))
@@ -346,6 +338,5 @@ describe('SA Forum event ids that a publisher reserves in advance', () => {
       channels.events.map(({ id }) => id - first),
       [2n, 1n],
     )
-    assert.equal(older.events.filter(each => each.channel === channel).length, 2)
   })
 })

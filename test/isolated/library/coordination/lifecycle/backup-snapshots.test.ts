@@ -8,7 +8,7 @@ import type { AnyServiceReplica } from '../../../../../src/library/coordination/
 import { BACKUP_PAUSE_MAX_MS } from '../../../../../src/library/coordination/replica/backup-pause.js'
 import { NoQuorumError, ResultUnknownError } from '../../../../../src/library/core/errors.js'
 
-function fakeReplica(index: number, featureLevel = 4) {
+function fakeReplica(index: number) {
   const algorithm = {
     index,
     markers: 0,
@@ -25,14 +25,14 @@ function fakeReplica(index: number, featureLevel = 4) {
     relayedCommands: 0,
     timers: performance,
     commitLatency: { add: () => {} },
-    status: { featureLevel, restoredAt: 0 },
+    status: { featureLevel: 8, restoredAt: 0 },
   }
   return { algorithm, driver, sync: async () => {}, openBackup: () => viewOf(Uint8Array.of(algorithm.index)) }
 }
 
 async function statesOf(replicas: Record<string, ReturnType<typeof fakeReplica>>) {
   const snapshots = await snapshotServices(new Map(Object.entries(replicas as unknown as AnyServiceReplica[])))
-  return snapshots.map(({ state }) => bytesOf(state)[0])
+  return snapshots.map(({ state }) => bytesOf(state).at(-1))
 }
 
 describe('the snapshots of the coordination services for a backup', () => {
@@ -68,11 +68,5 @@ describe('the snapshots of the coordination services for a backup', () => {
     }
     await assert.rejects(statesOf({ maps }), NoQuorumError)
     assert.equal(maps.algorithm.markers, 2)
-  })
-
-  it('are refused while a service has replicas of an older release, which cannot pause writes', async () => {
-    const maps = fakeReplica(5)
-    await assert.rejects(statesOf({ maps, queues: fakeReplica(5, 1) }), /the service 'queues' is not upgraded yet/)
-    assert.equal(maps.algorithm.markers, 0)
   })
 })

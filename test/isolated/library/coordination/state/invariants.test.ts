@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ClientFeed } from '../../../../../src/library/coordination/compat/client-feed.js'
+import { ClientFeed } from '../../../../../src/library/coordination/client-copy/client-feed.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
 import { acquireCommand, LockTable } from '../../../../../src/library/coordination/locks/state.js'

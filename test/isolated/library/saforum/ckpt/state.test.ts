@@ -82,13 +82,11 @@ describe('a batch of SA Forum checkpoint writes', () => {
     return { all, commands, content: () => all.content(checkpoint) }
   }
 
-  it('stops at the first refused write, and reaches older clients as individual commands', () => {
+  it('stops at the first refused write', () => {
     const { all, commands, content } = start(6)
     assert.equal(all.table.stored.growthOf(encodeCheckpointCommand({ kind: 'batch', commands })), 4)
     assert.deepEqual(all.do({ kind: 'batch', commands }), { refusal: 'missing' })
     assert.equal(content(), 'a=a4')
-    assert.equal(all.table.legacy.effect().length, 2)
-    assert.deepEqual([5, 6].map(all.table.legacy.isUnknownAt!), [true, false])
   })
 
   it('has no effect in an older cluster (below feature level 6), or if it contains a non-write command', () => {

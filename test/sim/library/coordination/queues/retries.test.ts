@@ -264,7 +264,6 @@ describe("a job's deduplication id", () => {
     table.apply(cancelJobCommand('q', 1), WORKER)
     cleared.apply(clearQueueCommand('q'), WORKER)
     assert.deepEqual([table.snapshot(), table.stored.bytes], [cleared.snapshot(), cleared.stored.bytes])
-    assert.deepEqual([table.legacy.effect(), table.legacy.isUnknownAt?.(4)], ['snapshot', true])
   })
 
   it('can be deleted on request in newer clusters (feature level 5 and later)', () => {
@@ -274,7 +273,7 @@ describe("a job's deduplication id", () => {
     assert.throws(() => queue.apply(forgetIdsCommand('q')), RangeError)
     const table = tableAt(5, queue.table.snapshot())
     assert.deepEqual(table.apply(forgetIdsCommand('q'), WORKER), { state: 'changed', count: 1 })
-    assert.deepEqual([table.stored.bytes, [...table.queues()], table.legacy.isUnknownAt?.(4)], [0, [], true])
+    assert.deepEqual([table.stored.bytes, [...table.queues()]], [0, []])
   })
 
   it('counts toward the size limit until it expires, even in an idle queue', () => {
@@ -353,12 +352,11 @@ describe('a queue job in a cluster of release 0.3.0 or later (feature level 6)',
   it('is overtaken by the next job once it has lost its worker twice', () => {
     const queue = withJob({})
     queue.put(2)
-    for (const isSecond of [false, true]) {
+    for (let loss = 0; loss < 2; loss++) {
       assert.equal(queue.take(), 1)
       queue.table.left([WORKER])
-      assert.equal(queue.table.legacy.isUnknownAt?.(5), isSecond)
     }
-    assert.deepEqual([queue.table.snapshot()[0], queue.table.legacy.snapshotAt?.(5)[0]], [3, 2])
+    assert.equal(queue.table.snapshot()[0], 3)
     queue.ms = 9999
     assert.equal(queue.take(), 2)
   })
@@ -406,13 +404,7 @@ describe('a queue job in a cluster of release 0.3.0 or later (feature level 6)',
 })
 
 describe('the queue state machine under random commands', () => {
-  /** `isOld`: an older client can send it. */
-  function randomCommand(
-    prng: Prng,
-    table: QueueTable,
-    clock: number,
-    level: number,
-  ): { bytes: Uint8Array; isOld: boolean } {
+  function randomCommand(prng: Prng, table: QueueTable, clock: number, level: number): Uint8Array {
     const number = prng.int(4)
     const options = {
       ...(prng.chance(0.3) && { delayMs: prng.int(20) }),
@@ -447,20 +439,19 @@ describe('the queue state machine under random commands', () => {
       wakeQueuesCommand(['q'], clock),
       deadLettersCommand(prng.pick(['requeueDead', 'removeDead'] as const), { clock, queue: 'q', ids: undefined }),
     ]
-    const bytes = prng.pick(all)
-    return { bytes, isOld: old.includes(bytes) }
+    return prng.pick(all)
   }
 
-  it("keeps a restored replica and an older client's replica in sync", () => {
+  it('keeps a restored replica in sync', () => {
     for (let seed = 1; seed <= 12; seed++) {
       const prng = new Prng(seed, 'queues')
       const level = 4 + (seed % 3)
-      const [table, old] = [tableAt(level), tableAt(1)]
+      const table = tableAt(level)
       for (let step = 0; step < 150; step++) {
         const late = tableAt(level, table.snapshot())
         for (const replica of [table, late]) replica.advance(START + step * 1000)
         const owner = { nodeId: 1 + prng.int(2), pid: 7 }
-        const { bytes, isOld } = randomCommand(prng, table, step, level)
+        const bytes = randomCommand(prng, table, step, level)
         const isLeaving = prng.chance(0.05)
         const call = (target: QueueTable) => (isLeaving ? target.left([owner]) : target.apply(bytes, owner))
         const result = call(table)
@@ -471,11 +462,6 @@ describe('the queue state machine under random commands', () => {
         const { waiting, taken } = queueState(table, 'q')
         const ticketBytes = 80 * waiting.length + (level === 6 ? 12 * taken.length : 0)
         assert.ok(table.stored.bytes + 60 + ticketBytes >= table.snapshot().length)
-        const effect = table.legacy.effect()
-        if (effect === 'snapshot') old.restore(table.legacy.snapshot())
-        else if (typeof effect !== 'string') for (const sent of effect) old.apply(sent.command, sent.owner)
-        if (effect === 'same' || (effect === 'snapshot' && isOld)) assert.deepEqual(call(old), result)
-        assert.deepEqual(old.snapshot(), table.legacy.snapshot(), `seed ${seed}, step ${step}`)
       }
     }
   })

@@ -246,7 +246,7 @@ describe('the value that an election leader publishes', () => {
     assert.deepEqual(table.gated.tokens!.clamp(campaign(value, 9), 5), campaign(value, 5))
   })
 
-  it('is included in snapshots, except in those sent to clients of older releases', () => {
+  it('is included in snapshots, which have the older format again once no ticket has a value', () => {
     const [table, copy, older] = [tableAt(5), tableAt(5), tableAt(4)]
     for (const node of [1, 2, 3]) {
       table.apply(campaign(node === 2 ? undefined : value), owner(node))
@@ -256,9 +256,6 @@ describe('the value that an election leader publishes', () => {
     table.apply(publishCommand(1, Uint8Array.of(50, 51)), owner(1))
     copy.restore(table.snapshot())
     assert.deepEqual(statesOf(copy), statesOf(table))
-    assert.deepEqual([table.legacy.effect(), table.legacy.isUnknownAt!(4)], ['snapshot', true])
-    assert.deepEqual(table.legacy.snapshotAt!(4), older.snapshot())
-    assert.deepEqual(table.legacy.snapshot(), older.legacy.snapshot())
     for (const each of [copy, older]) each.left([owner(1), owner(3)])
     assert.deepEqual(copy.snapshot(), older.snapshot())
   })

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { changeCommand } from '../../../../../src/library/coordination/maps/commands.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
-import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
+import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
 
 describe('replicated maps on three nodes', () => {
@@ -79,41 +80,21 @@ describe('replicated maps on three nodes', () => {
   })
 })
 
-describe('replicated maps in an older cluster (below feature level 4)', () => {
-  it('refuse newer operations, count downtime towards TTLs, and keep those TTLs after the upgrade', async t => {
-    const { featureLevelChanged } = ConnectedMachine.prototype
-    const delayed = t.mock.method(
-      ConnectedMachine.prototype,
-      'featureLevelChanged',
-      function (this: never, to: number) {
-        featureLevelChanged.call(this, Math.min(to, 1))
-      },
-    )
-    const cluster = await createTestCluster({ nodes: 1 })
-    t.after(() => cluster.close())
+describe('map entries that were stored without a deadline (feature level 1)', () => {
+  it('count the downtime towards their TTLs', async () => {
+    await using cluster = await createTestCluster({ nodes: 1 })
     const map = cluster.node(1).map<number>('m')
-    const calls = [
-      map.increment('a'),
-      map.transaction({}),
-      map.getEntry('a'),
-      map.watch('', { afterRevision: 0 }),
-      map.set('a', 1, { ttlMs: 'keep' }),
-      map.update('a', () => 1, { ttlMs: 'keep' }),
-    ]
-    const refusal = { code: 'CS_ERR_NOT_SUPPORTED', message: /not available until the service 'maps' is upgraded/ }
-    await Promise.all(calls.map(call => assert.rejects(call, refusal)))
-    await map.update('short', () => 1, { ttlMs: 1000 })
-    await map.update('long', () => 1, { ttlMs: 9000 })
-
+    await map.set('first', 1)
     const { replica } = mapsOf(cluster.node(1))
-    const later = replica.timers.timeOfDay() + 2000
-    t.mock.method(replica.timers, 'timeOfDay', () => later)
+    const stored = new MapTable(() => {})
+    const write = { map: 'm', value: Buffer.from('1'), expected: 'any', isEphemeral: false } as const
+    const clock = (replica.timers.timeOfDay() - 2000) * 1000
+    for (const [key, ttlMs] of Object.entries({ short: 1000, long: 9000 }))
+      stored.apply(changeCommand({ ...write, key, ttlMs, clock: Math.floor(clock) }), replica.self)
+    replica.machine.restore(stored.snapshot())
     replica.machine.restarted([replica.self])
     assert.deepEqual([...(await map.page()).entries.keys()], ['long'])
-
-    for (const call of delayed.mock.calls) featureLevelChanged.call(call.this, 4)
     const { ttlMs } = (await map.getEntry('long'))!
     assert.ok(Math.abs(ttlMs! - 7000) < 100, `${ttlMs} ms are left`)
-    assert.equal(await map.increment('long'), 2)
   })
 })

@@ -129,12 +129,11 @@ describe('the map state machine in a cluster of the oldest release (feature leve
 })
 
 describe('the map state machine under random commands', () => {
-  it('stays in sync with the replica of an older client, and never grows by more than the estimated size', () => {
+  it('never grows by more than the estimated size', () => {
     const random = randomBelow()
-    const [maps, old] = [new TimedMaps(), new TimedMaps(1)]
+    const maps = new TimedMaps()
     const keyOf = () => 'abcd'[random(4)]!
     const versionOf = (key: string) => (random(3) === 0 ? 0 : (maps.table.find('m', key)?.version ?? 1))
-    const stateOf = ({ table }: TimedMaps) => table.legacy.snapshot().subarray(12)
     for (let step = 0; step < 2000; step++) {
       const [key, node, ttlMs, kind] = [keyOf(), 1 + random(2), random(2) * 5, random(11)]
       const write = writeOf(key, random(4) === 0 ? undefined : step)
@@ -152,20 +151,12 @@ describe('the map state machine under random commands', () => {
           transactCommand('m', [], [writeOf('e', undefined), write]),
         ][kind] ?? undefined
       maps.pass(random(2))
-      if (command === undefined) {
-        for (const { table } of [maps, old]) table.left([ownerOn(node)])
-        assert.equal(maps.table.legacy.effect(), 'same')
-      } else {
+      if (command === undefined) maps.table.left([ownerOn(node)])
+      else {
         const bytesMax = maps.table.stored.bytes + Math.max(0, maps.table.stored.growthOf(command))
-        const { isDone } = maps.apply(command, node)
+        maps.apply(command, node)
         assert.ok(maps.table.stored.bytes <= bytesMax)
-        const effect = maps.table.legacy.effect()
-        const steps = effect === 'same' ? [{ owner: ownerOn(node), command }] : effect
-        const answers = steps.map(each => old.table.apply(each.command, each.owner))
-        if (kind < 6) assert.deepEqual([answers.at(-1)?.isDone, steps.at(-1)?.owner], [isDone, ownerOn(node)])
       }
-      assert.deepEqual(stateOf(old), stateOf(maps))
-      if (step % 500 === 250) old.table.restore(maps.table.legacy.snapshot())
     }
   })
 })

@@ -9,10 +9,7 @@ import {
   returnCommand,
   takeCommand,
 } from '../../../../../src/library/coordination/queues/commands.js'
-import { PUT_BACK } from '../../../../../src/library/coordination/queues/records.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
-import { QUEUE_WRITES } from '../../../../../src/library/coordination/queues/writes.js'
-import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
 import { queueNames, queueState } from '../../../../support/coordination/queue-state.js'
 
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
@@ -55,25 +52,6 @@ describe('a job queue', () => {
     assert.equal(queues.take(3, 2, { mayWait: false }), 'empty')
     assert.equal(queues.take(3, 1), 'given')
     assert.deepEqual(queues.told, ['1 gets 1', '2 gets 2', '3 gets 3'])
-  })
-
-  it('removes duplicate deliveries from a command that returns jobs, for replicas of the oldest release', async () => {
-    const queues = new Queues()
-    queues.put(1)
-    queues.take(1, 1)
-    const end = { number: 1, ...PUT_BACK }
-    await QUEUE_WRITES['queue.release'](
-      {
-        service: { timers: SYSTEM_TIMERS, unsupported: operation => new Error(operation) },
-        async submit(source) {
-          const command = typeof source === 'function' ? source(1) : source
-          assert.equal(command.length, returnCommand([1], 0).length)
-          return queues.table.apply(command, owner(1))
-        },
-      },
-      { ends: [end, end] },
-    )
-    assert.equal(queues.content, '1 |  | ')
   })
 
   it('keeps no state after all jobs are done', () => {

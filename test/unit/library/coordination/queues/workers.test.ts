@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
 import { putCommand, takeCommand } from '../../../../../src/library/coordination/queues/commands.js'
-import { queuesOf } from '../../../../../src/library/coordination/queues/replica.js'
 import { Jobs } from '../../../../../src/library/coordination/queues/service.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
@@ -114,32 +113,6 @@ describe('a queue worker', () => {
     const job = await queueOn(1, 'twice').take()
     await job.done()
     await assert.rejects(job.done(), { name: 'OwnershipLostError', message: /done\(\) was already called/ })
-  })
-
-  it('skips an undecodable job without losing it in a cluster of the oldest release (feature level 1)', async t => {
-    const { replica } = queuesOf(cluster.node(1))
-    const local = replica.clients.replica!
-    const submit = local.submit.bind(local)
-    t.mock.getter(replica, 'level', () => 1)
-    t.mock.method(local, 'submit', async (command: Parameters<typeof submit>[0]) =>
-      submit(typeof command === 'function' ? command(1) : command),
-    )
-    const [queue, raw] = [queueOn(1, 'early'), cluster.node(2).queue('early', { bytes: true })]
-    await raw.put(Uint8Array.of(0x7b))
-    await queue.put('good')
-    const job = await queue.take({ waitMs: 0 })
-    const calls = [
-      () => job.fail('x'),
-      () => queue.put('y', { delayMs: 1 }),
-      () => queue.deadLetters(),
-      () => queue.removeDeadLetters('all'),
-    ]
-    for (const call of calls) await assert.rejects(call, { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no' })
-    await job.done()
-    await assert.rejects(cluster.advanceUntil(queue.take({ waitMs: 1000 })), { code: 'CS_ERR_TIMEOUT' })
-    const bad = await cluster.advanceUntil(raw.take())
-    assert.deepEqual([bad.value, bad.attempts], [Uint8Array.of(0x7b), 2])
-    await bad.done()
   })
 
   it("gets a delayed job on time after a restart, and uses up one of the job's attempts if it crashes", async () => {

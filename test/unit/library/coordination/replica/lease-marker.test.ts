@@ -1,19 +1,18 @@
-// `totem.remove_slow_nodes` beside locks that have no leases yet, on real engines in virtual time.
+// `totem.remove_slow_nodes` beside locks that have not announced their leases, on real engines in virtual time.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClusterNode } from '../../../../../src/engine/node/node.js'
 import { TotemLog } from '../../../../../src/engine/node/totem-log.js'
 import { DEFAULT_TOTEM_PARAMETERS } from '../../../../../src/engine/totem/parameters.js'
-import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
+import { LeaseMarker } from '../../../../../src/library/coordination/replica/lease-marker.js'
 import { SLOW_NODES_KEY } from '../../../../../src/library/core/ring-change-time.js'
 import { MemoryNetwork } from '../../../../../src/testing/memory-network.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 
 describe('a lock holder that is partitioned for less than the token timeout', () => {
-  it('keeps its lock, whether or not the cluster is new enough to remove its node from the ring as slow', async t => {
-    const { featureLevelChanged } = ConnectedMachine.prototype
-    const delayed = t.mock.method(ConnectedMachine.prototype, 'featureLevelChanged', () => {})
+  it('keeps its lock, whether or not the cluster may remove its node from the ring as slow', async t => {
+    const delayed = t.mock.method(LeaseMarker.prototype, 'review', () => {})
     const split = t.mock.method(MemoryNetwork.prototype, 'split')
     const started = t.mock.method(ClusterNode.prototype, 'start')
     const cluster = await createTestCluster()
@@ -49,7 +48,7 @@ describe('a lock holder that is partitioned for less than the token timeout', ()
     assert.ok(!before.some(({ kind }) => kind === 'slowNodeRemoved'))
 
     delayed.mock.restore()
-    for (const call of delayed.mock.calls) featureLevelChanged.call(call.this, 5)
+    for (const call of delayed.mock.calls) (call.this as LeaseMarker).review()
     assert.ok((await cutOff()).some(({ kind }) => kind === 'slowNodeRemoved'))
   })
 })

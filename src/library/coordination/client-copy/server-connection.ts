@@ -7,7 +7,6 @@ import { FrameReader } from '../../call-protocol/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, callError, conditionOf, QueueFullError } from '../../core/errors.js'
-import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { LeaseLength } from '../common/lease.js'
 import {
@@ -19,6 +18,7 @@ import {
   SERVER_VERSION,
   type ServerFrame,
 } from '../common/server-frames.js'
+import { isOldServerLevel, oldServerError } from '../common/server-level.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import { ServiceClock } from '../common/service-clock.js'
 import type { ServiceConnectionOptions } from '../server-connection/connection.js'
@@ -46,7 +46,8 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   #last = -1
   #closedBy: Error | undefined
   readonly #clock: ServiceClock
-  #level = BASE_LEVEL
+  /** The server reports it before `welcome`. */
+  #level: number | undefined
   #stateMicros = 0
   readonly #watchdog: ServerWatchdog
   state: ReplicaState = 'joining'
@@ -66,7 +67,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
         if (conditionOf(error) !== 'unknown_service') throw error
       }
     }
-    return ServerConnection.#open(options, options.service)
+    throw oldServerError(options.service)
   }
 
   static async #open<Result>(
@@ -113,7 +114,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   async submit(source: CommandSource): Promise<Result> {
-    const command = typeof source === 'function' ? source(this.#level) : source
+    const command = typeof source === 'function' ? source() : source
     if (this.#submitted.size >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
     if (command.length > MAX_GROUP_MESSAGE_BYTES) {
       const words = `a command must have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
@@ -127,7 +128,6 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   heartbeat(): Promise<void> {
-    if (!hasRule(this.#level, 'absentOwners')) return this.sync()
     return this.#ask(this.#syncs, number => ({ kind: 'heartbeat', number }))
   }
 
@@ -156,6 +156,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.#watchdog.heard()
     try {
       for (const bytes of this.#frames.take(chunk)) {
+        if (this.#closedBy !== undefined) return
         const frame = decodeFrame(bytes)
         if (frame !== undefined) this.#handle(frame as ServerFrame)
       }
@@ -170,6 +171,10 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     const { machine, cluster } = this.#options
     switch (frame.kind) {
       case 'welcome':
+        if (isOldServerLevel(this.#level)) {
+          this.#close(oldServerError(this.#options.service))
+          break
+        }
         this.#self = frame.self
         this.#options.welcomed(frame.self)
         this.#restore(frame.snapshot)
@@ -186,7 +191,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
         break
       case 'time':
         this.#stateMicros = frame.stateMicros
-        if (hasRule(this.#level, 'serviceTime')) machine.advance?.(frame.stateMicros)
+        machine.advance?.(frame.stateMicros)
         if (frame.nowMicros > 0) this.#clock.observe(frame.nowMicros)
         else this.#clock.reset()
         this.#clock.isKnown = frame.nowMicros > 0
@@ -223,7 +228,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   #restore(snapshot: Uint8Array): void {
     const { machine, replaced } = this.#options
     machine.restore(snapshot)
-    if (hasRule(this.#level, 'serviceTime')) machine.advance?.(this.#stateMicros)
+    machine.advance?.(this.#stateMicros)
     replaced()
   }
 

@@ -1,5 +1,5 @@
-// A thin connection that can also send the commands of the state machine, with `service.submit`. That is how it writes
-// to a server of version 0.1.0. Such a client could also write keys of any length, which a named call cannot carry.
+// A thin connection that can also send the commands of the state machine, with `service.submit`. It does so for
+// a write that is too long for a named call, such as one with a very long key.
 
 import { CsError } from '../../../base/cs-errors.js'
 import type { CallMessage } from '../../call-protocol/messages.js'
@@ -7,8 +7,8 @@ import { REQUEST_TEXT_BYTES_MAX } from '../../call-protocol/messages.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { callError } from '../../core/errors.js'
 import type { CommandSource, ServiceBackend } from '../common/service-backend.js'
-import type { ServiceConnectionOptions } from '../server-connection/connection.js'
-import { ThinConnection } from '../server-connection/connection.js'
+import type { ServiceConnectionOptions } from './connection.js'
+import { ThinConnection } from './connection.js'
 
 /** Upper bounds in JSON text: a field without its text, and a character, which may be escaped. */
 const FIELD_BYTES_MAX = 64
@@ -26,14 +26,13 @@ export class SubmittingConnection<Result> extends ThinConnection implements Serv
 
   /** False if a write with these arguments must be sent as a command. */
   canName(args: object): boolean {
-    if (!this.hasNamedWrites) return false
     const size = { textBytes: ENVELOPE_BYTES, dataBytes: 0 }
     measure(args, size)
     return size.textBytes <= REQUEST_TEXT_BYTES_MAX && size.textBytes + size.dataBytes <= MAX_GROUP_MESSAGE_BYTES
   }
 
   async submit(source: CommandSource): Promise<Result> {
-    const command = typeof source === 'function' ? source(this.level) : source
+    const command = typeof source === 'function' ? source() : source
     if (command.length > MAX_GROUP_MESSAGE_BYTES) {
       const words = `a command must have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
       throw callError(CsError.TOO_BIG, `the service of ${this.#service}`, words)
