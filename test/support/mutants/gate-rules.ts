@@ -305,7 +305,13 @@ export const GATE_RULES: readonly GateRule[] = [
   rule(
     'the first model of a cluster counts as one of an earlier release',
     skip('first-model-requires-fencing'),
-    CASES.undeclaredFencing,
+    CASES.undeclaredAfterUpgrade,
+    TWICE,
+  ),
+  rule(
+    'a new cluster fails over without a choice of fencing until it reaches feature level 9',
+    force('new-cluster-awaits-choice', false),
+    CASES.undeclaredAtLevel8,
     TWICE,
   ),
   rule('a stop notice replaces a fence', skip('early-release-leaves-fencing'), CASES.noticeWithFence, OTHER_RESULT),

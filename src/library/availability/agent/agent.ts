@@ -15,11 +15,12 @@ import type { EarlyReport } from '../manager/copies/records.js'
 import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
 import { waitOf } from '../manager/early-release.js'
 import { seconds } from '../manager/explanations/words.js'
-import { backoffMs, lostTimer } from '../manager/fencing.js'
+import { backoffMs, lacksFencingChoice, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
 import { type Catalog, type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
+import { originOf } from '../manager/model/model-origin.js'
 import type { AgentFacts } from '../manager/node-agents.js'
-import { isSameOwner } from '../manager/state.js'
+import { isSameOwner, type ModelOrigin } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
 import { ForeignModels } from './acceptance/foreign-models.js'
 import { addressLeaseOf } from './addresses/address-lifetime.js'
@@ -101,6 +102,8 @@ export class AmfAgent {
   /** The waits of the latest heartbeat, which may still be in flight. */
   #announced: Pick<LeaseTimes, 'endsWithinMs' | 'unitWaits'> = { endsWithinMs: Number.POSITIVE_INFINITY }
   #hasWarnedOfLevel = false
+  /** From the last state that was known to be current. */
+  #origin: ModelOrigin | undefined
 
   /** `path`: the socket on which `listen` accepts clients that this agent did not start. */
   constructor(service: AmfService, node: string, openService: OpenService, path?: string) {
@@ -349,11 +352,14 @@ export class AmfAgent {
   #factsOf({ endsWithinMs, unitWaits, leaseMs, stopMs }: LeaseTimes): AgentFacts {
     const hasWatchdog = this.#watchdog.timeoutMs !== undefined
     const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
-    const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
+    const takeover = { leaseMs, ringChangeMs, deviceMs, stopMs, ...(this.#origin && { origin: this.#origin }) }
+    const lease = { renewsInMemory: true, takeover } as const
     const place = { bootId: this.#host.bootId, host: this.#host.identity, recordPath: this.#components.held.recordPath }
     const { isFull, lacksInodes } = this.#service.replication.spaceOf(this.#cluster).volume
     const disk = (isFull || lacksInodes) && ({ isDiskFull: true } as const)
-    const stopHash = hasRule(this.#service.replica.level, 'earlyRelease') && this.#service.stopNotices.announce()
+    const context = AmfManager.contextOf(this.manager)
+    const mayNotify = context?.has('earlyRelease') && !lacksFencingChoice(context, nodeDnOf(this.#node))
+    const stopHash = mayNotify && this.#service.stopNotices.announce()
     const optional = {
       ...(removesSlowNodes && { leaseMs }),
       ...(unitWaits && { unitWaits }),
@@ -364,10 +370,19 @@ export class AmfAgent {
     return { endsWithinMs, quorum, hasWatchdog, ...place, ...disk, ...lease, ...optional }
   }
 
+  get #reportsOrigin(): boolean {
+    return !hasRule(this.#service.replica.level, 'declaredFencing')
+  }
+
+  #noteOrigin({ state }: AmfManager): void {
+    this.#origin = this.#reportsOrigin ? state && originOf(state) : undefined
+  }
+
   async #renew(times: LeaseTimes): Promise<boolean> {
     const context = AmfManager.contextOf(this.manager)
     const isBusy = this.#units.some(({ dn }) => context!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
     this.#announced = times
+    if (this.manager.hasJoined(this.#service.self)) this.#noteOrigin(this.manager)
     // If the daemon does not reply, the heartbeat fails too.
     this.#service.accepted.followRing().catch(() => {})
     const answer = this.submit({ do: 'alive', ...this.#factsOf(times), isBusy })
@@ -587,6 +602,7 @@ export class AmfAgent {
     await this.#whileStopping(this.#endAllOnce())
     if (isAlone && this.#failures.length === 0) this.#service.reportEarly({ ...this.#earlyReport, components: [] })
     if (!isAlone || !this.#mayJoin) return undefined
+    this.#noteOrigin(this.#reportsOrigin ? await this.#service.sync() : this.manager)
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const start = { since: this.#host.uptimeMs(), times: this.#times }
     const failed = this.#failures.map(({ component, reason, doubt }) => ({ component, reason, doubt }))

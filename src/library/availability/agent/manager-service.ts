@@ -21,6 +21,7 @@ import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../mana
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
 import { newerKeysOf } from '../manager/model/model-level.js'
+import { isNewCluster } from '../manager/model/model-origin.js'
 import type { LookupReport } from '../manager/model/name-lookups.js'
 import { missingCopies, missingCopiesBeside } from '../manager/model/required-copies.js'
 import { asReplicated } from '../manager/plain-text.js'
@@ -118,7 +119,8 @@ export class AmfService {
 
   #reviewExpiries(): void {
     const leases = this.replica.clients.replica?.memoryLeases
-    if (leases !== undefined && this.manager.state !== undefined) this.#expiries.review(this.manager.state, leases)
+    const context = AmfManager.contextOf(this.manager)
+    if (leases !== undefined && context !== undefined) this.#expiries.review(context, leases)
   }
 
   listen(listener: AmfListener): void {
@@ -169,14 +171,14 @@ export class AmfService {
     if (!isDeepStrictEqual(state?.model, asReplicated(model))) await this.checkFencing(model, warn)
   }
 
-  /** Rejects unless the model says how a lost node is stopped. Only warns while `fencing = none` cannot be loaded. */
+  /** Rejects unless the model says how a lost node is stopped. During an upgrade, it only warns. */
   async checkFencing(model: AmfModel, warn?: (line: string) => void): Promise<void> {
     const missing = missingFencing(model)
     const { state } = await this.sync()
-    if (hasRule(this.replica.level, 'declaredFencing')) {
+    if (hasRule(this.replica.level, 'declaredFencing') || state === undefined || isNewCluster(state)) {
       if (missing !== undefined) throw new ClusterError(CsError.INVALID_PARAM, `the model is refused: ${missing}`)
     } else if (missing !== undefined) warn?.(`${missing}. ${AFTER_UPGRADE}`)
-    else if (model.fencing !== undefined && state?.model.fencing === undefined)
+    else if (model.fencing !== undefined && state.model.fencing === undefined)
       throw this.replica.unsupported('a configuration with fencing = none')
   }
 
@@ -224,7 +226,7 @@ export class AmfService {
 
   /**
    * Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. A start is
-   * never refused for its fencing: a new cluster may begin at level 4, at which `fencing = none` is implied.
+   * never refused for its fencing, because the services of a model without a choice must still run.
    */
   async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
     this.accepted.offer(kind, model)

@@ -9,6 +9,7 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { ManagerContext } from './context.js'
 import { fitnessProblemOf } from './fitness.js'
 import type { CatalogGroup, CatalogUnit } from './model/catalog.js'
+import { isNewCluster } from './model/model-origin.js'
 import { type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
 
 const FENCE_DELAY_MS = 5000
@@ -115,6 +116,22 @@ export function trustsGuard({ catalog, state }: ManagerContext, nodeDn: string):
   if (catalog.nodes.get(nodeDn)?.fence !== undefined) return false
   // rule: guard-is-trusted-only-if-declared
   return state.requiresFencing !== true || waivesFencing(state.model)
+}
+
+/**
+ * True if the manager trusts the node's guard only because a new cluster is still at feature level 8. The agents then
+ * withhold the commands that would release its work. The state machine must not ask this, because 0.5.0 does not.
+ */
+export function lacksFencingChoice(context: ManagerContext, nodeDn: string): boolean {
+  const { state } = context
+  if (!trustsGuard(context, nodeDn) || state.nodes.get(nodeDn)?.hasWatchdog) return false
+  return isNewCluster(state) && !waivesFencing(state.model)
+}
+
+/** True if no replica reports the expiry of the node's lease, so that it stays lost until `confirm-down`. */
+export function withholdsExpiry(context: ManagerContext, nodeDn: string): boolean {
+  // rule: new-cluster-awaits-choice
+  return lacksFencingChoice(context, nodeDn) && mayRunSomething(context, nodeDn) && !needsConfirmation(context, nodeDn)
 }
 
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */

@@ -24,6 +24,7 @@ import { Catalog } from './model/catalog.js'
 import { underChangedModel } from './model/model-change.js'
 import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model/model-copies.js'
 import { problemsAtLevel } from './model/model-level.js'
+import { isInherited } from './model/model-origin.js'
 import type { TrialReport, TrialRequest } from './model/monitor-trials.js'
 import { catalogOf, type LookupReport, noteLookups } from './model/name-lookups.js'
 import { endTrialOf, type ProgramTrialReport, type ProgramTrialRequest } from './model/program-trials.js'
@@ -248,7 +249,7 @@ export class AmfManager {
     this.#lastCommand = command.do
     this.#isLateRepair = false
     restrictToLevel(command, this.#level)
-    this.#convertCopies()
+    this.#convertState()
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     this.#isLateRepair =
@@ -338,14 +339,13 @@ export class AmfManager {
   }
 
   /** This cannot happen when the level changes, because a snapshot may then still replace the state. */
-  #convertCopies(): void {
+  #convertState(): void {
     const context = this.#context
-    if (!context?.has('runStates') || context.state.observations !== undefined) return
-    // A state without copies of the model is new, or comes straight from level 4. That is the level of a new cluster
-    // that does not know the release of a voter yet, so its model must not count as one of an old release.
+    if (!context?.has('runStates')) return
     // rule: first-model-requires-fencing
-    if (context.has('declaredFencing') && context.state.copies === undefined) context.state.requiresFencing = true
-    convertToObservations(context)
+    if (context.has('declaredFencing') && !context.state.requiresFencing && !isInherited(context.state))
+      context.state.requiresFencing = true
+    if (context.state.observations === undefined) convertToObservations(context)
   }
 
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
@@ -362,7 +362,7 @@ export class AmfManager {
     if (problem !== undefined) return amfRefused(problem.message)
     const catalog = new Catalog(model)
     this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#level)
-    this.#convertCopies()
+    this.#convertState()
     this.#context.startTimer(STARTUP, model.startupTimeoutMs)
     if (this.#context.has('modelCopies')) noteStart(this.#context.state, owner, kind, model)
     return DONE

@@ -48,7 +48,12 @@ export interface TakeoverParts {
   readonly deviceMs: number
   /** The time after the lease for the cleanups, or for the watchdog. */
   readonly stopMs: number
+  /** Reported at feature level 8 (model/model-origin.ts). */
+  readonly origin?: ModelOrigin
 }
+
+/** `new`: this release has created the cluster. Otherwise the digests of the loaded models that are inherited. */
+export type ModelOrigin = 'new' | readonly string[]
 
 /** By distinguished name: the time after a heartbeat by which a unit has stopped, if that is before `endsWithinMs`. */
 export type UnitWaits = Readonly<Record<string, number>>
@@ -407,7 +412,7 @@ export interface AmfState {
   /** Set if only the components that differ stop for the next model (model-change.ts). */
   isNextInPlace?: true
   /**
-   * Absent while a model from below feature level 9 is in force, which fails over without `fencing = none`.
+   * Set from feature level 9 on, unless the model in force is inherited, and fails over without `fencing = none`.
    * @internal
    */
   requiresFencing?: true

@@ -2,7 +2,6 @@
 // at the moment of its injection. Out: whether it happens, waits or is withheld, and a note for each restriction. It
 // never sees a start or a verdict. Assumption 5 needs no restriction: no simulated fence agent or administrator lies.
 
-import { GATE_LEVEL } from './checker.js'
 import { hasKey, MONITOR_INTERVAL_MS, MONITOR_TIMEOUT_MS } from './component-types.js'
 import type { EventName } from './events.js'
 import type { Host } from './host.js'
@@ -17,7 +16,7 @@ export const REPORT_MS = 150
 const PROBE_MS = MONITOR_INTERVAL_MS + MONITOR_TIMEOUT_MS + REPORT_MS
 const AGENT_RESTART_MS = 1000
 
-type Reason = `assumption ${1 | 2 | 3 | 4}` | 'level 5'
+type Reason = `assumption ${1 | 2 | 3 | 4}`
 export type Restriction =
   `${Reason}: ${'event skipped' | 'event delayed' | 'guard restored' | 'stop works' | 'monitor works'}`
 
@@ -112,7 +111,6 @@ export class Assumptions {
     const world = this.#world
     this.#probed.delete(host)
     if (world.type.isUnprobed || world.isSplit) return this.#skip('assumption 2')
-    if (world.log.level < GATE_LEVEL) return this.#skip('level 5')
     if (world.presenceOn(host, resource) === undefined) {
       const isAdded = `${this.upcoming}` === 'all-nodes' && world.canReport(host) && this.#isSteady
       return isAdded && resource === 'address' ? true : this.#skip('assumption 2')
@@ -146,7 +144,6 @@ export class Assumptions {
   /** The load of a new address waits for the checks of the nodes that have joined. */
   allowsTakenAddress(host: Host): boolean {
     const world = this.#world
-    if (world.log.level < GATE_LEVEL) return this.#skip('level 5')
     const isWatched = world.canReport(host) && world.hasJoined(host) && world.presenceOn(host) !== undefined
     return isWatched && this.#isSteady ? this.#discover('assumption 2', PROBE_MS) : this.#skip('assumption 2')
   }
@@ -177,7 +174,7 @@ export class Assumptions {
   /** A node that can commit until its agent exits is not lost, so it must report what it leaves running. */
   shutDown(host: Host): void {
     const { copy } = host.workload
-    if (copy !== undefined && this.#world.canReport(host) && this.#world.log.level >= GATE_LEVEL) this.#stuck.add(copy)
+    if (copy !== undefined && this.#world.canReport(host)) this.#stuck.add(copy)
   }
 
   /** The outcome that the stop command has, instead of `wanted`. */
@@ -198,8 +195,7 @@ export class Assumptions {
     const world = this.#world
     const isLost = !host.isConnected || !world.canReport(host) || !world.hasJoined(host)
     if (this.#reliesOnLease && isLost && copy.origin !== 'hand' && !this.#stuck.has(copy)) return 'assumption 1'
-    if (isMisleading && world.type.isUnprobed) return 'assumption 3'
-    return world.log.level < GATE_LEVEL && (copy.origin === 'hand' || host.isLeaving) ? 'level 5' : undefined
+    return isMisleading && world.type.isUnprobed ? 'assumption 3' : undefined
   }
 
   /** The outcome that the monitor has, instead of `wanted`. */

@@ -1,10 +1,9 @@
 // The names of cases, such as `daemon/fence/copy-n2,during,swap-n3/n2:ok,fail,hang/fence:hang`: the type, the site, the
 // events, the outcomes of start, stop and monitor on a node, and those of the fence agent and of commits. A site such
-// as `fence@6` begins at that feature level.
+// as `fence@8` begins at that feature level.
 
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Prng } from '../../../../src/sim/prng.js'
-import { GATE_LEVEL } from './checker.js'
 import { type ComponentType, TYPES } from './component-types.js'
 import { EVENTS, type EventName } from './events.js'
 import { ACTIONS, FAULTY_NODES, OUTCOMES, type Outcome, type Plan, SHARED_COMMANDS } from './outcomes.js'
@@ -22,9 +21,9 @@ export interface Case {
   readonly outcomes: Plan
 }
 
-/** The suffix of the site in a random case. Most run at the current level, which stopped codes above 123 need. */
-export function drawLevel(prng: Prng, type: ComponentType): string {
-  return prng.chance(0.1) && type !== TYPES['podman-codes'] ? `@${GATE_LEVEL}` : ''
+/** The suffix of the site in a random case. Most run at the current level. */
+export function drawLevel(prng: Prng): string {
+  return prng.chance(0.1) ? `@${V0_5_LEVEL}` : ''
 }
 
 export function namesOf<Name extends string>(table: Readonly<Record<Name, unknown>>): readonly Name[] {
@@ -40,9 +39,9 @@ export function parseCase(name: string): Case {
   const [type, place = '', events = '', ...outcomes] = name.split('/')
   const [first, ...words] = events.split(',')
   const [site, level] = place.split('@')
-  const defaultLevel = [first, ...words].includes('upgrade') ? GATE_LEVEL - 1 : FEATURE_LEVEL
+  const defaultLevel = [first, ...words].includes('upgrade') ? V0_5_LEVEL : FEATURE_LEVEL
   return {
-    level: level === undefined ? defaultLevel : Number(oneOf([`${GATE_LEVEL}`], level)),
+    level: level === undefined ? defaultLevel : Number(oneOf([`${V0_5_LEVEL}`], level)),
     type: TYPES[oneOf(namesOf(TYPES), type)],
     site: SITES[oneOf(namesOf(SITES), site)],
     first: oneOf(namesOf(EVENTS), first),

@@ -1,7 +1,6 @@
 // Checks each start, each signal and each reset against what really runs. Every start beside a copy on another node
 // fails the case. Must not know the manual's assumptions, which restrict the faults instead (assumptions.ts).
 
-import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Restriction } from './assumptions.js'
 import { LONG_TIMEOUT_MS } from './component-types.js'
 import type { Exception } from './exceptions.js'
@@ -9,7 +8,6 @@ import type { Host } from './host.js'
 import type { Copy, Resource } from './workload.js'
 import type { World } from './world.js'
 
-export const GATE_LEVEL = 6
 /** A wait for an exit may end this much before its deadline. */
 const POLL_MS = 20
 const REJOIN_MS = 1000
@@ -31,8 +29,6 @@ export class Checker {
   /** What has happened in this case and how often, for the campaign's totals. */
   readonly notes = new Map<Note, number>()
   readonly #world: World
-  /** The hosts that have begun a stop at level 5, where a plain finding may get them fenced. */
-  readonly #earlyStops = new Set<Host>()
 
   constructor(world: World) {
     this.#world = world
@@ -53,7 +49,6 @@ export class Checker {
   }
 
   stopping(host: Host): void {
-    if (this.#world.log.level < GATE_LEVEL) this.#earlyStops.add(host)
     if ((this.#world.active ?? host) !== host) this.note('stop on a standby')
   }
 
@@ -84,20 +79,17 @@ export class Checker {
 
   /** `wasAnswering`: when the fence agent started. A node that returns later cannot stop it. */
   fencing(host: Host, wasAnswering = true): void {
-    const { type, log } = this.#world
+    const { type } = this.#world
     this.note('fenced')
-    const isOldPolicy = log.level < GATE_LEVEL || this.#earlyStops.has(host)
     const isAnswering = wasAnswering && this.isAnswering(host)
-    if (isAnswering && type.monitor !== 'built-in' && !host.workload.wasStarted && !isOldPolicy)
+    if (isAnswering && type.monitor !== 'built-in' && !host.workload.wasStarted)
       this.#world.fail(`needless fence: the standby ${host.name} answers, and has only a plain monitor`)
   }
 
   /** A fence agent starts, or a watchdog fires. Where both sides can be quorate, any lost node may be active. */
   resetting(host: Host): void {
-    const { type, site, log, state, active, isLocked, maintenance } = this.#world
-    // At level 5, the nodes of a primary component report that rule too, and a lost one keeps it after an upgrade.
-    const isSplit = site.quorum === 'split' || [...state.nodes.values()].some(({ quorum }) => quorum === 'split')
-    if (!hasRule(log.level, 'doubtRetries') || isSplit || maintenance !== undefined) return
+    const { type, site, state, active, isLocked, maintenance } = this.#world
+    if (site.quorum === 'split' || maintenance !== undefined) return
     const isStandby = [...state.components].every(
       ([dn, { presence }]) =>
         !dn.includes(`-${host.name},`) || /^(uninstantiated|instantiation_failed)$/.test(presence),

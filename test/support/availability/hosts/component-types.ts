@@ -125,7 +125,6 @@ export function modelOf(
   type: ComponentType,
   { nodes, fencing }: Site,
   { edition, suffix = '', hasAddress, onlyNode, namesAll, stopMs }: Revision,
-  level: number,
   read: (text: string) => AmfModel,
 ): AmfModel {
   const stop = `stop_timeout = ${COMMAND_TIMEOUT_MS}`
@@ -155,9 +154,7 @@ export function modelOf(
     block('node', node, FENCING_KEYS[fencing]),
   )
   const model = read(
-    [...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000', declarationOf(fencing, level)].join(
-      '\n',
-    ),
+    [...hosts, service, type.hasNeighbour ? neighbour : '', 'fence_delay = 1000', declarationOf(fencing)].join('\n'),
   )
   for (const { components } of model.applications[0]!.groups[0]!.units) {
     Object.assign(components.at(-1)!, ...type.keys.map(line => NEWER_KEYS[line]))

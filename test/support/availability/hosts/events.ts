@@ -310,10 +310,7 @@ export const EVENTS = {
   wait: { ...SCRIPTED, act: ({ scheduler }) => scheduler.sleep(WAIT_MS) },
   'follow-advice': { ...SCRIPTED, act: followAdvice },
   'slow-repair-n2': on(2, repairSlowly, SCRIPTED),
-  upgrade: {
-    appliesTo: type => !hasKey(type, 'probe', 'monitor_stopped_codes'),
-    act: ({ log }) => log.setLevel(FEATURE_LEVEL),
-  },
+  upgrade: { act: ({ log }) => log.setLevel(FEATURE_LEVEL) },
 } as const satisfies Record<string, ClusterEvent>
 
 export type EventName = keyof typeof EVENTS

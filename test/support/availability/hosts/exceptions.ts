@@ -3,7 +3,6 @@
 // service is up, or what `explain` says.
 
 import { isCopy } from '../../../../src/library/availability/manager/copies/run-state.js'
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { hasKey } from './component-types.js'
 import type { Host } from './host.js'
 import { lockAndRepair } from './operator.js'
@@ -16,18 +15,13 @@ type Doubt =
   | 'ordered stop without evidence'
   | 'two doubts'
   | 'misled monitor'
-  | 'finding at level 6'
 
-export type Exception = `exception: ${Absence | Doubt | 'foreign address' | 'no monitor' | 'doubt at level 6'}`
+export type Exception = `exception: ${Absence | Doubt | 'foreign address' | 'no monitor'}`
 
 export async function endLastingFaults(world: World): Promise<void> {
   const note = (exception: Exception): void => {
     world.progress(`== ${exception}`)
     world.checker.note(exception)
-  }
-  if (world.log.level < FEATURE_LEVEL && world.hosts.some(host => hasReportedDoubt(host) && lacksEvidence(host))) {
-    note('exception: doubt at level 6')
-    world.log.setLevel(FEATURE_LEVEL)
   }
   for (const host of world.hosts) {
     const address = host.workload.copies.get('address')
@@ -63,10 +57,9 @@ function hasReportedDoubt({ world: { state }, name }: Host): boolean {
 }
 
 function lastingAbsence(host: Host): Absence | undefined {
-  const { site, maintenance, state } = host.world
+  const { site, maintenance } = host.world
   if (site.fencing === 'fence' || host.offCause === 'an administrator') return undefined
-  // At level 5, the nodes of a primary component join with this rule too.
-  if ([...state.nodes.values()].some(({ quorum }) => quorum === 'split')) return 'absent node that may be quorate'
+  if (site.quorum === 'split') return 'absent node that may be quorate'
   if (maintenance !== undefined) return 'absent node in maintenance mode'
   if (host.world.needsConfirmation && !host.world.isIdleOn(host)) return 'absent node without fencing'
   return hasReportedDoubt(host) ? 'absent node in doubt' : undefined
@@ -87,7 +80,6 @@ function lastingDoubt(host: Host): Doubt | undefined {
     return 'copy without evidence'
   if (world.mayHaveMoved && world.type.stoppedCode !== undefined) return 'possible move'
   if (workload.wasMisled) return 'misled monitor'
-  if (workload.earlyFinder?.isAlive === false) return 'finding at level 6'
   if (isInDoubt(host) && world.state.next !== undefined) return 'ordered stop without evidence'
   // A copy is not stopped while another node may be active, and it blocks the retries there.
   const isRival = (each: Host): boolean => isInDoubt(each) || (isInDoubt(host) && each.workload.copy?.origin === 'hand')

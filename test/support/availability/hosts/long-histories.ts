@@ -45,7 +45,7 @@ export function* longHistories(seed: number): Generator<string> {
     })
     const length = EVENTS_MIN + prng.int(EVENTS_MAX - EVENTS_MIN + 1)
     const words = Array.from({ length }, () => [prng.pick(TIMINGS), prng.pick(events)]).flat()
-    yield `${type}/${site}${drawLevel(prng, TYPES[type])}/${words.slice(1)}${prng.pick(OUTCOMES)}`
+    yield `${type}/${site}${drawLevel(prng)}/${words.slice(1)}${prng.pick(OUTCOMES)}`
   }
 }
 

@@ -96,12 +96,6 @@ export const NAMED_CASES = {
     'exception: absent node in doubt',
     'exception: misled monitor',
   ),
-  joinAtLevel5: named(
-    'in an older cluster, a standby is not fenced just because its monitor reaches the active node',
-    'remote-monitor/fence/boot-copy-n2,after,upgrade',
-    STOP,
-    UP,
-  ),
   localCopy: named(
     'a node stops its stray copy of a component before it starts that component',
     'daemon/fence/copy-n2,after,swap-n2',
@@ -359,10 +353,6 @@ export const NAMED_CASES = {
     'a daemon that was restarted by hand counts as stopped only if its resource agent confirms it',
     'ocf/none/hand-restart-n1,after,deaf-n1',
   ),
-  escapedAtLevel6: named(
-    'an agent detects a manual restart of a daemon in an older cluster (feature level 6) too',
-    'daemon/none@6/hand-restart-n1,after,deaf-n1',
-  ),
   escapedCrash: named(
     'a daemon that was restarted by hand restarts after a crash',
     'daemon/fence/hand-restart-n1,after,crash-n1',
@@ -404,11 +394,6 @@ export const NAMED_CASES = {
     'a container engine that exits during a failed cleanup is restarted',
     'engine-container/none/deaf-n1,after,engine-n1',
     'assumption 3: monitor works',
-  ),
-  doubtAtLevel6: named(
-    'a failed start is retried once an older cluster (feature level 6) has been upgraded',
-    'podman/none@6/swap-n2/n2:refuse,ok,ok',
-    'exception: doubt at level 6',
   ),
   podman: named(
     'a monitor that exits with 125, as podman does, counts as an ordinary monitor failure',
@@ -573,9 +558,18 @@ export const NAMED_CASES = {
     'advised confirm-down',
     UP,
   ),
-  storedWithoutFencing: named(
-    'a model from an earlier release keeps failing over without a choice of fencing',
-    'daemon/undeclared/upgrade,after,power-n1',
+  undeclaredAtLevel8: named(
+    'without a choice of fencing, no standby takes over in a new cluster that is still at feature level 8',
+    'container/undeclared@8/partition-n1/n1:ok,fail,ok',
+  ),
+  undeclaredAfterUpgrade: named(
+    'without a choice of fencing, no standby takes over in a new cluster that has started at feature level 8',
+    'container/undeclared/upgrade,after,partition-n1/n1:ok,fail,ok',
+  ),
+  advisedAtLevel8: named(
+    'in a new cluster at feature level 8, a service fails over when the operator runs the advised confirm-down',
+    'daemon/undeclared@8/power-n1,after,follow-advice',
+    'advised confirm-down',
     UP,
   ),
   adviceForAbsence: named(

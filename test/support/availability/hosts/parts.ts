@@ -85,7 +85,7 @@ function* sample(seed: number): Generator<string> {
     for (const site of namesOf(SITES))
       for (const events of allHistories(type, SITES[site])) sitesOf.set(events, [...(sitesOf.get(events) ?? []), site])
     for (const [events, sites] of sitesOf)
-      yield nameOf(`${name}/${prng.pick(sites)}${drawLevel(prng, type)}/${events}`, drawOutcomes(prng, type))
+      yield nameOf(`${name}/${prng.pick(sites)}${drawLevel(prng)}/${events}`, drawOutcomes(prng, type))
   }
 }
 

@@ -1,7 +1,6 @@
 // The clusters on which the campaign runs: their nodes, their quorum, and their fencing.
 
 import type { QuorumRule } from '../../../../src/library/availability/manager/state.js'
-import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 
 export interface Site {
   readonly nodes: readonly string[]
@@ -17,9 +16,9 @@ export const FENCING_KEYS = {
   watchdog: ['watchdog = /dev/watchdog', 'watchdog_timeout = 2000'],
 } as const
 
-/** The line for the top level of amf.conf. Below its feature level, it cannot be loaded, and is implied. */
-export function declarationOf(fencing: Site['fencing'], level: number): string {
-  return fencing === 'none' && hasRule(level, 'declaredFencing') ? 'fencing = none\n' : ''
+/** The line for the top level of amf.conf. */
+export function declarationOf(fencing: Site['fencing']): string {
+  return fencing === 'none' ? 'fencing = none\n' : ''
 }
 
 const THREE = { nodes: ['n1', 'n2', 'n3'], quorum: 'majority' } as const

@@ -1,10 +1,8 @@
 // The service's programs on one host, and the truth about what runs there. In: commands that the guard has spawned,
 // their outcomes, and an administrator's actions. Out: exit codes, and each start for the checker.
 
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Task } from '../../simulation/scheduler.js'
 import { REPORT_MS } from './assumptions.js'
-import { GATE_LEVEL } from './checker.js'
 import { type ComponentType, hasKey, LONG_TIMEOUT_MS } from './component-types.js'
 import type { Host } from './host.js'
 import { HostProcess } from './kernel.js'
@@ -73,10 +71,6 @@ export class Workload {
   hadCertainCopy = false
   /** Its remote monitor has reached a stray copy, or has gone missing. Either looks like a copy on this host. */
   wasMisled = false
-  /**
-   * The first agent whose remote monitor has succeeded below level 7. Its successors take that for a confirmed copy.
-   */
-  earlyFinder: HostProcess | undefined
   /** The latest copy of the main resource, even if it has ended. */
   lastCopy: Copy | undefined
   readonly #host: Host
@@ -177,7 +171,7 @@ export class Workload {
     const isAlone = world.hosts.every(each => each === host || world.isIdleOn(each))
     const isCertain = isAlone || this.#type.stoppedCode !== undefined || copy !== this.copies.get('server')
     this.hadCertainCopy ||= isCertain
-    if (!world.canReport(host) || world.log.level < GATE_LEVEL) return
+    if (!world.canReport(host)) return
     copy.process.after(REPORT_MS, () => {
       if (daemon?.isAlive && world.canReport(host) && copy.finding !== 'confirmed')
         copy.finding = isCertain ? 'confirmed' : 'reported'
@@ -188,7 +182,7 @@ export class Workload {
     const copy = new Copy(process, origin)
     const { world } = this.#host
     const isOnly = world.hosts.every(({ workload }) => !workload.copies.has(resource))
-    copy.isPermitted = isOnly && world.maintenance === 'on' && world.log.level >= GATE_LEVEL
+    copy.isPermitted = isOnly && world.maintenance === 'on'
     this.copies.set(resource, copy)
     if (resource === this.main) this.lastCopy = copy
     world.progress(`${this.#host.name} the ${resource} RUNS (${origin})`)
@@ -350,7 +344,6 @@ export class Workload {
     const reached = world.hosts.filter(each => isRemote && !each.isPartitioned && each.workload.isServing)
     this.wasMisled ||= reached.some(each => world.isIdleOn(each))
     if (reached.length === 0) return stoppedCode
-    if (world.log.level < FEATURE_LEVEL) this.earlyFinder ??= this.#host.daemon
     this.hadCertainCopy ||= world.hosts.every(each => world.isIdleOn(each))
     return 0
   }

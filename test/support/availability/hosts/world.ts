@@ -4,10 +4,12 @@
 import { CsError } from '../../../../src/base/cs-errors.js'
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
 import { loadAmfModel } from '../../../../src/library/availability/agent/model-source.js'
+import { ManagerContext } from '../../../../src/library/availability/manager/context.js'
+import { withholdsExpiry } from '../../../../src/library/availability/manager/fencing.js'
 import { type AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
+import { catalogOf } from '../../../../src/library/availability/manager/model/name-lookups.js'
 import type { AmfState, MaintenanceState, Presence } from '../../../../src/library/availability/manager/state.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
-import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { Scheduler } from '../../simulation/scheduler.js'
 import { Assumptions } from './assumptions.js'
 import { Checker } from './checker.js'
@@ -78,7 +80,7 @@ export class World {
       await new Promise<void>(resolve => process.after(0, resolve))
       this.log = this.#createLog(process, level)
       const isAddress = this.type.keys.length === 0
-      this.needsConfirmation = this.site.fencing === 'undeclared' && hasRule(level, 'declaredFencing') && !isAddress
+      this.needsConfirmation = this.site.fencing === 'undeclared' && !isAddress
       for (const host of this.hosts) host.restore()
       this.administer((_, service) => service.load(this.nextModel()))
       if (!(await this.until(() => this.active === this.hosts[0], SETTLE_MAX_MS))) throw new Error('no first start')
@@ -120,7 +122,7 @@ export class World {
   nextModel(change: Partial<Revision> = {}): AmfModel {
     this.#revision = { ...this.#revision, edition: this.#revision.edition + 1, ...change }
     this.wasRestricted ||= change.onlyNode !== undefined
-    return modelOf(this.type, this.site, this.#revision, this.log.level, loadAmfModel)
+    return modelOf(this.type, this.site, this.#revision, loadAmfModel)
   }
 
   get state(): AmfState {
@@ -207,8 +209,11 @@ export class World {
     if (this.scheduler.now < this.#progressAt + QUIET_MS) return false
     if (!this.hosts.some(({ nodeId }) => this.log.canCommit(nodeId))) return true
     const timers = [...this.state.timers.keys()]
-    return this.hosts.every(
-      host => this.hasJoined(host) || !timers.some(name => name.endsWith(`safAmfNode=${host.name}`)),
-    )
+    const context = new ManagerContext(catalogOf(this.state), this.state, this.log.level)
+    return this.hosts.every(host => {
+      const dn = `safAmfNode=${host.name}`
+      if (this.hasJoined(host) || !timers.some(name => name.endsWith(dn))) return true
+      return withholdsExpiry(context, dn) && this.state.nodes.get(dn)!.owner === undefined
+    })
   }
 }

@@ -70,7 +70,7 @@ export function follow(turn: Turn, event: ComponentEvent): void {
   const { effect } = apply(turn, event)
   if (effect !== 'probe') turn.set(NO_PROBE)
   if (effect !== 'monitor') turn.set({ hasStopFailed: false })
-  if (effect === 'stop copy') turn.set({ wasSuspected: true, wasSuspectedAlone: level5Of(turn) === 'fence' })
+  if (effect === 'stop copy') turn.set({ wasSuspected: true })
   if (effect === 'stop copy') cleanUp(turn)
   else if (effect === undefined || effect === 'fail' || effect === 'replace') finish(turn)
   else turn.set({ task: effect })
@@ -263,11 +263,6 @@ export function othersOf(turn: Turn): Probed['othersBefore'] {
   return turn.isActiveElsewhere ? 'active' : turn.view.copy === undefined ? 'idle' : 'blocked'
 }
 
-function level5Of({ setup, host, isActiveElsewhere }: Turn): Probed['level5'] {
-  if (!setup.isLevel5) return undefined
-  return host.job === 'periodic' || isActiveElsewhere || setup.service.hasAddress ? 'retry' : 'fence'
-}
-
 /** `mayStop` is false during the backoff after an attempt to stop the copy. */
 export function probe(turn: Turn, mayStop = true): void {
   const { host, view, service, manager } = turn
@@ -287,7 +282,6 @@ export function probe(turn: Turn, mayStop = true): void {
     othersAfter: turn.isActiveElsewhere ? 'active' : 'idle',
     reported: host.isKnownBoot ? view.copy : undefined,
     mayStop: mayStop && host.agent === 'joined' && manager.maintenance === undefined,
-    level5: level5Of(turn),
   })
   if (turn.host.job === 'join') reportEarly(turn)
 }
@@ -300,14 +294,10 @@ export function hold(turn: Turn): void {
 
 export function adopt(turn: Turn): void {
   const isHeld = turn.host.server.state.is === 'held'
-  const { hasProcesses, setup } = turn
-  // Where no restart in place could end a doubt, the exit of its processes in the mode does not weaken row 1.
-  if (isHeld && !hasProcesses && !setup.isLevel5) turn.set({ hasOutlived: true })
-  if (isHeld && setup.hasRetries) turn.set({ isUnproven: true })
-  const isReplaced =
-    isHeld &&
-    apply(turn, { on: 'resume', hasProcesses, cannotRestart: setup.isLevel5, isRetried: setup.hasRetries }).effect ===
-      'replace'
+  const { hasProcesses } = turn
+  if (isHeld && !hasProcesses) turn.set({ hasOutlived: true })
+  if (isHeld) turn.set({ isUnproven: true })
+  const isReplaced = isHeld && apply(turn, { on: 'resume', hasProcesses, isRetried: true }).effect === 'replace'
   if (isHeld && turn.view.presence === 'instantiated') {
     const isHealthy = poll(turn)
     if (isHealthy) checkAdoption(turn, isReplaced)

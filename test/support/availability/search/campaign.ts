@@ -15,7 +15,7 @@ const USAGE = `usage: npm run campaign amf-search -- [PART | SCENARIO]...
 
   PART       ${Object.keys(PARTS).join(', ')}; by default ${DEFAULT_PARTS.join(', ')}
   SCENARIO   SERVICE/FENCING/FAULT,FAULT..., such as 'redis|nginx/none/restart by hand@n1,any'.
-             FENCING@5 or @6 selects an older feature level.
+             FENCING@8 selects a cluster of 0.5.0 at feature level 8.
              With /safety at its end, it also has the faults that need an operator
   --mutants  search the mutants whose names contain a TEXT, by default all; fail if one survives`
 

@@ -29,6 +29,8 @@ export interface NodeView {
   readonly isLocked: boolean
   readonly isHeld: boolean
   readonly isIdle: boolean
+  /** Its address is idle too. */
+  readonly isUnitIdle: boolean
   readonly isEnabled: boolean
   readonly hasEnded: boolean
   readonly presence: Presence
@@ -187,6 +189,7 @@ export class ManagerStates {
       isLocked: context.adminOf(unit.dn) !== 'unlocked',
       isHeld: context.isHeld(unit),
       isIdle: context.isIdle(server),
+      isUnitIdle: context.hasEnded(unit),
       isEnabled: context.unit(unit).isEnabled,
       hasEnded: this.#manager.hasEnded(ownerOf(node)),
       presence: context.component(server).presence,

@@ -1,7 +1,6 @@
 // The moves of one node that cost no fault: the work of its agent and guard, timers, fences, and the end of each fault.
 // There is no clock. A long timer waits until all agents are idle, and every other move may come at any time.
 
-import { isCopy } from '../../../../src/library/availability/manager/copies/run-state.js'
 import {
   adopt,
   beginJoin,
@@ -61,8 +60,7 @@ export function mayProbe(turn: Turn): boolean {
     !view.isProbeDue &&
     !host.server.hasRecord &&
     manager.maintenance === undefined &&
-    isProbed(service) &&
-    (!turn.setup.isLevel5 || isCopy(host.server.observation))
+    isProbed(service)
   )
 }
 

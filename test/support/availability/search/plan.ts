@@ -1,14 +1,14 @@
 // The bounds of the search, as lists of scenarios. A scenario is written as `SERVICE/FENCING/FAULT,FAULT...`. A fault
 // is a name from faults.ts, with `@n1` for one node; `A|B` is a choice, and `any` is every common fault of n1 and n2.
-// `FENCING@5` selects an older feature level.
+// `FENCING@8` selects a cluster of 0.5.0 at feature level 8.
 
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { Scenario } from './explore.js'
 import { COMMON_FAULTS, FAULTS } from './faults.js'
 import { type Fencing, NODES, SERVICES, type ServiceName } from './services.js'
 
 const FENCINGS: readonly Fencing[] = ['none', 'undeclared', 'fence', 'watchdog']
-const OLDER_LEVELS = ['5', '6']
+const OLDER_LEVELS = [`${V0_5_LEVEL}`]
 const SERVICE_NAMES = Object.keys(SERVICES) as ServiceName[]
 /** n1 is active first, and n2 is its standby. */
 const ANY = COMMON_FAULTS.flatMap(({ name }) => [`${name}@n1`, `${name}@n2`])
@@ -143,13 +143,13 @@ const SEQUENCES = [
   'address/none/address removal fails@n1,agent dies adding the address@n1',
   'address/none/address is unreadable@n2',
   'run-monitor/none/agent and guard die@n1,record of 0.2.0@n1',
-  'remote/none@6/agent dies@n2/safety',
-  'docker/none@5/lock@n3,lock@n1,lock@n2,monitor hangs@n2/safety',
-  'docker/none@5/agent dies@n2,monitor hangs@n2/safety',
-  'remote/none@5/agent dies@n2,monitor is missing@n2/safety',
-  'remote/none@5/agent dies@n2,monitor hangs@n2,agent and guard die@n2/safety',
-  'postgres/fence@6/maintenance,crash@n1',
-  'daemon/none@5/maintenance,crash@n1',
+  'remote/none@8/agent dies@n2/safety',
+  'docker/none@8/lock@n3,lock@n1,lock@n2,monitor hangs@n2/safety',
+  'docker/none@8/agent dies@n2,monitor hangs@n2/safety',
+  'remote/none@8/agent dies@n2,monitor is missing@n2/safety',
+  'remote/none@8/agent dies@n2,monitor hangs@n2,agent and guard die@n2/safety',
+  'postgres/fence@8/maintenance,crash@n1',
+  'daemon/none@8/maintenance,crash@n1',
 ]
 
 export const PARTS = {

@@ -156,10 +156,7 @@ function checkConfirmation(turn: Turn, { next, evidence, effect }: Step, { outco
   if (hasFailed || !host.hasStopFailed)
     turn.check((evidence === undefined) === hasFailed, 'report: a failure names the wrong command')
   if (host.progress === 'none' && service.monitor === 'plain')
-    turn.check(
-      (next.state.is === 'doubt') === host.wasSuspectedAlone,
-      'reset: the failed stop of a plain copy is a failed cleanup only at level 5, while no node is active',
-    )
+    turn.check(next.state.is !== 'doubt', 'reset: the failed stop of a plain copy is a failed cleanup')
   if (next.state.is === 'copy') {
     const refusesMoves = next.observation?.stop === 'failed'
     if (hasFailed || !host.hasStopFailed)
@@ -217,10 +214,9 @@ function checkProbe(turn: Turn, step: Step, event: Probed): void {
       isFound && effect !== 'probe',
       'safe: a missing monitor ends a copy that an earlier agent has seen running',
     )
-  // At level 5, no `repair` could end a confirmed copy, so every copy counts as unconfirmed.
   if (
     service.monitor === 'plain' &&
-    (host.sight === 'none' || turn.setup.isLevel5) &&
+    host.sight === 'none' &&
     (result === 'ordinary' || (result === 'missing' && !host.isVouched))
   )
     turn.check(!isFound || effect === 'probe', 'needless doubt: row 3 holds')
@@ -245,8 +241,7 @@ function checkKnownCopy(turn: Turn, { next, effect }: Step, { outcome, attempt, 
   const isOver = next.state.is === 'stopped'
   if (effect === 'probe') turn.check(!hasCodes(service), 'needless wait: a clear probe is repeated')
   if (host.isVouched || result === 'stopped' || service.monitor === 'agent') return
-  if (host.sight === 'alone' && !turn.setup.isLevel5)
-    turn.check(!isOver, 'safe: a failing monitor alone ends a confirmed copy')
+  if (host.sight === 'alone') turn.check(!isOver, 'safe: a failing monitor alone ends a confirmed copy')
   if (result !== 'ordinary' || hasCodes(service)) return
   if (host.sight !== 'beside' || othersBefore === 'active')
     turn.check(!isOver || attempt === PROBE_RUNS, 'safe: one failure of its monitor ends a copy')

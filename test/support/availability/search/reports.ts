@@ -7,7 +7,7 @@ import {
   type ReportedDoubt,
 } from '../../../../src/library/availability/manager/copies/evidence-codec.js'
 import type { CopyReport } from '../../../../src/library/availability/manager/copies/records.js'
-import { FAILED_CLEANUP, isCopy } from '../../../../src/library/availability/manager/copies/run-state.js'
+import { FAILED_CLEANUP } from '../../../../src/library/availability/manager/copies/run-state.js'
 import { checkAddressStart } from './checker.js'
 import type { Step } from './component-states.js'
 import { MAINTENANCE_NUMBER } from './manager-states.js'
@@ -28,7 +28,6 @@ function findingsOf(turn: Turn): CopyReport {
   return {
     observed: observation ? { [dn]: encodeObservation(observation) } : {},
     tracking: tracking && turn.service.type !== 'run' ? { [dn]: tracking } : {},
-    copies: isCopy(observation) && observation!.stop !== 'stuck' ? [dn] : [],
   }
 }
 
@@ -49,7 +48,7 @@ export function reportFindings(turn: Turn, hasProbed = false): void {
   const probed = hasProbed ? turn.setup.managers.probeId : undefined
   turn.submitLazily(hasProbed ? `probed ${reportKey}` : reportKey, () => {
     const findings = findingsOf(turn)
-    return { do: 'copies', ...findings, probed, lingering: turn.setup.isLevel5 ? findings.copies : [] }
+    return { do: 'copies', ...findings, probed }
   })
 }
 

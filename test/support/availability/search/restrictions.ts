@@ -14,11 +14,9 @@ export function mayOutlastLease({ host, view }: Turn): boolean {
 
 /**
  * Assumption 2: a probe reports a copy before the next start begins. The fault includes that probe where none is due.
- * Level 5 has no periodic probe that would find it.
  */
 export function mayCopyByHand(turn: Turn): boolean {
-  const { host, view, service, hosts, manager, setup } = turn
-  if (setup.isLevel5) return false
+  const { host, view, service, hosts, manager } = turn
   const isStarting = hosts.some(({ task }) => task === 'spawn' || task === 'start')
   const willProbe = host.agent === 'joined' && host.job === undefined && (manager.maintenance ?? 'on') === 'on'
   return (
@@ -92,7 +90,7 @@ export function isException(turn: Turn, before: Host): boolean {
 function staysAwayInDoubt({ fencing, service, canReset, reliesOnLease }: Setup, host: Host, view: NodeView): boolean {
   if (fencing === 'fence' || (host.hasLink && host.agent !== 'none' && !view.isLeaving)) return false
   if (service.isRemote || view.copy !== undefined) return true
-  if (!canReset && !reliesOnLease && !view.isIdle) return true
+  if (!canReset && !reliesOnLease && !view.isUnitIdle) return true
   return !canReset && (view.presence === 'termination_failed' || (!host.hasGuard && host.workload !== 'none'))
 }
 

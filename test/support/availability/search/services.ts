@@ -121,7 +121,7 @@ export function isTracked({ outcomes }: Service): boolean {
   return outcomes.stopped.start.leavesProcesses
 }
 
-export function modelOf(service: Service, fencing: Fencing, level: number): AmfModel {
+export function modelOf(service: Service, fencing: Fencing): AmfModel {
   const block = (head: string, ...lines: readonly unknown[]): string =>
     `${head} {\n${lines.filter(Boolean).join('\n')}\n}\n`
   const server = block(
@@ -135,7 +135,7 @@ export function modelOf(service: Service, fencing: Fencing, level: number): AmfM
   const address = service.hasAddress && block('component = address', 'address = 192.0.2.100/24')
   const nodes = NODES.map(node => block(`node = ${node}`, ...FENCING_KEYS[fencing]))
   const web = block('service = web', `nodes = ${NODES.join(' ')}`, address, server)
-  const model = loadAmfModel(declarationOf(fencing, level) + nodes.join('') + web)
+  const model = loadAmfModel(declarationOf(fencing) + nodes.join('') + web)
   // Only the long form allows scripts without a monitor.
   for (const { components } of model.applications[0]!.groups[0]!.units)
     if (service.monitor === 'none') Reflect.deleteProperty(components.at(-1)!, 'monitor')

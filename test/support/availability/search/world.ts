@@ -77,8 +77,6 @@ interface History {
   readonly hadHealthyStop: boolean
   /** The agent has tried to stop a copy. */
   readonly wasSuspected: boolean
-  /** At level 5, it has last done so after a required probe, while no other node was active. */
-  readonly wasSuspectedAlone: boolean
   /** Whether a probe has succeeded `beside` an active node, or has confirmed a copy `alone`. */
   readonly sight: 'none' | 'beside' | 'alone' | 'unclear'
   /** The monitor has succeeded, or maintenance mode has ended, without tracked processes. */
@@ -160,7 +158,6 @@ export const NO_HISTORY = {
   hasStopSucceeded: false,
   hadHealthyStop: false,
   wasSuspected: false,
-  wasSuspectedAlone: false,
   sight: 'none',
   hasOutlived: false,
   isVouched: false,
@@ -191,10 +188,6 @@ export class Setup {
   readonly canReset: boolean
   /** A takeover from a lost node rests on assumption 1. */
   readonly reliesOnLease: boolean
-  /** Below level 6, the manager keeps no evidence, and does not restart a component in place after a doubt. */
-  readonly isLevel5: boolean
-  /** Starts continue after a failed cleanup. */
-  readonly hasRetries: boolean
   readonly managers: ManagerStates
   readonly servers: ComponentStates
   readonly addresses: ComponentStates
@@ -205,12 +198,10 @@ export class Setup {
   constructor(code: Code, { service, fencing, level }: Cluster) {
     this.service = SERVICES[service]
     this.fencing = fencing
-    this.isLevel5 = !hasRule(level, 'runStates')
-    this.hasRetries = hasRule(level, 'doubtRetries')
     this.canReset = fencing === 'fence' || fencing === 'watchdog'
     this.reliesOnLease = !this.canReset && (fencing === 'none' || !hasRule(level, 'declaredFencing'))
-    const model = models.get(service + fencing + level) ?? modelOf(this.service, fencing, level)
-    models.set(service + fencing + level, model)
+    const model = models.get(service + fencing) ?? modelOf(this.service, fencing)
+    models.set(service + fencing, model)
     const tables = managerTables.get(code.AmfManager) ?? new Map<string, ManagerStates>()
     const key = JSON.stringify([model, level])
     this.managers = tables.get(key) ?? new ManagerStates(code, model, level)

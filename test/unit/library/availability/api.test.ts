@@ -7,8 +7,9 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { ComponentProbes } from '../../../../src/library/availability/agent/components/component-probes.js'
+import { amfServiceOf } from '../../../../src/library/availability/agent/manager-service.js'
 import { ServiceReplica } from '../../../../src/library/coordination/lifecycle/service-replica.js'
-import { V0_1_LEVEL, V0_2_LEVEL, V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
 import { fakeCluster, runUntil, settled, turn } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -105,30 +106,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     assert.ok((await ask(availability.manager())).state!.nodes.get('safAmfNode=n1')!.owner)
   })
 
-  it("accepts a component's user setting in a new cluster, and refuses it in an older one (below feature level 5)", async t => {
-    const { cluster, ask } = oneNode()
-    const model = 'service = s {\nnodes = n1\ncomponent = c {\nrun = /bin/true\nuser = nobody\n}\n}'
-    const availability = await ask(cluster.availability({ model }))
-    assert.equal((await ask(availability.previewModel(model))).isChanged, false)
-    t.mock.getter(ServiceReplica.prototype, 'level', () => V0_1_LEVEL)
-    await assert.rejects(ask(availability.replaceModel(model)), /a configuration with user is not available until/)
-  })
-
-  it('refuses the newer monitor settings by name in an older cluster (below feature level 6)', async t => {
-    const { cluster, ask } = oneNode()
-    const model = (line: string) =>
-      `service = s {\nnodes = n1\ncomponent = c {\nrun = /a\nmonitor = /b\nuser = nobody\n${line}\n}\n}`
-    const availability = await ask(cluster.availability({ model: model('probe = no') }))
-    t.mock.getter(ServiceReplica.prototype, 'level', () => V0_2_LEVEL)
-    assert.equal((await ask(availability.previewModel(model('')))).isChanged, true)
-    for (const key of ['probe', 'monitor_failures', 'monitor_stopped_codes'])
-      await assert.rejects(
-        ask(availability.replaceModel(model(`${key} = 1`))),
-        new RegExp(`with ${key} is not available`),
-      )
-  })
-
-  it('refuses a changed model without a choice of fencing, and the key for that choice below its level', async t => {
+  it('refuses a changed model without a choice of fencing, and the key for that choice during an upgrade', async t => {
     const { cluster, ask } = oneNode()
     const model = (program: string) => ({
       services: [{ name: 's', nodes: ['n1'], components: [{ name: 'c', run: [program] }] }],
@@ -140,6 +118,10 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     const level = t.mock.getter(ServiceReplica.prototype, 'level', () => V0_5_LEVEL)
     const log = t.mock.method(cluster.context, 'log', () => {})
     const declared = { ...model('/b'), fencing: 'none' } as const
+    await assert.rejects(ask(availability.previewModel(model('/b'))), /n1 has no fencing/)
+    assert.ok((await ask(availability.previewModel(declared))).isChanged)
+    // The node has had an agent of 0.5.0, so this is an upgrade.
+    amfServiceOf(cluster).manager.state!.nodes.get('safAmfNode=n1')!.lastNodeId = 1
     await assert.rejects(ask(availability.replaceModel(declared)), /with fencing = none is not available until/)
     assert.equal(await ask(availability.replaceModel(model('/b'))), true)
     assert.match(`${log.mock.calls.map(call => call.arguments)}`, /warning,.*n1 has no fencing.*upgrade/)

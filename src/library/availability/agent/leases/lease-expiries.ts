@@ -3,8 +3,9 @@
 // first command wins. In: the manager's state after each change. Out: polls, and `time` commands.
 
 import type { MemoryLeases } from '../../../coordination/replica/memory-leases.js'
+import type { ManagerContext } from '../../manager/context.js'
 import { nodeOfUnitTimer } from '../../manager/early-release.js'
-import { lostTimer } from '../../manager/fencing.js'
+import { lostTimer, withholdsExpiry } from '../../manager/fencing.js'
 import type { AmfCommand } from '../../manager/manager.js'
 import type { AmfState, TimerState } from '../../manager/state.js'
 import type { Host } from '../host/host.js'
@@ -39,8 +40,12 @@ export class LeaseExpiries {
     this.#submit = submit
   }
 
-  review(state: AmfState, leases: Pick<MemoryLeases, 'poll'>): void {
-    const timers = [...memoryLeaseTimers(state)]
+  review(context: ManagerContext, leases: Pick<MemoryLeases, 'poll'>): void {
+    const { state } = context
+    const withheld = [...state.nodes.keys()]
+      .filter(dn => withholdsExpiry(context, dn))
+      .map(dn => state.timers.get(lostTimer(dn)))
+    const timers = [...memoryLeaseTimers(state)].filter(([timer]) => !withheld.includes(timer))
     this.clear(timers.map(([{ number }]) => number))
     for (const [timer, holder] of timers) {
       if (!this.#watches.has(timer.number)) this.#watches.set(timer.number, this.#watch(timer, holder, leases))

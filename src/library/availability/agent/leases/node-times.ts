@@ -3,7 +3,7 @@
 
 import type { ManagerContext } from '../../manager/context.js'
 import { withDependents } from '../../manager/early-release.js'
-import { nodeHasFailedCleanup, trustsGuard } from '../../manager/fencing.js'
+import { lacksFencingChoice, nodeHasFailedCleanup, trustsGuard } from '../../manager/fencing.js'
 import { addressesOfUnit } from '../../manager/fitness.js'
 import { type CatalogUnit, nodeDnOf } from '../../manager/model/catalog.js'
 import type { UnitWaits } from '../../manager/state.js'
@@ -66,7 +66,7 @@ export class NodeTimes {
     if (nodeHasFailedCleanup(context, this.#nodeDn)) return false
     // A proxied component may run until a proxy in any unit has stopped.
     const hasProxied = units.some(({ unit }) => unit.components.some(({ category }) => category === 'proxied'))
-    return !hasProxied && trustsGuard(context, this.#nodeDn)
+    return !hasProxied && trustsGuard(context, this.#nodeDn) && !lacksFencingChoice(context, this.#nodeDn)
   }
 
   /** `goneMs`: the wait for the addresses. `nodeMs`: that of the node. Undefined if no unit has a shorter one. */

@@ -14,6 +14,7 @@ import {
   needsFence,
   straysTimer,
   unnamedVotersText,
+  withholdsExpiry,
 } from '../fencing.js'
 import { awaitsFitness, fitnessProblemOf } from '../fitness.js'
 import { Lifecycle } from '../lifecycle.js'
@@ -140,7 +141,8 @@ export class Blockers {
   }
 
   #awaitsConfirmation(nodeDn: string): boolean {
-    return this.#context.state.nodes.get(nodeDn)!.isUnconfirmed === true || needsConfirmation(this.#context, nodeDn)
+    const { isUnconfirmed = false } = this.#context.state.nodes.get(nodeDn)!
+    return isUnconfirmed || needsConfirmation(this.#context, nodeDn) || withholdsExpiry(this.#context, nodeDn)
   }
 
   #ofUnconfirmed(nodeDn: string): UnitBlocker {

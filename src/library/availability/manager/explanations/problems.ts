@@ -8,6 +8,8 @@ import { unstoppableCopiesOf } from '../copies/unstoppable.js'
 import { fenceTestLines } from '../fence-tests.js'
 import { fitnessProblemOf, holdsAddresses } from '../fitness.js'
 import { type CatalogInstance, nodeDnOf } from '../model/catalog.js'
+import { isInherited, isNewCluster } from '../model/model-origin.js'
+import type { AmfState } from '../state.js'
 import { explainAmf } from './explain.js'
 import { nameInDn, unitsWith, wantedAssignments } from './overview.js'
 
@@ -125,10 +127,15 @@ export function explainProblem(context: ManagerContext, { kind, dn }: Problem): 
 export function missingFencingLines({ state }: ManagerContext): readonly string[] {
   const missing = missingFencing(state.model)
   if (missing === undefined) return []
-  const meanwhile = state.requiresFencing
-    ? "Until you load that, a takeover from such a node needs 'corosync-amf confirm-down'."
-    : 'Until you load that, takeovers continue at that risk. During an upgrade, finish that first.'
-  return [`In the loaded configuration, ${missing}.`, meanwhile]
+  return [`In the loaded configuration, ${missing}.`, takeoverWithoutChoice(state)]
+}
+
+function takeoverWithoutChoice(state: AmfState): string {
+  const waits = "a takeover from such a node needs 'corosync-amf confirm-down'"
+  if (state.requiresFencing || isNewCluster(state)) return `Until you load that, ${waits}.`
+  return isInherited(state)
+    ? 'Until you load that, takeovers continue at that risk. During an upgrade, finish that first.'
+    : `Takeovers continue at that risk until the upgrade is finished. From then until you load that, ${waits}.`
 }
 
 export function checkAmf(context: ManagerContext, instanceDn?: string): AvailabilityCheck {

@@ -3,7 +3,7 @@
 
 import type { ManagerContext } from '../context.js'
 import { mayReleaseEarly, waitOf, withDependents } from '../early-release.js'
-import { mayBeSplit, quorumRuleOf, trustsGuard } from '../fencing.js'
+import { lacksFencingChoice, mayBeSplit, quorumRuleOf, trustsGuard } from '../fencing.js'
 import { addressesOfUnit } from '../fitness.js'
 import type { CatalogUnit } from '../model/catalog.js'
 import type { TakeoverParts } from '../state.js'
@@ -27,7 +27,8 @@ function linesOfNode(context: ManagerContext, dn: string, units: readonly Catalo
   const { takeover, hasWatchdog } = node
   const { name, fence } = context.catalog.nodes.get(dn)!
   const start = `If node ${name} is lost, a takeover starts`
-  const needsProof = mayBeSplit(context) || (!trustsGuard(context, dn) && !hasWatchdog)
+  const needsProof =
+    mayBeSplit(context) || (!trustsGuard(context, dn) && !hasWatchdog) || lacksFencingChoice(context, dn)
   if (needsProof && fence === undefined) {
     const remedy = mayBeSplit(context)
       ? 'A fence agent or a quorum device'

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { checkAmf } from '../../../../../src/library/availability/manager/explanations/problems.js'
+import { withholdsExpiry } from '../../../../../src/library/availability/manager/fencing.js'
+import { originOf } from '../../../../../src/library/availability/manager/model/model-origin.js'
 import {
   FEATURE_LEVEL,
   V0_1_LEVEL,
@@ -17,6 +19,20 @@ const TAKEOVER = ['n2 instantiate a']
 
 function running(text: string, level: number = FEATURE_LEVEL, facts = {}): ManagerSide {
   const side = new ManagerSide(text, facts, level).start()
+  side.manager.featureLevelChanged(FEATURE_LEVEL)
+  return side
+}
+
+/** What an agent of this release adds at level 8. */
+function currentFacts({ context }: ManagerSide) {
+  return { takeover: { leaseMs: 900, ringChangeMs: 500, deviceMs: 0, stopMs: 0, origin: originOf(context.state) } }
+}
+
+const joinAsCurrent = (side: ManagerSide, node: number) => side.join(node, currentFacts(side))
+
+/** The evidence must survive a snapshot. */
+function upgraded(side: ManagerSide): ManagerSide {
+  side.manager.restore(side.manager.snapshot())
   side.manager.featureLevelChanged(FEATURE_LEVEL)
   return side
 }
@@ -66,8 +82,24 @@ describe('a new model without a choice of fencing', () => {
     assert.deepEqual(load(side, DECLARED), TAKEOVER)
   })
 
-  it('counts as new if the cluster has started at level 4, because the release of a voter was unknown', () => {
-    assert.deepEqual(loseActive(running(SERVICE, V0_1_LEVEL)), [])
+  it('counts as new if it was loaded at level 8, before or after the first join', () => {
+    const early = new ManagerSide(SERVICE, {}, V0_5_LEVEL)
+    early.manager.featureLevelChanged(FEATURE_LEVEL)
+    assert.deepEqual(loseActive(early.start()), [])
+    const side = new ManagerSide(SERVICE, {}, V0_5_LEVEL)
+    for (const node of [1, 2]) joinAsCurrent(side, node)
+    side.obey()
+    assert.ok(withholdsExpiry(side.context, 'safAmfNode=n1'))
+    assert.deepEqual(loseActive(upgraded(side)), [])
+  })
+
+  it('stays new when an agent of 0.5.0 joins later', () => {
+    const side = new ManagerSide(SERVICE, {}, V0_5_LEVEL)
+    joinAsCurrent(side, 1)
+    side.join(2)
+    side.submit(1, { do: 'alive', ...currentFacts(side) })
+    side.obey()
+    assert.deepEqual(loseActive(upgraded(side)), [])
   })
 })
 
@@ -90,12 +122,41 @@ describe('a model with a choice of fencing', () => {
 
 describe('a model that an earlier release has stored without a choice of fencing', () => {
   it('keeps failing over, even if it is loaded again, and fails the check', () => {
-    for (const level of [V0_4_LEVEL, V0_5_LEVEL]) {
+    for (const level of [V0_1_LEVEL, V0_4_LEVEL, V0_5_LEVEL]) {
       const side = running(SERVICE, level)
       load(side, SERVICE)
       assert.deepEqual(kindsOf(side), ['fencing_missing n1', 'fencing_missing n2'])
       assert.deepEqual(loseActive(side), TAKEOVER)
     }
+  })
+
+  it('keeps failing over after its agents were upgraded at level 8, unless it has changed since', () => {
+    for (const [text, orders] of [
+      [SERVICE, TAKEOVER],
+      [`startup_timeout = 9000\n${SERVICE}`, []],
+    ] as const) {
+      const side = new ManagerSide(SERVICE, {}, V0_5_LEVEL).start()
+      for (const node of [1, 2, 1]) side.submit(node, { do: 'alive', ...currentFacts(side) })
+      load(side, text)
+      side.submit(2, { do: 'alive', ...currentFacts(side) })
+      assert.equal(withholdsExpiry(side.context, 'safAmfNode=n1'), false)
+      const warning = checkAmf(side.context).problems[0]!.explanation.join(' ')
+      assert.equal(/confirm-down/.test(warning), orders.length === 0)
+      assert.deepEqual(loseActive(upgraded(side)), orders)
+    }
+  })
+
+  it('stays inherited if 0.5.0 has changed it, through a full stop and many reports of upgraded agents', () => {
+    const side = new ManagerSide(SERVICE, {}, V0_5_LEVEL).start()
+    side.submit(1, { do: 'alive', ...currentFacts(side) })
+    load(side, `startup_timeout = 9000\n${SERVICE}`)
+    for (let stop = 0; stop < 2; stop++) {
+      for (const node of [1, 2]) side.submit(node, { do: 'leave' })
+      side.manager.restarted()
+      for (const node of [1, 2]) assert.ok(joinAsCurrent(side, node).isDone)
+      side.obey()
+    }
+    assert.deepEqual(loseActive(upgraded(side)), TAKEOVER)
   })
 
   it('gets its declaration without a restart', () => {

@@ -103,7 +103,7 @@ describe('the expiry timer of a node lease that can be renewed in memory', () =>
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { manager, submit, hasLease } = joined(V0_2_LEVEL)
     const waits = [900, undefined, 0]
-    new LeaseExpiries(SYSTEM_HOST, submit).review(manager.state!, {
+    new LeaseExpiries(SYSTEM_HOST, submit).review(AmfManager.contextOf(manager)!, {
       poll: (holder, ms, answer) => {
         assert.deepEqual([holder, ms], [7, 900])
         const waitMs = waits.shift()
