@@ -1,7 +1,6 @@
 // Finds the components that a planned move could not stop gracefully. In: the events since the command, and the groups
 // that it affects. Out: the lines of an error message.
 
-import { announcesKill } from '../base/wire/released-sentences.js'
 import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
 import { unitDnOf } from '../library/availability/manager/model/catalog.js'
 
@@ -9,7 +8,7 @@ export function killLines(events: AmfOverview['events'], groups: Iterable<string
   // Other groups of the application may have stopped too, because their instances depend on these.
   const applications = Array.from(groups, dn => dn.slice(dn.indexOf(',safApp=')))
   return events
-    .filter(({ what, isKillDue, reason = '' }) => what === 'refused' && (isKillDue ?? announcesKill(reason)))
+    .filter(({ what, isKillDue }) => what === 'refused' && isKillDue)
     .filter(({ name }) => applications.some(suffix => name.endsWith(suffix)))
     .flatMap(({ name, reason }) => [
       `Component ${nameInDn(name)} of ${nameInDn(unitDnOf(name))} did not stop gracefully: ${reason}.`,

@@ -63,7 +63,6 @@ export async function loadModelFile(
   const model = loadAmfModel(path, warn)
   const service = amfServiceOf(cluster)
   await service.checkFencing(model, line => warn(`${file}: ${line}`))
-  await service.checkKeys(model)
   await warnOfHotStandbysOnPair(cluster, terminal, model)
   const names = await service.lookUpNames(model, line => warn(`${path}: ${line}`))
   const current = (await service.sync()).state?.model

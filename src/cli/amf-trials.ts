@@ -10,7 +10,6 @@ import { AmfManager } from '../library/availability/manager/manager.js'
 import type { Catalog, CatalogComponent } from '../library/availability/manager/model/catalog.js'
 import { hasOtherMonitor, mayTryMonitor } from '../library/availability/manager/model/monitor-trials.js'
 import type { TrialResult } from '../library/availability/manager/state.js'
-import { hasRule } from '../library/replication/consensus/feature-rules.js'
 
 /** The time that an agent has beyond the timeouts of both monitors. */
 const REPORT_MS = 10_000
@@ -56,8 +55,6 @@ async function runTrial(
   next: Catalog,
   timeoutMs: number,
 ): Promise<TrialResult> {
-  if (!hasRule(service.replica.level, 'monitorTrials'))
-    return inconclusive('the cluster still runs at the feature level of an earlier release')
   const monitor = next.components.get(dn)!.component.monitor!
   const id = randomUUID()
   const { isDone, reason = '' } = await service.submit({ do: 'try-monitor', component: dn, id, monitor })

@@ -51,30 +51,6 @@ export function evidenceCodeOf(evidence: string): EvidenceCode | undefined {
   return codeOf(EVIDENCE_SENTENCES, sentence => evidence === sentence)
 }
 
-/** Follows the reason of a failed stop. */
-export const KILL_NOTICE = '; its processes still run, and get SIGKILL unless the cleanup stops them first'
-
-export function survivorSentence(pid: number | undefined, withinMs: number, signal: string): string {
-  return `process ${pid} or one of its descendants still runs ${withinMs} ms after ${signal}`
-}
-
-/** True if the reason of a failed stop means that the cleanup must force the processes to exit. */
-export function announcesKill(reason: string): boolean {
-  return (
-    reason.includes(KILL_NOTICE) ||
-    /^process \d+ or one of its descendants still runs \d+ ms after SIGTERM/.test(reason)
-  )
-}
-
-/** After a package upgrade or rollback, a running agent may start the address keeper of another release. */
-export function takenSentence(ip: string): string {
-  return `its host has the address ${ip}, which the manager has not added. No node adds the address until you remove it there, or load a free one`
-}
-
-export function reportsTaken(problem: string | null, ip: string): boolean {
-  return problem === takenSentence(ip)
-}
-
 // Flight data. Its format is the C daemon's, in which a record has only text.
 
 /** How the message of each record starts. */

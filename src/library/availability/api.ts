@@ -14,14 +14,12 @@ import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions, unchecked } from '../core/validation/options.js'
 import { checkName } from '../core/validation/values.js'
 import { unlessAborted } from '../core/validation/wait-options.js'
-import { hasRule } from '../replication/consensus/feature-rules.js'
 import { AmfAgent } from './agent/agent.js'
 import { guardProblem } from './agent/guard/process-guard.js'
 import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
 import { loadAmfModel, type ModelSource } from './agent/model-source.js'
 import { followReadings } from './agent/reporting/readings.js'
-import type { DeprecatedManager } from './deprecated-manager.js'
 import type { AmfOperation } from './manager/administration.js'
 import type { PlannedAssignment } from './manager/assignment.js'
 import { ManagerContext } from './manager/context.js'
@@ -149,15 +147,6 @@ export class Availability {
     return this.#agent === undefined ? this.#service.load(model) : this.#agent.load(model)
   }
 
-  /**
-   * The manager's state machine, up to date with all nodes.
-   * @internal
-   * @deprecated Use `state`.
-   */
-  manager(): Promise<DeprecatedManager> {
-    return this.#service.sync()
-  }
-
   /** Returns the applications, and what runs on which node. */
   async state(options: ReadOptions = {}): Promise<AmfOverview> {
     checkOptions(options, { local: checkBoolean }, 'availability.state', this.#strictness)
@@ -264,8 +253,6 @@ export class Availability {
     if (to === undefined) return this.#administer('swap', name)
     checkText('name', name)
     const dn = findName((await this.#managed()).catalog, name, 'swap')
-    const { replica } = this.#service
-    replica.checkSupport('swapTargets', 'swap with a target')
     return resultOf(await this.#submitAfterProbes({ do: 'swap', name: dn, to }), `swap ${name}`)
   }
 
@@ -292,7 +279,6 @@ export class Availability {
     const { catalog } = await this.#managed()
     const name = typed === undefined ? catalog.clusterDn : findName(catalog, typed, 'maintenance')
     const { replica } = this.#service
-    replica.checkSupport('maintenanceMode', 'maintenance mode')
     if (isOn && replica.identity?.isDurable !== true) throw new ClusterError(CsError.BAD_OPERATION, MEMORY_ONLY)
     return resultOf(await this.#service.submit({ do: 'maintenance', name, isOn }), `maintenance ${isOn ? 'on' : 'off'}`)
   }
@@ -304,8 +290,6 @@ export class Availability {
   async confirmDown(typed: string): Promise<boolean> {
     checkText('name', typed)
     const node = nameInDn(findName((await this.#managed()).catalog, typed, 'confirm-down'))
-    const { replica } = this.#service
-    replica.checkSupport('nodeFencing', 'confirm-down')
     return resultOf(await this.#service.submit({ do: 'confirm-down', node }), `confirm-down ${typed}`)
   }
 
@@ -323,13 +307,9 @@ export class Availability {
   async previewModel(model: ModelSource): Promise<ModelPreview> {
     checkModel('model', model)
     const next = asReplicated(loadAmfModel(model, this.#warn))
-    await this.#service.checkLevel(next)
+    await this.#service.checkReplacement(next)
     const { state, catalog } = await this.#managed()
-    return previewModel(
-      new ManagerContext(catalog, state),
-      next,
-      hasRule(this.#service.replica.level, 'inPlaceModelChanges'),
-    )
+    return previewModel(new ManagerContext(catalog, state), next)
   }
 
   /** Closes this handle, and stops the components that this process has started. */

@@ -62,12 +62,7 @@ export function withProbeDefaults(model: AmfModel, lookups: readonly NameLookup[
   return { ...model, applications }
 }
 
-/** `hasDefault`: false while the cluster's feature level lacks this default. */
-export function namedMonitorWarnings(
-  model: AmfModel,
-  lookups: readonly NameLookup[],
-  hasDefault = true,
-): readonly string[] {
+export function namedMonitorWarnings(model: AmfModel, lookups: readonly NameLookup[]): readonly string[] {
   const warnings = allUnits(model).flatMap(unit =>
     unit.components.flatMap(component => {
       const name = floatingNameOf(component, unit, lookups)
@@ -76,7 +71,6 @@ export function namedMonitorWarnings(
       const help = 'test a process or a local address'
       if (hasStoppedCodes(component))
         return `${finding}, but it has monitor_stopped_codes, so standbys may report copies (${help}, or remove the codes)`
-      if (!hasDefault) return `${finding}, so standbys may report copies until the upgrade is finished (${help})`
       return `${finding}, so the default is probe = no, and it neither finds copies nor confirms stops (${help}, or write probe = no)`
     }),
   )

@@ -18,7 +18,7 @@ import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lacksFencingChoice, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
 import { type Catalog, type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
-import { originOf } from '../manager/model/model-origin.js'
+import { modelOriginOf } from '../manager/model/model-origin.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner, type ModelOrigin } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
@@ -101,7 +101,6 @@ export class AmfAgent {
   #coveredCatalog: Catalog | undefined
   /** The waits of the latest heartbeat, which may still be in flight. */
   #announced: Pick<LeaseTimes, 'endsWithinMs' | 'unitWaits'> = { endsWithinMs: Number.POSITIVE_INFINITY }
-  #hasWarnedOfLevel = false
   /** From the last state that was known to be current. */
   #origin: ModelOrigin | undefined
 
@@ -131,7 +130,7 @@ export class AmfAgent {
     this.#watchdog = new NodeWatchdog(host, (level, words) => this.#log(level, words))
     this.#cluster = cluster
     this.#node = node
-    this.#ringChange = new RingChangeTime(cluster, () => this.#service.replica.level, service.replication.serviceVoters)
+    this.#ringChange = new RingChangeTime(cluster, service.replication.serviceVoters)
     this.#nodeTimes = new NodeTimes(node, this.#ringChange, guardOf(host))
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(host, cluster, openService)
     this.#components = new NodeComponents(host, node, this, path, sharing)
@@ -242,13 +241,12 @@ export class AmfAgent {
   }
 
   async #leave(): Promise<void> {
-    await this.#commit({ do: 'leave', ...this.#components.findings.fields })
+    await this.#commit({ do: 'leave', observed: this.#components.findings.observed })
     this.#service.stopNotices.withdraw()
   }
 
   /** Without this last report, the end of the lease would count as a stop. */
   async #reportFailures(): Promise<void> {
-    if (!hasRule(this.#service.replica.level, 'runStates')) return
     const observed = Object.fromEntries(
       this.#failures.map(({ component }) => [component, encodeObservation(FAILED_CLEANUP)]),
     )
@@ -358,7 +356,7 @@ export class AmfAgent {
     const { isFull, lacksInodes } = this.#service.replication.spaceOf(this.#cluster).volume
     const disk = (isFull || lacksInodes) && ({ isDiskFull: true } as const)
     const context = AmfManager.contextOf(this.manager)
-    const mayNotify = context?.has('earlyRelease') && !lacksFencingChoice(context, nodeDnOf(this.#node))
+    const mayNotify = context === undefined || !lacksFencingChoice(context, nodeDnOf(this.#node))
     const stopHash = mayNotify && this.#service.stopNotices.announce()
     const optional = {
       ...(removesSlowNodes && { leaseMs }),
@@ -375,7 +373,7 @@ export class AmfAgent {
   }
 
   #noteOrigin({ state }: AmfManager): void {
-    this.#origin = this.#reportsOrigin ? state && originOf(state) : undefined
+    this.#origin = this.#reportsOrigin ? state && modelOriginOf(state) : undefined
   }
 
   async #renew(times: LeaseTimes): Promise<boolean> {
@@ -488,7 +486,6 @@ export class AmfAgent {
       this.#join()
       return
     }
-    this.#warnOfLevel(this.manager.state.model)
     if (!this.#isProbing && !isDeepStrictEqual(this.#probeRound, this.#probed)) this.#probeAgain()
     if (this.#isProbing) return
     this.#maintenance.review()
@@ -514,12 +511,6 @@ export class AmfAgent {
     return true
   }
 
-  #warnOfLevel({ nodes }: AmfModel): void {
-    if (this.#hasWarnedOfLevel || hasRule(this.#service.replica.level, 'nodeFencing')) return
-    this.#hasWarnedOfLevel = nodes.some(({ fence }) => fence !== undefined)
-    if (this.#hasWarnedOfLevel) this.warn('no node is fenced until every voter runs this release with amf.mode enabled')
-  }
-
   get #probeRound(): ProbeRound {
     return { id: probeIdOf(this.manager.state!), unprobed: this.#service.accepted.unprobedOn(nodeDnOf(this.#node)) }
   }
@@ -528,18 +519,15 @@ export class AmfAgent {
     this.#isProbing = true
     this.#probed = this.#probeRound
     this.#components.findings.round = undefined
-    const failures = await this.#components.endAll(await this.#components.probes.probe())
+    await this.#components.endAll(await this.#components.probes.probe())
     this.#isProbing = false
     this.#components.findings.round = this.#probed
-    // Below level 6, the manager learns of a failure from the next join.
-    if (failures.length > 0 && !hasRule(this.#service.replica.level, 'runStates')) this.#hasJoined = false
     this.#review()
   }
 
   /** True if the join can report all failed cleanups. Otherwise the agent does not join until they have succeeded. */
   get #mayJoin(): boolean {
     const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
-    const isKnown = hasRule(this.#service.replica.level, 'cleanupRetries')
     const { nodes, timers } = this.manager.state ?? {}
     const { hasWatchdog, bootId } = nodes?.get(nodeDnOf(this.#node)) ?? {}
     // Other nodes are waiting for an earlier guard's watchdog to reset this host. Joining without a watchdog would
@@ -549,7 +537,7 @@ export class AmfAgent {
       bootId === this.#host.bootId &&
       this.#watchdog.timeoutMs === undefined &&
       timers?.has(lostTimer(nodeDnOf(this.#node)))
-    return this.#failures.every(({ component }) => isKnown && !isCounting && own.includes(component))
+    return this.#failures.every(({ component }) => !isCounting && own.includes(component))
   }
 
   async #join(): Promise<void> {
@@ -613,7 +601,7 @@ export class AmfAgent {
       isUnsure,
       guard: guardOf(this.#host).name,
       failed,
-      ...this.#components.findings.fields,
+      observed: this.#components.findings.observed,
       probed,
       ...(held.length > 0 && { held }),
       ...(otherVoters.length > 0 && { otherVoters }),
@@ -635,7 +623,7 @@ export class AmfAgent {
 
   get #earlyReport(): EarlyReport {
     const { unstopped, findings, probes } = this.#components
-    return { node: this.#node, components: unstopped, observed: findings.fields.observed, isProbing: probes.isProbing }
+    return { node: this.#node, components: unstopped, observed: findings.observed, isProbing: probes.isProbing }
   }
 
   #logRefusal(reason: string | undefined): void {

@@ -61,7 +61,7 @@ export class FitnessReporter {
     }
     // Other nodes wait for the check of the addresses in force, which only reads the interfaces.
     const units = context.unitsOn(this.#nodeDn).flatMap(own => {
-      const refused = context.has('unitFitness') ? this.#access.refusedUnit?.(own.dn) : undefined
+      const refused = this.#access.refusedUnit?.(own.dn)
       return refused ?? (reportsFitness(context, own) ? own : [])
     })
     for (const dn of this.#checks.keys()) if (units.every(unit => unit.dn !== dn)) this.#checks.delete(dn)

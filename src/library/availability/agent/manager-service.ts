@@ -20,7 +20,6 @@ import { missingFencingLines } from '../manager/explanations/problems.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
-import { newerKeysOf } from '../manager/model/model-level.js'
 import { isNewCluster } from '../manager/model/model-origin.js'
 import type { LookupReport } from '../manager/model/name-lookups.js'
 import { missingCopies, missingCopiesBeside } from '../manager/model/required-copies.js'
@@ -142,9 +141,9 @@ export class AmfService {
     const { node, components, isProbing } = report
     this.#unstopped = components
     const context = AmfManager.contextOf(this.manager)
-    if (!context?.has('possibleCopies') || !context.catalog.nodes.has(nodeDnOf(node))) return
+    if (!context?.catalog.nodes.has(nodeDnOf(node))) return
     const hasCopy = isProbing || Object.values(report.observed ?? {}).some(isCopy)
-    if (components.length > 0 || (hasCopy && context.has('runStates')) || context.copies.awaitsNode(nodeDnOf(node)))
+    if (components.length > 0 || hasCopy || context.copies.awaitsNode(nodeDnOf(node)))
       this.submit({ do: 'strays', ...report }).catch(() => {})
   }
 
@@ -153,9 +152,7 @@ export class AmfService {
     const report = (more?: Partial<EarlyReport>): void => {
       const current = read()
       const components = current.components.length > 0 ? current.components : this.#unstopped
-      // Below level 6, an empty list would withdraw the report of an earlier agent.
-      if (this.#isActive && (components.length > 0 || hasRule(this.replica.level, 'runStates')))
-        this.reportEarly({ ...current, components, ...more })
+      if (this.#isActive) this.reportEarly({ ...current, components, ...more })
     }
     const timer = this.host.setInterval(report, AGAIN_MS).unref()
     // Only a slow probe is reported. Otherwise a node in a crash loop would delay every takeover.
@@ -164,8 +161,7 @@ export class AmfService {
   }
 
   /** Rejects unless the model may replace the current one. A program may pass the one in force again. */
-  async checkLevel(model: AmfModel, warn?: (line: string) => void): Promise<void> {
-    await this.checkKeys(model)
+  async checkReplacement(model: AmfModel, warn?: (line: string) => void): Promise<void> {
     if (missingFencing(model) === undefined && model.fencing === undefined) return
     const { state } = await this.sync()
     if (!isDeepStrictEqual(state?.model, asReplicated(model))) await this.checkFencing(model, warn)
@@ -180,15 +176,6 @@ export class AmfService {
     } else if (missing !== undefined) warn?.(`${missing}. ${AFTER_UPGRADE}`)
     else if (model.fencing !== undefined && state.model.fencing === undefined)
       throw this.replica.unsupported('a configuration with fencing = none')
-  }
-
-  /** Rejects if the model has settings that some nodes would ignore. */
-  async checkKeys(model: AmfModel): Promise<void> {
-    if (newerKeysOf(model).length === 0) return
-    // The level of a new cluster is known only after its first election.
-    await this.sync()
-    const keys = newerKeysOf(model, this.replica.level)
-    if (keys.length > 0) throw this.replica.unsupported(`a configuration with ${keys.join(' and ')}`)
   }
 
   /** Rejects if a node on a ring without authentication has no copy of the model. */
@@ -215,11 +202,9 @@ export class AmfService {
   /** Looks up the host names in the model's monitors, and warns of those that resolve to a floating address. */
   async lookUpNames(model: AmfModel, warn: (line: string) => void, waitMs?: number): Promise<LookupReport> {
     if (monitorNamesOf(model).length === 0) return {}
-    await this.sync()
     const lookups = await lookUpMonitorNames(this.host, model, waitMs)
-    const isSupported = hasRule(this.replica.level, 'monitorNames')
-    for (const line of namedMonitorWarnings(model, lookups, isSupported)) warn(line)
-    return isSupported ? { lookups } : {}
+    for (const line of namedMonitorWarnings(model, lookups)) warn(line)
+    return { lookups }
   }
 
   readonly #warn = (line: string): void => this.replica.cluster.context.log('warning', `Availability model: ${line}.`)
@@ -230,7 +215,6 @@ export class AmfService {
    */
   async load(model: AmfModel, kind: CopyKind = 'program', names?: LookupReport): Promise<boolean> {
     this.accepted.offer(kind, model)
-    await this.checkKeys(model)
     const report = names ?? (await this.#lookUpAtStart(model))
     const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind, ...report })
     const loaded = this.manager.state?.next ?? this.manager.state?.model
@@ -254,12 +238,10 @@ export class AmfService {
    */
   async replace(model: AmfModel, names?: LookupReport): Promise<boolean> {
     // A caller that has looked up the names has also shown the warnings.
-    await this.checkLevel(model, names === undefined ? this.#warn : undefined)
+    await this.checkReplacement(model, names === undefined ? this.#warn : undefined)
     const report = names ?? (await this.lookUpNames(model, this.#warn))
     const { state } = await this.sync()
-    if (state === undefined || !hasRule(this.replica.level, 'inPlaceModelChanges')) {
-      if (await this.load(model, 'program', report)) return false
-    }
+    if (state === undefined && (await this.load(model, 'program', report))) return false
     // Even an unchanged model is submitted, because it supersedes earlier edits of the nodes' files.
     const isChanged = !isDeepStrictEqual(state?.next ?? state?.model, asReplicated(model))
     this.accepted.offer('replacement', model)
@@ -275,21 +257,13 @@ export class AmfService {
     return isChanged
   }
 
-  /** Like `load`, but retries until the cluster is quorate, and either supports the model or has another. */
+  /** Like `load`, but retries until the cluster is quorate. */
   async loadWhenQuorate(model: AmfModel, kind?: CopyKind): Promise<boolean> {
-    let logged: string | undefined
     for (;;) {
       try {
         return await this.load(model, kind)
       } catch (error) {
-        const isTooNew =
-          error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED && newerKeysOf(model).length > 0
-        if (this.#isOver || !(isTooNew || isPassing(error))) throw error
-        if (isTooNew && error.message !== logged) {
-          logged = error.message
-          this.replica.cluster.context.log('warning', `The applications of this node are not loaded: ${logged}.`)
-        }
-        if (isTooNew && this.manager.state !== undefined) return false
+        if (this.#isOver || !isPassing(error)) throw error
         await this.host.pause(AGAIN_MS)
       }
     }

@@ -5,7 +5,6 @@
 import { readLimitedFile } from '../../../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { readAmfModel } from '../../../engine/config/amf/read-model.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { copyOf, digestOf } from '../manager/model/model-copies.js'
 import type { Host } from './host/host.js'
 import type { AmfService } from './manager-service.js'
@@ -51,8 +50,8 @@ export async function reportModelFile(
   }
   while (!service.replica.cluster.context.departure.isClosed) {
     await accepted.rereadFile()
-    const { manager, self, isActive, replica } = service
-    if (isActive && manager.state !== undefined && hasRule(replica.level, 'modelCopies')) {
+    const { manager, self, isActive } = service
+    if (isActive && manager.state !== undefined) {
       const known = copyOf(manager.state, self.nodeId, 'file')
       // The next round repeats a report that was not committed.
       isReported = known?.digest === digest && known.pid !== undefined

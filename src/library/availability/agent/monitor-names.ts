@@ -56,7 +56,7 @@ export class NameReporter {
 
   review(): void {
     const context = AmfManager.contextOf(this.#access.manager)
-    if (!context?.has('monitorNames') || context.state.model === this.#model) return
+    if (context === undefined || context.state.model === this.#model) return
     this.#model = context.state.model
     for (const name of monitorNamesOf(this.#model)) this.#report(this.#model, name, RETRY_MS)
   }

@@ -20,7 +20,7 @@ type Findings = Pick<MaintenanceReport, 'running' | 'replaced' | 'stuck' | 'reco
 export interface MaintenanceEnvironment {
   /** True if this agent has joined and commands can be committed. */
   isJoined(): boolean
-  readonly findings: { readonly fields: Pick<MaintenanceReport, 'copies' | 'observed'> }
+  readonly findings: Pick<MaintenanceReport, 'observed'>
   log(level: LogLevel, words: string): void
 }
 
@@ -102,7 +102,9 @@ export class NodeMaintenance {
           group,
           number,
           ...findings,
-          ...this.#environment.findings.fields,
+          // The manager reads `observed` only beside this list.
+          copies: [],
+          observed: this.#environment.findings.observed,
         })
       }
       this.#failure = undefined
@@ -125,9 +127,8 @@ export class NodeMaintenance {
     const units = context.unitsOn(this.#nodeDn).filter(({ groupDn }) => groupDn === group)
     const isExpected = (dn: string): boolean => context.state.components.get(dn)!.presence === 'instantiated'
     this.#held.restore(context.state.maintenance!.get(group)!.records)
-    const rules = { cannotRestart: !context.has('runStates'), isRetried: context.has('doubtRetries') }
     const findings =
-      phase === 'ending' ? await this.#held.adopt(units, isExpected, rules) : { running: await this.#held.hold(units) }
+      phase === 'ending' ? await this.#held.adopt(units, isExpected) : { running: await this.#held.hold(units) }
     // The active node restores a deleted address as soon as the idle ones have reported.
     const isIdle = units.every(({ components }) => components.every(({ dn }) => !isExpected(dn)))
     for (const unit of phase === 'ending' && isIdle ? units : []) {

@@ -31,7 +31,6 @@ import { endTrialOf, type ProgramTrialReport, type ProgramTrialRequest } from '.
 import { underNextModel } from './model/replace-model.js'
 import { missingCopies, missingCopiesAtStart, notePassedModel } from './model/required-copies.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
-import { olderSnapshot, substituteOf } from './older-clients.js'
 import { amfRefused, DONE, perform } from './perform.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import {
@@ -145,8 +144,6 @@ export type AmfOrder =
       readonly kind: ComponentOrderKind
       /** The work for which the component is started, if it runs only while it is active. */
       readonly work: readonly AmfWork[]
-      /** True for an automatic retry of a failed cleanup, as opposed to one after an administrator's `repair`. */
-      readonly isRetry?: true
       /** @internal */
       readonly isRepair?: true
     }
@@ -167,11 +164,11 @@ export interface AmfWork {
   readonly part: string
 }
 
-const RETRY = { isRetry: true } as const
 /** A timer whose only purpose is to trigger a command with a timestamp for the history. */
 const CLOCK = 'clock'
 /** More orders, timers and events than a cluster numbers in years. */
 const LOST_NUMBERS_MAX = 2 ** 32
+const OF_AGENTS: readonly (AmfCommand['do'] | undefined)[] = ['join', 'withdraw', 'leave', 'time', 'answer', 'error']
 const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'load',
   'file',
@@ -194,19 +191,19 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
 ]
 
 export class AmfManager {
+  /** At feature level 9, the copy of a client of 0.5.0 cannot compute what follows from a command. */
   readonly legacy = {
-    level: RULE_LEVELS.nodeFencing as number,
-    snapshot: (level = BASE_LEVEL): Uint8Array => olderSnapshot(this.#context, level),
+    level: RULE_LEVELS.programTrials as number,
+    snapshot: (): Uint8Array => this.snapshot(),
     effect: (): 'snapshot after' => 'snapshot after',
-    substitute: (level = BASE_LEVEL): Uint8Array | undefined => {
-      const command = substituteOf(this.#lastCommand, this.#isLateRepair, level)
-      return command && amfCommand(command)
-    },
+    // An agent acts on its copy, whose rules would start work too early. A heartbeat causes no decisions, and succeeds
+    // if the agent has joined.
+    substitute: (): Uint8Array | undefined =>
+      OF_AGENTS.includes(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
   }
   #context: ManagerContext | undefined
   #level = BASE_LEVEL
   #lastCommand: AmfCommand['do'] | undefined
-  #isLateRepair = false
   /** By component: the violated invariant that forbids its start. */
   #violations: ReadonlyMap<string, string> = new Map()
   readonly #decided: () => void
@@ -247,13 +244,10 @@ export class AmfManager {
   apply(bytes: Uint8Array, owner: AmfOwner): AmfAnswer {
     const command = parseCommand(bytes)
     this.#lastCommand = command.do
-    this.#isLateRepair = false
     restrictToLevel(command, this.#level)
     this.#convertState()
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
-    this.#isLateRepair =
-      command.do === 'administer' && command.operation === 'repaired' && answer.isDone && answer.reason !== undefined
     if ('lookups' in command && this.#context !== undefined) this.#context = noteLookups(this.#context, command.lookups)
     // Heartbeats are frequent and change no decision, so skip the decision step.
     if (command.do !== 'alive') {
@@ -273,9 +267,6 @@ export class AmfManager {
 
   featureLevelChanged(level: number): void {
     this.#level = level
-    // Clients without these rules cannot compute what follows from the commands.
-    for (const rule of ['absentAgents', 'runStates', 'doubtRetries', 'earlyRelease', 'programTrials'] as const)
-      if (hasRule(level, rule)) this.legacy.level = RULE_LEVELS[rule]
     if (this.#context !== undefined) this.#context.featureLevel = level
   }
 
@@ -438,13 +429,13 @@ export class AmfManager {
     const names = new Set(components.map(({ dn }) => dn))
     return [
       ...components.flatMap(component => {
-        const { order, presence } = context.component(component)
+        const { order } = context.component(component)
         // rule: stops-reverse-the-starts
         if (order === undefined || (order.kind !== 'instantiate' && waitsForDependents(context, component.dn)))
           return []
         const parts = context.partsOf({ component: component.dn }).filter(part => part.mayBeActive)
         const work = parts.map(({ instance, part }) => ({ instance, part }))
-        return [{ ...order, component: component.dn, work, ...(presence === 'termination_failed' && RETRY) }]
+        return [{ ...order, component: component.dn, work }]
       }),
       ...[...context.state.parts.values()].flatMap(({ component, instance, part, order }) =>
         order === undefined ||

@@ -76,7 +76,7 @@ export function isFreeOfCopies(context: ManagerContext, part: PartState): boolea
 
 /** An order may wait on its node, so the agent asks again. Returns a copy that has been reported meanwhile. */
 export function copyAgainst(context: ManagerContext, component: string): string | undefined {
-  const parts = context.has('runStates') ? context.partsOf({ component }).filter(part => part.mayBeActive) : []
+  const parts = context.partsOf({ component }).filter(part => part.mayBeActive)
   return parts
     .flatMap(part => rivalsOf(context, part))
     .find(each => {

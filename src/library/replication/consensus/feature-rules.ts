@@ -152,16 +152,10 @@ export const RULE_LEVELS = {
   inPlaceModelChanges: V0_2_LEVEL,
   /** The manager tracks the copy of the model on each node. */
   modelCopies: V0_2_LEVEL,
-  /** A model may have the settings that version 0.1.0 would ignore. */
-  extendedModel: V0_2_LEVEL,
-  /** A component may have `monitor_stopped_codes`, `monitor_failures` and `probe`. */
-  monitorSettings: V0_3_LEVEL,
   /** `monitor_stopped_codes` may have codes above 123. */
   highStoppedCodes: V0_4_LEVEL,
   /** The manager stores the addresses of the host names in monitors, on which the default of `probe` depends. */
   monitorNames: V0_4_LEVEL,
-  /** The agents of both quorate sides end each attempt to fence with their turn. */
-  fenceTurns: V0_4_LEVEL,
   /** A swap may name its target. */
   swapTargets: V0_2_LEVEL,
   /** Each pair of node and component is stopped, running or unknown, and standbys are probed periodically. */

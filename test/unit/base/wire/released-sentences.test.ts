@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import * as released from '../../../../src/base/wire/released-sentences.js'
-import { survivorError, withKillNotice } from '../../../../src/library/availability/agent/components/kill-notice.js'
 import { callFailureOf, errorOfCallFailure } from '../../../../src/library/call-protocol/messages.js'
 import { decodeFrame, encodeFrame } from '../../../../src/library/coordination/common/server-frames.js'
 import {
@@ -67,26 +66,6 @@ describe('availability manager messages that earlier releases parse', () => {
     assert.equal(released.evidenceCodeOf('the node was fenced or confirmed down'), 'node_down')
     assert.equal(released.evidenceCodeOf('its agent has reported a possible copy'), 'reported_copy')
     assert.equal(released.evidenceCodeOf('its monitor succeeds'), undefined)
-  })
-
-  it('announce a pending SIGKILL if and only if the error object is flagged as awaiting one', () => {
-    const notice = 'x; its processes still run, and get SIGKILL unless the cleanup stops them first'
-    for (const [error, message, isKillDue] of [
-      [withKillNotice(new Error('x')), notice, true],
-      [survivorError(7, 50, 'SIGTERM'), 'process 7 or one of its descendants still runs 50 ms after SIGTERM', true],
-      [survivorError(7, 50, 'SIGKILL'), 'process 7 or one of its descendants still runs 50 ms after SIGKILL', false],
-    ] as const)
-      assert.deepEqual(
-        [error.message, error.isKillDue, released.announcesKill(message)],
-        [message, isKillDue, isKillDue],
-      )
-  })
-
-  it('are recognised when they report that an IP address is already in use', () => {
-    const sentence =
-      'its host has the address 192.0.2.1, which the manager has not added. No node adds the address until you remove it there, or load a free one'
-    assert.ok(released.reportsTaken(sentence, '192.0.2.1'))
-    assert.ok(!released.reportsTaken(sentence, '192.0.2.2'))
   })
 })
 

@@ -29,7 +29,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     const availability = await ask(cluster.availability({ model: MODEL }))
     assert.equal(await ask(availability.lock('u1')), true)
     assert.equal(await ask(availability.lock('safSu=u1')), false)
-    const { state } = await ask(availability.manager())
+    const { state } = await ask(amfServiceOf(cluster).sync())
     assert.deepEqual([...state!.admin], [['safSu=u1,safSg=g,safApp=a', 'locked']])
     assert.equal(await ask(availability.unlock('u1,g')), true)
   })
@@ -103,7 +103,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     const isEarly = await ask(availability.settled('n1', { signal: AbortSignal.timeout(200) }))
     finishProbe()
     assert.deepEqual([isEarly, await ask(availability.settled('n1'))], [false, true])
-    assert.ok((await ask(availability.manager())).state!.nodes.get('safAmfNode=n1')!.owner)
+    assert.ok((await ask(amfServiceOf(cluster).sync())).state!.nodes.get('safAmfNode=n1')!.owner)
   })
 
   it('refuses a changed model without a choice of fencing, and the key for that choice during an upgrade', async t => {
@@ -135,7 +135,7 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     assert.equal(await ask(availability.replaceModel(MODEL)), false)
     const other = amfModel({ group: 'saAmfSGRedundancyModel=nplusm', units: ['n1', 'n2'], work: ['w', 'v'] })
     assert.equal(await ask(availability.replaceModel(other)), true)
-    assert.ok((await ask(availability.manager())).catalog!.instances.has('safSi=v,safApp=a'))
+    assert.ok((await ask(amfServiceOf(cluster).sync())).catalog!.instances.has('safSi=v,safApp=a'))
   })
 
   it('makes a second agent of a node wait until the first has left', async () => {
@@ -146,7 +146,8 @@ describe('the API of the availability manager', { timeout: 240_000 }, () => {
     for (const cluster of clusters) cluster.context.logger = ({ message }) => lines.push(message)
     const opening = clusters.map(cluster => cluster.availability({ node: 'n1', model: MODEL }))
     const agents = await settled(cpg, Promise.all(opening))
-    const owner = () => settled(cpg, agents[0]!.manager()).then(({ state }) => state!.nodes.get('safAmfNode=n1')!.owner)
+    const owner = () =>
+      settled(cpg, amfServiceOf(clusters[0]!).sync()).then(({ state }) => state!.nodes.get('safAmfNode=n1')!.owner)
     await runUntil(cpg, () =>
       lines.some(line => /waiting to join, because process \d+ on node \d is the agent of/.test(line)),
     )

@@ -5,7 +5,6 @@
 // read and used under a timer with which the kernel kills this process (address-keeper-program.ts).
 
 import type { InterfaceDump, NetworkLink } from '../../../../base/sys/netlink.js'
-import { takenSentence } from '../../../../base/wire/released-sentences.js'
 import { formatIp, parseIp } from '../../../../engine/config/ip.js'
 import type { Host } from '../host/host.js'
 import { announcementsOf } from './address-announcements.js'
@@ -18,6 +17,7 @@ import {
 } from './address-interfaces.js'
 import { ADDRESS_CALL_MS, nextLifetime } from './address-lifetime.js'
 import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
+import { takenSentence } from './address-messages.js'
 
 const READ_INTERFACES_MS = 250
 /** The pause between announcements doubles from the first value to the second. */
@@ -46,7 +46,7 @@ export class AddressKeeper {
   /** Call this for each request, and every ADDRESS_TICK_MS. */
   step(request: KeeperRequest): KeeperReport {
     const { watched, tasks } = request
-    const report: Required<KeeperReport> = { links: {}, taken: [], tasks: {}, warnings: [] }
+    const report: KeeperReport = { links: {}, taken: [], tasks: {}, warnings: [] }
     if (this.#host.uptimeMs() >= this.#readAt + READ_INTERFACES_MS) this.#dump = undefined
     for (const id of this.#progress.keys()) if (tasks.every(task => task.id !== id)) this.#progress.delete(id)
     for (const task of tasks) report.tasks[task.id] = orErrorText(() => this.#perform(task, request, report.warnings))

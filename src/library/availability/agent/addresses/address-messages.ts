@@ -17,11 +17,15 @@ export interface KeeperRequest {
   readonly tasks: readonly AddressTask[]
 }
 
+export function takenSentence(ip: string): string {
+  return `its host has the address ${ip}, which the manager has not added. No node adds the address until you remove it there, or load a free one`
+}
+
 export interface KeeperReport {
   /** For each watched address, what is wrong with its interface, or null. */
   readonly links: Record<string, string | null>
-  /** The watched addresses that this host has without a task. Keepers before version 0.4.0 do not send this. */
-  readonly taken?: string[]
+  /** The watched addresses that this host has without a task. */
+  readonly taken: string[]
   /** By task id: true if the goal is reached, false while it waits, or an error text. */
   readonly tasks: Record<number, boolean | string>
   readonly warnings: string[]

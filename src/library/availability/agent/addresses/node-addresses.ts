@@ -5,7 +5,6 @@ import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { reportsTaken } from '../../../../base/wire/released-sentences.js'
 import type { FloatingAddress } from '../../../../engine/config/amf/model.js'
 import { guardOf } from '../guard/process-guard.js'
 import type { Host, HostTimer } from '../host/host.js'
@@ -217,7 +216,7 @@ export class NodeAddresses {
     for (const words of warnings) this.#warn(words)
     for (const [key, problem] of Object.entries(links)) {
       const address = this.#watched[key]
-      if (address !== undefined) this.#noteLink(key, problem, taken?.includes(key) ?? reportsTaken(problem, address.ip))
+      if (address !== undefined) this.#noteLink(key, problem, taken.includes(key))
     }
     for (const task of this.#tasks.values()) {
       task.outcome = tasks[task.id] ?? false

@@ -170,12 +170,12 @@ export class ComponentCleanups {
    * Registers the cleanup of a held component again, with the commands of this release. `isReplaced`: the processes of
    * its start are gone, so the guard could not kill whatever its monitor finds.
    */
-  resume(record: Leftover, component: Component, rules: RestartRules = {}): { readonly isReplaced: boolean } {
+  resume(record: Leftover, component: Component): { readonly isReplaced: boolean } {
     const { component: dn, isStopCommand, state, file } = record.cleanup
     this.states.set(dn, state)
     const { effect } = this.states.apply(
       dn,
-      resumption(record, rules),
+      resumption(record, { isRetried: true }),
       policyOf(cleanupSettingsOf(this.#host, dn, component)),
     )
     this.#add(dn, component, { isStopCommand, file }, record.groups)

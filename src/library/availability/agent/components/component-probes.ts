@@ -156,7 +156,7 @@ export class ComponentProbes {
       return awaitsActive ? 0 : endedAt + COPY_INTERVAL_MS
     }
     const isExclusive = context.groupOf(unitDn).group.redundancy !== 'nwayactive'
-    return isExclusive && context.has('runStates') ? endedAt + intervalMs : Number.POSITIVE_INFINITY
+    return isExclusive ? endedAt + intervalMs : Number.POSITIVE_INFINITY
   }
 
   async #probePeriodically(context: ManagerContext, unit: CatalogUnit): Promise<void> {
@@ -212,7 +212,7 @@ export class ComponentProbes {
       const { outcome, verdict, text } = await runMonitor(this.#host, monitor)
       state.endedAt = this.#host.uptimeMs()
       if (this.#states.get(dn) !== state || (isPeriodic && state.number !== number) || cleanups.has(dn)) return false
-      const event: Probed = { on: 'probed', outcome, attempt, ...before, ...this.#factsAfter(each, occasion, hasGap) }
+      const event: Probed = { on: 'probed', outcome, attempt, ...before, ...this.#factsAfter(each, occasion) }
       const isRoutine = !wasCopy && (event.occasion === 'periodic' || event.occasion === 'leave')
       if (isRoutine && (wasShared || isMonitorShared(this.#context, this.#nodeDn, each))) return false
       if (!isRoutine || verdict === 'running') starts.probed(dn, component, outcome)
@@ -259,24 +259,17 @@ export class ComponentProbes {
     }
   }
 
-  #factsAfter(
-    each: CatalogComponent,
-    occasion: Occasion,
-    hasGap: boolean,
-  ): Pick<Probed, 'occasion' | 'othersAfter' | 'mayStop' | 'level5'> {
+  #factsAfter(each: CatalogComponent, occasion: Occasion): Pick<Probed, 'occasion' | 'othersAfter' | 'mayStop'> {
     const { dn, unitDn, component } = each
     const context = this.#context
     const isActiveElsewhere = runsElsewhere(context, dn)
     const isManaged = context?.catalog.components.has(dn) === true && !context.isMaintained(context.groupOf(unitDn).dn)
     const isOptional = occasion === 'leave' && !context?.copies.of(each)?.isProbeDue && component.address === undefined
     const required = context !== undefined && awaitsStoppedCode(context, each) ? 'moved' : 'required'
-    // Below level 6, a lost node's copy is remembered only as a failed cleanup.
-    const level5 = hasGap || occasion === 'period' || isActiveElsewhere ? 'retry' : 'fence'
     return {
       occasion: occasion === 'period' ? 'periodic' : isOptional ? 'leave' : required,
       othersAfter: isActiveElsewhere ? 'active' : 'idle',
       mayStop: isManaged && this.#node.access.mayReport === true && this.#host.uptimeMs() >= this.#stateOf(dn).stopAt,
-      level5: context?.has('runStates') ? undefined : level5,
     }
   }
 }

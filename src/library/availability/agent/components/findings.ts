@@ -1,10 +1,10 @@
 // What an agent knows of the components that the manager has not started on its node. In: the results of probes and
 // stops. Out: a report whenever the manager's records differ.
 
-import { encodeObservation, reportsFailedCleanup } from '../../manager/copies/evidence-codec.js'
+import { encodeObservation } from '../../manager/copies/evidence-codec.js'
 import { isReportable, probeIdOf } from '../../manager/copies/probe-rounds.js'
 import type { CopyReport } from '../../manager/copies/records.js'
-import { isCopy, reliesOnTracking } from '../../manager/copies/run-state.js'
+import { reliesOnTracking } from '../../manager/copies/run-state.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Observation } from '../../manager/state.js'
 import type { Host } from '../host/host.js'
@@ -14,8 +14,6 @@ import type { ManagerAccess } from './node-components.js'
 import type { UnstoppableCopies } from './unstoppable-copies.js'
 
 const REPORT_AGAIN_MS = 100
-/** Below feature level 6, the report of a probe is repeated for as long as a copy exists. */
-const REPEAT_COPIES_MS = 1000
 
 export interface ProbeRound {
   /** The result of `probeIdOf` before the probe. */
@@ -57,8 +55,8 @@ export class Findings {
     return observationOf(this.#states.of(dn))
   }
 
-  /** The fields for a command. `copies` is for a manager below feature level 6. */
-  get fields(): Pick<CopyReport, 'observed' | 'copies'> {
+  /** The findings as a command reports them. */
+  get observed(): CopyReport['observed'] {
     const { manager } = this.#access
     const known = [...this.#states.all.keys()].flatMap(dn => {
       const [component, observation] = [manager.catalog?.components.get(dn), this.of(dn)]
@@ -67,10 +65,7 @@ export class Findings {
         ? [[dn, reported] as const]
         : []
     })
-    const copies = known.filter(
-      ([dn, each]) => isCopy(each) && !reportsFailedCleanup(each) && !manager.componentOf(dn)!.address,
-    )
-    return { observed: Object.fromEntries(known), copies: copies.map(([dn]) => dn) }
+    return Object.fromEntries(known)
   }
 
   /** A foreground program is always tracked, and only a plain monitor relies on that. */
@@ -86,22 +81,20 @@ export class Findings {
   /** Call this after each change of the manager's state. */
   async report(): Promise<void> {
     const context = AmfManager.contextOf(this.#access.manager)
-    if (!context?.has('possibleCopies') || this.#isReporting || !this.#access.mayReport) return
-    const { fields } = this
+    if (context === undefined || this.#isReporting || !this.#access.mayReport) return
     const { id, unprobed = [] } = this.round ?? {}
-    // An older manager knows only complete probes.
+    // At feature level 8, the manager knows only complete probes.
     const isProbed = id === probeIdOf(context.state) && (unprobed.length === 0 || context.has('requiredCopies'))
-    const lingering = context.has('runStates') ? [] : fields.copies!
     const report = {
-      ...fields,
+      observed: this.observed,
       ...this.#tracking,
       unstoppable: this.#unstoppable.found,
-      ...(isProbed && { probed: id, lingering, ...(unprobed.length > 0 && { unprobed }) }),
+      ...(isProbed && { probed: id, ...(unprobed.length > 0 && { unprobed }) }),
     }
     if (!context.copies.isNews(this.#nodeDn, report)) return
     this.#isReporting = true
     await this.#access.submit({ do: 'copies', ...report }).catch(() => {})
-    await this.#host.pause(lingering.length > 0 ? REPEAT_COPIES_MS : REPORT_AGAIN_MS, { ref: false })
+    await this.#host.pause(REPORT_AGAIN_MS, { ref: false })
     this.#isReporting = false
     this.report()
   }

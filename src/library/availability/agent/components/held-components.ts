@@ -1,15 +1,14 @@
 // Holds components in maintenance mode, and adopts them afterwards. The agent and the guard forget a held component, so
 // that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
 
-import { takenSentence } from '../../../../base/wire/released-sentences.js'
 import type { Component } from '../../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
 import type { CatalogUnit } from '../../manager/model/catalog.js'
+import { takenSentence } from '../addresses/address-messages.js'
 import { guardOf } from '../guard/process-guard.js'
 import { removeRecordFile } from '../guard/record-files.js'
 import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from '../guard/run-records.js'
 import type { Host } from '../host/host.js'
-import type { RestartRules } from '../state/component-state.js'
 import { cleanupSettingsOf } from './cleanup-settings.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
@@ -120,7 +119,6 @@ export class HeldComponents {
   async adopt(
     units: readonly CatalogUnit[],
     isExpected: (dn: string) => boolean,
-    rules: RestartRules = {},
   ): Promise<Readonly<Record<'running' | 'replaced' | 'stuck', readonly string[]>>> {
     const node = this.#node
     const { cleanups, running } = node
@@ -133,7 +131,7 @@ export class HeldComponents {
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
       const { program, component } = node.open(dn)
-      const { isReplaced } = cleanups.resume(record, component, rules)
+      const { isReplaced } = cleanups.resume(record, component)
       if (!isExpected(dn)) return
       running.add(dn)
       try {

@@ -1,7 +1,7 @@
 // The errors of a planned stop that has failed while the component's processes still run, so that its cleanup must
-// force them. The order runner reports `isKillDue` to the manager, whose history stores it from feature level 7 on.
+// force them. The order runner reports `isKillDue` to the manager, whose history stores it.
 
-import { KILL_NOTICE, survivorSentence } from '../../../../base/wire/released-sentences.js'
+const KILL_NOTICE = '; its processes still run, and get SIGKILL unless the cleanup stops them first'
 
 export interface KillNotice {
   readonly isKillDue: boolean
@@ -17,5 +17,6 @@ export function survivorError(
   withinMs: number,
   signal: 'SIGTERM' | 'SIGKILL',
 ): Error & KillNotice {
-  return Object.assign(new Error(survivorSentence(pid, withinMs, signal)), { isKillDue: signal === 'SIGTERM' })
+  const message = `process ${pid} or one of its descendants still runs ${withinMs} ms after ${signal}`
+  return Object.assign(new Error(message), { isKillDue: signal === 'SIGTERM' })
 }

@@ -108,7 +108,7 @@ export class NodeComponents {
   /** The cleanups in progress. Errors of these components are not reported as failures. */
   readonly #cleaning = new Map<string, Promise<void>>()
   /** For each component whose last cleanup failed, the number of the order that requested it. */
-  readonly #failedOrders = new Map<string, number>()
+  readonly #failedCleanups = new Set<string>()
   readonly #failures = new ConsecutiveFailures()
   readonly #running = new Set<string>()
   readonly held: HeldComponents
@@ -254,7 +254,7 @@ export class NodeComponents {
   }
 
   get hasFailure(): boolean {
-    return this.#failedOrders.size > 0
+    return this.#failedCleanups.size > 0
   }
 
   mayRunOthersThan(components: readonly string[]): boolean {
@@ -271,7 +271,7 @@ export class NodeComponents {
         () => [],
         ({ message }: Error) => {
           const failure = this.#cleanups.describeFailure(name, message)
-          this.#failedOrders.set(failure.component, 0)
+          this.#failedCleanups.add(failure.component)
           return failure
         },
       ),
@@ -338,7 +338,7 @@ export class NodeComponents {
     const copy = context && copyAgainst(context, dn)
     // rule: gate-applies-at-execution
     if (copy !== undefined) throw new Error(`it was not started, because ${copy} may be running`)
-    this.#failedOrders.delete(dn)
+    this.#failedCleanups.delete(dn)
     const known = context?.catalog.components.get(dn)
     this.#starts.begin(dn, this.#runnable.get(dn)!, known && leavesProcesses(context!, known))
     await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part))).catch(error => {
@@ -352,20 +352,18 @@ export class NodeComponents {
   }
 
   async #cleanUpByOrder(order: Exclude<AmfOrder, { kind: 'assign' }>): Promise<void> {
-    const { component: dn, number, isRetry } = order
+    const { component: dn } = order
     const names = this.#cleanups.namesOf(dn)
     // The cleanup of a failed SA-aware component is abrupt (spec: ais 9.4), so that its hot standby takes over at once.
     if (this.#aware.has(dn) && !this.#cleaning.has(dn)) this.#cleanups.endGrace(dn)
-    // Below level 6, a repair is recognised as a new order after a failed cleanup that is not a retry.
-    const isMarked = AmfManager.contextOf(this.#access.manager)?.has('runStates')
     // rule: retry-is-no-repair
-    const isRepair = isMarked ? order.isRepair : !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
+    const isRepair = order.isRepair === true
     // A retry that is still running does not know of the repair, so its failure must not be the result.
     if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
     try {
       await Promise.all(names.map(name => this.#cleanUp(name, false, isRepair ? 'repair' : 'cleanup')))
     } catch (error) {
-      this.#failedOrders.set(dn, number)
+      this.#failedCleanups.add(dn)
       throw error
     }
   }
@@ -378,7 +376,7 @@ export class NodeComponents {
     const dn = this.#cleanups.componentOf(name)
     const cleaning = this.#cleanups
       .run(name, isInOrder, () => this.#programs.get(name)?.cleanUp(), mode)
-      .then(() => void this.#failedOrders.delete(dn))
+      .then(() => void this.#failedCleanups.delete(dn))
       .finally(() => this.#cleaning.delete(name))
     this.#cleaning.set(name, cleaning)
     return cleaning

@@ -30,8 +30,6 @@ export interface FenceTurns {
   readonly rank: number
   /** Decides the alternating turns. Ranks cannot, because a side does not know whether the other can serve. */
   readonly isListedFirst: boolean
-  /** The other side may run version 0.3.0, which expects attempts at even distances from the rank. */
-  readonly keepsParity: boolean
 }
 
 export interface FenceAttempt {
@@ -44,11 +42,10 @@ export interface FenceAttempt {
 export type FenceAttemptKind = 'first' | 'retry' | 'slow'
 
 export function nextFenceAttempt(turns: FenceTurns, elapsedMs: number, kind: FenceAttemptKind): FenceAttempt {
-  const { delayMs, rank, keepsParity } = turns
+  const { delayMs } = turns
   const now = elapsedMs / delayMs
   for (const all = ownTurns(turns, now); ; ) {
-    const [from, end] = all.next().value
-    const first = keepsParity ? from + ((from + rank) % RETRY) : from
+    const [first, end] = all.next().value
     const retry = first + RETRY * Math.max(0, Math.ceil((now - first) / RETRY))
     const start = { first: Math.max(first, now), retry, slow: first }[kind]
     if (start >= now && start < end) return { startMs: start * delayMs, endMs: end * delayMs }
@@ -58,7 +55,7 @@ export function nextFenceAttempt(turns: FenceTurns, elapsedMs: number, kind: Fen
 /** May omit turns that end before `now`. */
 function* ownTurns({ delayMs, timeoutMs, rank, isListedFirst }: FenceTurns, now: number): Generator<Turn, never> {
   yield* OPENING_TURNS[rank] ?? []
-  // One more unit allows for the commit of the claim, and for the parity.
+  // One more unit allows for the commit of the claim.
   const longest = Math.ceil(timeoutMs / delayMs) + 1
   let round = OPENING_TURNS[1][1][1] + PAUSE
   for (let length = Math.min(FIRST_LENGTH, longest); ; length = Math.min(2 * length, longest)) {

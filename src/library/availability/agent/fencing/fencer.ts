@@ -102,7 +102,6 @@ export class Fencer {
       timeoutMs: Math.max(...context.state.model.nodes.map(({ fence }) => fence?.timeoutMs ?? 0)),
       rank,
       isListedFirst: order.indexOf(this.#nodeDn) < order.indexOf(dn),
-      keepsParity: !context.has('fenceTurns'),
     }
   }
 

@@ -167,15 +167,11 @@ export type GuardMessage =
       readonly isInOrder: boolean
       readonly mode: StopMode
     }
-  /**
-   * Sets the lease deadline, after which the guard stops all components. Null removes the deadline. Up to version
-   * 0.4.0, agents send and guards read only `stopBy`, so it is the earliest of `deadlines`.
-   */
+  /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
   | {
       readonly do: 'lease'
       readonly key: string
       readonly until: number | null
-      readonly stopBy?: number | undefined
       readonly deadlines?: StopDeadlines | undefined
     }
   | { readonly do: 'keepers'; readonly keepers: readonly KeeperFacts[] }
@@ -212,7 +208,7 @@ export type GuardReport =
     } & CleanupReport)
   /** The guard has changed the state of the component with this key. Its successor would need that. */
   | { readonly changed: string; readonly state: LocalState }
-  /** Guards up to version 0.4.0 do not send `hasUnitDeadlines`. */
-  | { readonly pong: true; readonly hasUnitDeadlines?: true }
+  /** An agent of 0.5.0, which may start this guard during an upgrade, expects `hasUnitDeadlines`. */
+  | { readonly pong: true; readonly hasUnitDeadlines: true }
   /** The guard stops all components, because one of these leases has expired. */
   | { readonly expired: readonly string[] }

@@ -73,7 +73,7 @@ export class Guard {
     else if (message.do !== 'lease') this.#inbox.push(message)
     else if (message.until === null) for (const map of [this.#leases, this.#deadlines]) map.delete(message.key)
     else {
-      const stopBy = message.deadlines ?? { node: message.stopBy ?? 0, units: {} }
+      const stopBy = message.deadlines ?? { node: 0, units: {} }
       this.#deadlines.set(message.key, { until: message.until, stopBy })
       this.#leases.set(message.key, message.until)
       if (message.until > this.#host.uptimeMs()) this.#isOver = false

@@ -118,8 +118,6 @@ export class ProcessGuard {
   #areKeepersQueued = false
   #notice: StopNotice | undefined
   #secrets: readonly string[] = []
-  /** False until the guard has replied, and for one of an earlier release, which a rollback may have installed. */
-  hasUnitDeadlines = false
   #lastId = 0
   #child: ChildProcess | undefined
   /**
@@ -200,8 +198,7 @@ export class ProcessGuard {
   }
 
   #tellLease(key: string, { until, stopBy: deadlines }: LeaseDeadlines): void {
-    const stopBy = deadlines && Math.min(deadlines.node, ...Object.values(deadlines.units))
-    this.#tell({ do: 'lease', key, until, stopBy, deadlines })
+    this.#tell({ do: 'lease', key, until, deadlines })
   }
 
   #ping(): void {
@@ -268,7 +265,6 @@ export class ProcessGuard {
   #take(report: GuardReport): void {
     if ('pong' in report) {
       this.#silentSeconds = 0
-      this.hasUnitDeadlines = report.hasUnitDeadlines === true
       return
     }
     if ('changed' in report) {

@@ -1,16 +1,13 @@
-// The state of a component in its run record. Versions up to 0.3.0 store flags in the cleanup. A record has both forms,
-// because an upgrade or a rollback in maintenance mode passes it to another version. Those versions drop the field
-// `state` of a record when they rewrite it. In: a cleanup, or the fields of a record. Out: the other one.
+// The state of a component in its run record. Versions up to 0.3.0 have stored flags in the cleanup instead, and their
+// records are still taken over. In: a cleanup, or the fields of a record. Out: the other one.
 
 import { REPORTED_COPY } from '../../manager/copies/run-state.js'
 import type { LocalState, Run } from '../state/component-state.js'
-import { lacksHealthyStop } from '../state/evidence.js'
-import { hasSuccessfulStop } from '../state/views.js'
 import { afterEvent, type Cleanup, type MonitorCommand } from './guard-messages.js'
 
 interface Flags {
   /** `unknown`: the manager has not started the component, or its stop command has succeeded. */
-  readonly state: 'starting' | 'running' | 'unknown'
+  readonly state?: 'starting' | 'running' | 'unknown'
   readonly hasStopSucceeded?: boolean
   readonly isTracked?: boolean
   readonly hasNotRun?: boolean
@@ -26,7 +23,7 @@ export interface StoredCleanup {
 export function encodeCleanup(cleanup: Cleanup): StoredCleanup {
   // The guard may die between the spawn and the next write.
   const { state, ...settings } = afterEvent(cleanup, { on: 'spawned' })
-  return { cleanup: { ...settings, ...flagsOf(state) }, state }
+  return { cleanup: settings, state }
 }
 
 export function decodeCleanup(stored: StoredCleanup): Cleanup {
@@ -46,18 +43,4 @@ export function decodeCleanup(stored: StoredCleanup): Cleanup {
 /** Version 0.2.0 stores no kind. There, only built-in monitors have stopped codes. */
 function withKind(monitor: MonitorCommand): MonitorCommand {
   return { ...monitor, kind: monitor.kind ?? (monitor.stoppedCodes === undefined ? 'plain' : 'agent') }
-}
-
-function flagsOf(state: LocalState): Flags {
-  if (!('run' in state)) return { state: 'unknown' }
-  const { workload, last, origin } = state.run
-  const hasStopSucceeded = hasSuccessfulStop(state.run) && !lacksHealthyStop(state.run)
-  return {
-    state: hasStopSucceeded || workload === 'absent' ? 'unknown' : last === 'start' ? 'starting' : 'running',
-    hasStopSucceeded,
-    isTracked: workload === 'tracked',
-    hasNotRun: origin === 'first start',
-    isPossibleCopy: origin === 'plain copy',
-    ...(state.is === 'held' && { hadProcesses: state.processes === 'running' }),
-  }
 }

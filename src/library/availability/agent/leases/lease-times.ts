@@ -15,7 +15,6 @@ import {
   readRingChangeMs,
   SLOW_NODES_KEY,
 } from '../../../core/ring-change-time.js'
-import { BASE_LEVEL, hasRule } from '../../../replication/consensus/feature-rules.js'
 import type { QuorumRule, UnitWaits } from '../../manager/state.js'
 import { FOLLOWER_LEASE_MIN_MS } from '../../manager/times.js'
 
@@ -75,21 +74,18 @@ export class RingChangeTime {
   decisionMs: number | undefined
   #quorum: QuorumRule = 'majority'
   #hasPrimary: boolean | undefined
-  readonly #level: () => number
   readonly #readVoters: typeof serviceVoters
   removesSlowNodes = false
   #voters: ServiceVoters['configured'] | undefined
   #following: Promise<void> | undefined
 
-  /** `level` returns the feature level of the manager. */
-  constructor(cluster: ClusterHandle, level: () => number = () => BASE_LEVEL, readVoters = serviceVoters) {
+  constructor(cluster: ClusterHandle, readVoters = serviceVoters) {
     this.#cluster = cluster
-    this.#level = level
     this.#readVoters = readVoters
   }
 
   get quorum(): QuorumRule {
-    return this.#hasPrimary && hasRule(this.#level(), 'primaryComponent') ? 'primary' : this.#quorum
+    return this.#hasPrimary ? 'primary' : this.#quorum
   }
 
   /** The voters that may be quorate without this node. If the file lists none, only a local replica knows them. */

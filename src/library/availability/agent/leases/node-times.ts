@@ -18,7 +18,7 @@ export const WATCHDOG_TIMEOUTS = 2
 const UNLIMITED_MS = 2 ** 31
 
 type RingTimes = Pick<RingChangeTime, 'ms' | 'decisionMs' | 'quorum'>
-type GuardTimes = Pick<ProcessGuard, 'hasUnitDeadlines' | 'commandTimes'>
+type GuardTimes = Pick<ProcessGuard, 'commandTimes'>
 
 /** The times for what the node has begun, possibly under an earlier model. */
 interface LocalTimes {
@@ -50,8 +50,7 @@ export class NodeTimes {
     // The kernel removes an address while the other components stop.
     const addressMs = units.flatMap(addressesOfUnit).length > 0 ? addressGoneWithinMs(times.leaseMs) : 0
     // The other nodes apply the quorum rule that this one has reported for as long as it is lost.
-    const needsConfirmation =
-      quorum === 'split' && context?.has('runStates') === true && !context.state.model.acceptSplitBrain
+    const needsConfirmation = quorum === 'split' && context !== undefined && !context.state.model.acceptSplitBrain
     const graceMs = needsConfirmation ? UNLIMITED_MS : 0
     const goneMs = Math.max(addressMs, local.addresses.goneWithinMs)
     const endsWithinMs = Math.max(times.endsWithinMs, goneMs)
@@ -62,7 +61,7 @@ export class NodeTimes {
 
   /** An earlier deadline costs a component time for its stop, so it has none where the manager would ignore it. */
   #allowsUnitWaits(context: ManagerContext, units: readonly CatalogUnit[]): boolean {
-    if (!context.has('earlyRelease') || !this.#guard.hasUnitDeadlines || this.#ring.quorum !== 'majority') return false
+    if (this.#ring.quorum !== 'majority') return false
     if (nodeHasFailedCleanup(context, this.#nodeDn)) return false
     // A proxied component may run until a proxy in any unit has stopped.
     const hasProxied = units.some(({ unit }) => unit.components.some(({ category }) => category === 'proxied'))

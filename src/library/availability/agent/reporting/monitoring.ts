@@ -2,7 +2,6 @@
 // local replica of the manager. Out: side commands, test results, and a log line when a service stays down.
 
 import type { LogLevel } from '../../../../base/log-types.js'
-import { hasRule } from '../../../replication/consensus/feature-rules.js'
 import { maskedReason } from '../../manager/explanations/masked-reasons.js'
 import { AmfManager } from '../../manager/manager.js'
 import { FenceTester } from '../fencing/fence-tester.js'
@@ -40,7 +39,7 @@ export function startMonitoring(
     }
     if (isActive && manager.hasJoined(service.self)) {
       tester.poll(context, now)
-      if (hasRule(service.replica.level, 'fenceTests')) tester.publish(context)
+      tester.publish(context)
     } else tester.cancel()
   }
   // The first state that this node sees separates old events from new ones.

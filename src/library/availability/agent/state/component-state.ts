@@ -103,8 +103,6 @@ export interface Probed {
   readonly reported?: Observation | undefined
   /** False while a periodic probe must not stop a copy, as during the backoff after an attempt. */
   readonly mayStop: boolean
-  /** Set below feature level 6: whether the failed stop of a plain copy would be a failed cleanup. */
-  readonly level5?: 'fence' | 'retry' | undefined
 }
 
 export interface StopEnded {
@@ -120,11 +118,11 @@ export interface Monitored {
   readonly isLate: boolean
 }
 
-/** The manager's rules for restarts after a failed cleanup at the end of maintenance mode. */
+/** The rules for restarts after a failed cleanup at the end of maintenance mode. Guards of 0.5.0 read both. */
 export interface RestartRules {
-  /** No start here could end a doubt, as below level 6, or if the mode was turned off without this node. */
+  /** No start here could end a doubt, because the mode was turned off without this node. */
   readonly cannotRestart?: boolean
-  /** Starts continue until one succeeds, as from level 7 on. Otherwise only a reset brings the service back. */
+  /** Starts continue until one succeeds. */
   readonly isRetried?: boolean
 }
 

@@ -27,9 +27,8 @@ export function probed(state: LocalState, event: Probed, policy: Policy): Transi
   const certainty = certaintyOf(known, event, policy)
   // After a failed stop, only the stop of the active node can explain why the monitor no longer succeeds.
   const isUnexplained = known?.stop === 'failed' && known.certainty === 'remote' && othersAfter === 'active'
-  // Below level 6, `repair` could not end such a copy.
   // rule: evidence-copy-counts-as-started
-  const hasRun = (certainty === 'confirmed' || certainty === 'presumed' || isUnexplained) && event.level5 === undefined
+  const hasRun = certainty === 'confirmed' || certainty === 'presumed' || isUnexplained
   const observation = judge({ workload: hasRun ? 'untracked' : 'absent', last: 'unverified' }, 'none', outcome, policy)
   if (observation.state !== 'stopped')
     return found({ ...observation, certainty, stop: known?.stop ?? 'none' }, hasRun, event, policy)
@@ -76,7 +75,7 @@ function found(copy: StrayCopy, hasRun: boolean, event: Probed, { monitor }: Pol
   const hasFailed = !isPlain && !isMissing(outcome) && !OCF_REFUSALS.some(code => code === outcome)
   const workload = isRunning || hasRun || hasFailed ? 'untracked' : 'absent'
   // rule: remote-reply-proves-nothing
-  const mayFence = !isPlain || event.level5 === 'fence'
+  const mayFence = !isPlain
   const origin = mayFence ? 'copy' : 'plain copy'
   return { state: { is: 'failed', run: { workload, last: 'unverified', origin, copy } }, effect: { do: 'stop copy' } }
 }

@@ -58,7 +58,7 @@ export function decodeDoubt({ doubt, isInconclusive, hasNotRun }: ReportedDoubt)
   return doubt ?? (hasNotRun ? 'never_up' : isInconclusive ? 'inconclusive' : undefined)
 }
 
-/** The state as a snapshot of this level stores it. The sentences remain, because older clients compare them. */
+/** The state as a snapshot of this level stores it. The sentences remain, because they are the evidence. */
 export function withStoredEvidence(state: AmfState, level: number): AmfState {
   const storesCodes = hasRule(level, 'reasonCodes')
   // The code comes last, so that the bytes do not depend on how the observation came about.

@@ -1,5 +1,5 @@
 // The records of copies below feature level 6, in six fields of the state. Stored logs replay under these rules, so
-// they must not change. This file also converts the fields to observations, and back for older clients.
+// they must not change. This file also converts the fields to observations.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ManagerContext } from '../context.js'
@@ -7,7 +7,7 @@ import { PROBE_WAIT_MS, straysTimer } from '../fencing.js'
 import { addressRival, holdsAddresses } from '../fitness.js'
 import { type CatalogComponent, type CatalogGroup, type CatalogUnit, nodeDnOf } from '../model/catalog.js'
 import type { JoinRequest } from '../node-agents.js'
-import { type AmfOwner, type AmfState, isSameOwner, type Observation, type PartState } from '../state.js'
+import { type AmfOwner, isSameOwner, type Observation, type PartState } from '../state.js'
 import {
   awaitsProbeReport,
   dropLingering,
@@ -19,7 +19,7 @@ import {
 } from './level-5-probes.js'
 import { hasProbe } from './probe-rounds.js'
 import type { CopyRecords, CopyReport, EarlyReport } from './records.js'
-import { FAILED_CLEANUP, FOREIGN_ADDRESS, isCopy, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
+import { FAILED_CLEANUP, FOREIGN_ADDRESS, NEVER_STARTED, REPORTED_COPY } from './run-state.js'
 
 export class Level5Copies implements CopyRecords {
   readonly #context: ManagerContext
@@ -181,30 +181,6 @@ export function convertToObservations(context: ManagerContext): void {
   for (const component of state.components.values()) delete component.isStray
   for (const { fitness } of state.units.values()) Reflect.deleteProperty(fitness ?? {}, 'isTaken')
   state.observations = observations
-}
-
-/** The state with the fields from which older clients, and their agents, read the copies. */
-export function withLevel5Fields(context: ManagerContext): AmfState {
-  const { observations, ...state } = context.state
-  if (observations === undefined) return state
-  const [nodes, units, components] = [new Map(state.nodes), new Map(state.units), new Map(state.components)]
-  for (const [nodeDn, node] of nodes) {
-    const names = context
-      .componentsOn(nodeDn)
-      .flatMap(({ dn, component }) => (component.address && node.owner ? [] : dn))
-    const copies = names.filter(dn => isCopy(observations.get(dn)) && observations.get(dn)!.stop !== 'stuck')
-    const unprobed = names.filter(dn => observations.get(dn)?.isProbeDue)
-    // An agent repeats its probe for as long as its copies are listed as lingering.
-    nodes.set(nodeDn, { ...node, unprobed, ...(copies.length > 0 && { copies, lingering: copies }) })
-  }
-  for (const unit of context.catalog.units.values()) {
-    const { fitness, ...rest } = context.unit(unit)
-    if (fitness && context.copies.hasForeignAddress(unit))
-      units.set(unit.dn, { ...rest, fitness: { ...fitness, isTaken: true } })
-  }
-  for (const [dn, component] of components)
-    if (observations.get(dn)?.stop === 'stuck') components.set(dn, { ...component, isStray: true })
-  return { ...state, nodes, units, components }
 }
 
 function notePossibleCopies({ state }: ManagerContext, owner: AmfOwner, copies: readonly string[] = []): void {

@@ -26,7 +26,7 @@ export function isInherited(state: AmfState, model: AmfModel = state.model): boo
 }
 
 /** Needs a current state: in one from before the first join, every cluster looks new. */
-export function originOf(state: AmfState): ModelOrigin {
+export function modelOriginOf(state: AmfState): ModelOrigin {
   if (isNewCluster(state)) return 'new'
   return [state.model, state.next ?? []]
     .flat()

@@ -30,8 +30,8 @@ export interface ModelPreview {
   readonly blockedBy?: string
 }
 
-/** `isInPlace`: false below feature level 5, where changed service groups restart as a whole. */
-export function previewModel(context: ManagerContext, model: AmfModel, isInPlace: boolean): ModelPreview {
+/** `isInPlace`: false for a pending model that was stored below feature level 5, whose groups restart as a whole. */
+export function previewModel(context: ManagerContext, model: AmfModel, isInPlace = true): ModelPreview {
   const { catalog, state } = context
   const next = catalogOf(state, model)
   const diff = isInPlace ? diffModels(catalog, next) : wholeGroups(context, model)

@@ -6,7 +6,7 @@ import { guardOf } from '../../../../../src/library/availability/agent/guard/pro
 import { SYSTEM_HOST } from '../../../../../src/library/availability/agent/host/system-host.js'
 import { hostClock } from '../../../../../src/library/availability/agent/processes/host-clock.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
-import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import { V0_5_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
@@ -15,7 +15,7 @@ const FILE = 'service = web {\nnodes = n1\ncomponent = ip {\naddress = 192.0.2.1
 describe("an agent's reporting of whether its node can run a service", () => {
   it('reports that a floating address is free without waiting for the standby_check command', async t => {
     guardOf(SYSTEM_HOST).guardUntil('lease', hostClock() + 600_000)
-    const side = new ManagerSide(FILE.replace('n1', 'n1\nstandby_check = /bin/true'), {}, V0_2_LEVEL).start()
+    const side = new ManagerSide(FILE.replace('n1', 'n1\nstandby_check = /bin/true'), {}, V0_5_LEVEL).start()
     const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
     let isJoined = true
     const reporter = new FitnessReporter(
@@ -40,7 +40,7 @@ describe("an agent's reporting of whether its node can run a service", () => {
 
   it('is idle until a network link changes, and retries a failed report', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
-    const side = new ManagerSide(FILE, {}, V0_2_LEVEL).start()
+    const side = new ManagerSide(FILE, {}, V0_5_LEVEL).start()
     let problem: string | null | undefined
     const addresses = { watch: t.mock.fn(), isTaken: () => false, linkProblemOf: () => problem, linkChanged: () => {} }
     const submit = t.mock.fn(async (command: AmfCommand) => side.submit(1, command))

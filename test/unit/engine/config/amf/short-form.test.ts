@@ -7,7 +7,6 @@ import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { joinWords, splitWords } from '../../../../../src/engine/config/amf/words.js'
 import { describeServices } from '../../../../../src/library/availability/manager/model/describe-services.js'
-import { newerKeysOf } from '../../../../../src/library/availability/manager/model/model-level.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
 
 const file = (lines: string, more = '') => `service = s {\nnodes = n1 n2\ncomponent = c {\n${lines}\n}\n}\n${more}`
@@ -53,7 +52,6 @@ describe('a hot standby in the short syntax', () => {
     const components = [{ name: 'c', run: ['/a'], hotStandby: true }]
     const reading = describeServices({ services: [{ name: 's', nodes: ['n1', 'n2'], components }] })
     assert.deepEqual(reading, { model: readModel(file(HOT)), warnings: [] })
-    assert.deepEqual(newerKeysOf(readModel(file(HOT))), [])
   })
 
   it('is rejected with the line and the cause of each error', () => {

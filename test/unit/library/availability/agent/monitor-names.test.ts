@@ -165,7 +165,6 @@ describe('the DNS lookups of host names in monitor commands', () => {
       await clock.advance(60_000)
       return probedNodes(side)
     }
-    assert.deepEqual(await probedWith(IP), [1, 2])
     side.manager.featureLevelChanged(FEATURE_LEVEL)
     assert.deepEqual(await probedWith(), [1, 2])
     assert.deepEqual(await probedWith(IP), [])

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { checkAmf } from '../../../../../src/library/availability/manager/explanations/problems.js'
 import { withholdsExpiry } from '../../../../../src/library/availability/manager/fencing.js'
-import { originOf } from '../../../../../src/library/availability/manager/model/model-origin.js'
+import { modelOriginOf } from '../../../../../src/library/availability/manager/model/model-origin.js'
 import {
   FEATURE_LEVEL,
   V0_1_LEVEL,
@@ -25,7 +25,7 @@ function running(text: string, level: number = FEATURE_LEVEL, facts = {}): Manag
 
 /** What an agent of this release adds at level 8. */
 function currentFacts({ context }: ManagerSide) {
-  return { takeover: { leaseMs: 900, ringChangeMs: 500, deviceMs: 0, stopMs: 0, origin: originOf(context.state) } }
+  return { takeover: { leaseMs: 900, ringChangeMs: 500, deviceMs: 0, stopMs: 0, origin: modelOriginOf(context.state) } }
 }
 
 const joinAsCurrent = (side: ManagerSide, node: number) => side.join(node, currentFacts(side))

@@ -120,7 +120,7 @@ describe('the units of a lost node', () => {
 
 describe('the wait that an agent announces for a unit', () => {
   const LOCAL = { stopMs: 0, addresses: { goneWithinMs: 0 } }
-  const GUARD = { hasUnitDeadlines: true, commandTimes: () => new Map<string, number>() }
+  const GUARD = { commandTimes: () => new Map<string, number>() }
   const timesOf = (side: ManagerSide, guard = GUARD, watchdogMs?: number, quorum: 'majority' | 'follow' = 'majority') =>
     new NodeTimes('n1', { ms: 8030, decisionMs: undefined, quorum }, guard).read(side.context, watchdogMs, LOCAL)
 
@@ -161,11 +161,9 @@ describe('the wait that an agent announces for a unit', () => {
     failed.obey()
     for (const times of [
       timesOf(failed),
-      timesOf(started(), { ...GUARD, hasUnitDeadlines: false }),
       timesOf(started(), GUARD, 5000),
       timesOf(started(), GUARD, undefined, 'follow'),
       timesOf(started(SERVICES + FENCE)),
-      timesOf(started(SERVICES, {}, OLD_LEVEL)),
     ])
       assert.equal(times.unitWaits, undefined)
   })

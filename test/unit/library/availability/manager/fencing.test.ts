@@ -192,11 +192,7 @@ describe('failover between two nodes that can both be quorate', () => {
 
   it('gives components their full stop timeout, unless lease expiry can lead to a takeover', () => {
     const graceOf = (text: string, quorum: 'split' | 'follow') => {
-      const node = new NodeTimes(
-        'n1',
-        { ms: 1000, decisionMs: 0, quorum },
-        { hasUnitDeadlines: true, commandTimes: () => new Map() },
-      )
+      const node = new NodeTimes('n1', { ms: 1000, decisionMs: 0, quorum }, { commandTimes: () => new Map() })
       const local = { stopMs: 0, addresses: { goneWithinMs: 0 } }
       const times = node.read(
         new ManagerSide(text, { quorum: 'split' }, FEATURE_LEVEL).start().context,
@@ -334,18 +330,11 @@ describe('failover between two nodes that can both be quorate', () => {
   })
 })
 
-describe('an availability client from before fencing was introduced', () => {
-  it('is sent no event types that it does not know, and gets a heartbeat in place of a join command', () => {
-    const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
+describe('an availability client of 0.5.0 at feature level 9', () => {
+  it('gets a heartbeat in place of a join command, which its own rules would answer with a start', () => {
+    const side = new ManagerSide(SERVICE, { quorum: 'split' }, FEATURE_LEVEL).start()
     side.lose(1)
-    side.expire(`lost ${N1}`)
     const { legacy } = side.manager
-    const older = new ManagerSide(SERVICE, {}, 1)
-    older.manager.restore(legacy.snapshot())
-    assert.deepEqual(
-      [side, older].map(({ manager }) => manager.state!.events.some(({ what }) => what === 'unconfirmed')),
-      [true, false],
-    )
     side.submit(2, { do: 'confirm-down', node: 'n1' })
     assert.equal(legacy.substitute(), undefined)
     side.join(2)

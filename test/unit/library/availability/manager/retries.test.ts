@@ -6,7 +6,6 @@ import { leavesProcesses } from '../../../../../src/library/availability/manager
 import { runStateLines } from '../../../../../src/library/availability/manager/explanations/run-state-lines.js'
 import {
   FEATURE_LEVEL,
-  RULE_LEVELS,
   V0_3_LEVEL,
   V0_4_LEVEL,
 } from '../../../../../src/library/replication/consensus/feature-rules.js'
@@ -188,15 +187,6 @@ describe('the repair command for a unit that has recovered by itself', () => {
     side.fails = () => false
     retry(side)
     assert.match(repair(side).reason!, /^s-n1 has recovered by itself, and is enabled again/)
-  })
-
-  it('succeeds for a client of an older release, which applies it to a copy by its own rules', () => {
-    const side = recovered('n1 cleanup a')
-    repair(side)
-    const older = recovered('n1 cleanup a', RULE_LEVELS.recoveredUnits - 1)
-    assert.equal(repair(older).isDone, false)
-    const substitute = side.manager.legacy.substitute(RULE_LEVELS.recoveredUnits - 1)!
-    assert.equal(older.manager.apply(substitute, { nodeId: 1, pid: 9 }).isDone, true)
   })
 
   it('succeeds after retry_after', () => {

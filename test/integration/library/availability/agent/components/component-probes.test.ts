@@ -12,7 +12,7 @@ import { hostClock } from '../../../../../../src/library/availability/agent/proc
 import { probeIdOf } from '../../../../../../src/library/availability/manager/copies/probe-rounds.js'
 import { isCopy } from '../../../../../../src/library/availability/manager/copies/run-state.js'
 import type { AmfCommand } from '../../../../../../src/library/availability/manager/manager.js'
-import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually, WAIT_MS } from '../../../../../support/processes/eventually.js'
@@ -28,13 +28,12 @@ interface Setup {
   readonly monitor?: string
   readonly start?: string
   readonly stop?: string
-  readonly level?: number
   readonly edit?: (text: string) => string
 }
 
 /** By default, the monitor succeeds until the file `gone` exists, and the stop fails. */
 function standby(t: TestContext, setup: Setup = {}) {
-  const { monitor = 'test ! -e gone', stop = 'false', level = FEATURE_LEVEL, edit = String } = setup
+  const { monitor = 'test ! -e gone', stop = 'false', edit = String } = setup
   const folder = mkdtempSync(join(FOLDER, 'node-'))
   const commands = Object.entries({ start: setup.start ?? 'true', stop, monitor }).map(([name, script]) => {
     writeFileSync(join(folder, name), `cd ${folder}; echo >>${name}s; ${script}`)
@@ -43,7 +42,7 @@ function standby(t: TestContext, setup: Setup = {}) {
   const text = edit(
     `service = s {\nnodes = n1 n2\n${DISK}\ncomponent = c {\n${commands.join('')}monitor_interval = 200\n}\n}`,
   )
-  const side = new ManagerSide(text, {}, level).start()
+  const side = new ManagerSide(text, {}, FEATURE_LEVEL).start()
   const submit = async (command: AmfCommand) => {
     const answer = side.submit(2, command)
     node.review()
@@ -109,64 +108,48 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     })
   }
 
-  for (const level of [V0_2_LEVEL, FEATURE_LEVEL]) {
-    for (const [file, end] of [
-      ['gone', level === FEATURE_LEVEL ? 'its monitor fails while no node is active' : 'its monitor fails'],
-      ['stoppable', 'a retry succeeds'],
-    ] as const) {
-      it(`keeps reporting a stray copy of a component whose stop has failed until ${end}, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
-        const { node, probe, observed, hasCopy, touch, lock } = standby(t, { level, stop: 'mv stoppable gone' })
-        assert.deepEqual([await probe(), node.unstopped, node.mayRunOthersThan([])], [[], [], false])
-        await eventually(hasCopy)
-        touch(file)
-        if (level === FEATURE_LEVEL && file === 'gone') {
-          await eventually(() => observed()?.evidence === 'its monitor exits with 1')
-          assert.ok(hasCopy())
-          lock()
-        }
-        await eventually(() => !hasCopy())
-      })
-    }
-
-    it(`reports a stray copy of a component until its monitor fails, even after a successful stop, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
-      const { node, probe, hasCopy, touch, count } = standby(t, { level, stop: 'true' })
-      const probing = probe()
-      await eventually(() => count('monitors') >= 4)
-      assert.deepEqual([hasCopy(), count('stops'), node.unstopped], [true, 1, []])
-      touch('gone')
-      await probing
+  for (const [file, end] of [
+    ['gone', 'its monitor fails while no node is active'],
+    ['stoppable', 'a retry succeeds'],
+  ] as const) {
+    it(`keeps reporting a stray copy of a component whose stop has failed until ${end}`, async t => {
+      const { node, probe, observed, hasCopy, touch, lock } = standby(t, { stop: 'mv stoppable gone' })
+      assert.deepEqual([await probe(), node.unstopped, node.mayRunOthersThan([])], [[], [], false])
+      await eventually(hasCopy)
+      touch(file)
+      if (file === 'gone') {
+        await eventually(() => observed()?.evidence === 'its monitor exits with 1')
+        assert.ok(hasCopy())
+        lock()
+      }
       await eventually(() => !hasCopy())
-    })
-
-    it(`reports its check for stray components under a new configuration only once it is complete, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
-      const { side, node, probe, observed } = standby(t, { level, monitor: 'false' })
-      side.join(2, { probed: 'older' })
-      await probe()
-      assert.equal(observed()?.isProbeDue, true)
-      node.findings.round = { id: probeIdOf(side.manager.state!), unprobed: [] }
-      node.review()
-      await eventually(() => !observed()?.isProbeDue)
     })
   }
 
-  it('does not trust a monitor command that may succeed merely by reaching the service on the active node', async t => {
-    const alone = (text: string): string => text.replace(DISK, '')
-    assert.deepEqual(await standby(t, { level: V0_2_LEVEL }).probe(), [])
-    assert.deepEqual(await standby(t, { edit: alone }).probe(), [])
-    assert.deepEqual(await standby(t, { level: V0_2_LEVEL, edit: alone }).probe(), [])
-    const { side, probe } = standby(t, { level: V0_2_LEVEL, edit: alone })
-    side.submit(1, { do: 'administer', operation: 'lock', name: 'safSi=s,safApp=s' })
-    side.obey()
-    assert.match(`${await probe()}`, /': exit code 1$/)
+  it(`reports a stray copy of a component until its monitor fails, even after a successful stop`, async t => {
+    const { node, probe, hasCopy, touch, count } = standby(t, { stop: 'true' })
+    const probing = probe()
+    await eventually(() => count('monitors') >= 4)
+    assert.deepEqual([hasCopy(), count('stops'), node.unstopped], [true, 1, []])
+    touch('gone')
+    await probing
+    await eventually(() => !hasCopy())
   })
 
-  it('reports a stray copy of a component until its monitor has conclusively failed three times in a row', async t => {
-    // The run that follows a stop is not counted.
-    const monitor = 'rm stops && exit; echo >>probes; case $(wc -l <probes) in 1) ;; 4) kill -9 $$;; *) exit 1;; esac'
-    const { probe, hasCopy, count } = standby(t, { monitor, level: V0_2_LEVEL })
+  it(`reports its check for stray components under a new configuration only once it is complete`, async t => {
+    const { side, node, probe, observed } = standby(t, { monitor: 'false' })
+    side.join(2, { probed: 'older' })
     await probe()
-    await eventually(() => !hasCopy())
-    assert.equal(count('probes'), 7)
+    assert.equal(observed()?.isProbeDue, true)
+    node.findings.round = { id: probeIdOf(side.manager.state!), unprobed: [] }
+    node.review()
+    await eventually(() => !observed()?.isProbeDue)
+  })
+
+  it('does not trust a monitor command that may succeed merely by reaching the service on the active node', async t => {
+    const alone = (text: string): string => text.replace(DISK, '')
+    assert.deepEqual(await standby(t).probe(), [])
+    assert.deepEqual(await standby(t, { edit: alone }).probe(), [])
   })
 
   it('keeps reporting a stray copy of a component while its checks are inconclusive, even if no node is active', async t => {
@@ -208,7 +191,7 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     node.review()
     touch('go')
     await probing
-    side.submit(2, { do: 'copies', ...node.findings.fields })
+    side.submit(2, { do: 'copies', observed: node.findings.observed })
     assert.equal(hasCopy(), false)
   })
 
@@ -245,20 +228,15 @@ describe('the availability agent of a standby node', { timeout: 240_000, concurr
     assert.equal(node.findings.of(side.component('ip', 2)), undefined)
   })
 
-  for (const [level, other, repair] of [
-    [V0_2_LEVEL, { isRetry: true }, {}],
-    [FEATURE_LEVEL, {}, { isRepair: true }],
-  ] as const) {
-    it(`treats a component whose stop and monitor both fail as stopped only on a repair command, in ${level === FEATURE_LEVEL ? 'a current' : 'an older'} cluster`, async t => {
-      const { node, dn, touch } = standby(t, { level })
-      const order = { component: dn, kind: 'cleanup', work: [] } as const
-      await node.perform({ ...order, number: 1, kind: 'instantiate' })
-      touch('gone')
-      await assert.rejects(node.perform({ ...order, number: 2 }), { doubt: 'inconclusive' })
-      await assert.rejects(node.perform({ ...order, number: 3, ...other }), /exit code 1/)
-      await node.perform({ ...order, number: 4, ...repair })
-    })
-  }
+  it(`treats a component whose stop and monitor both fail as stopped only on a repair command`, async t => {
+    const { node, dn, touch } = standby(t)
+    const order = { component: dn, kind: 'cleanup', work: [] } as const
+    await node.perform({ ...order, number: 1, kind: 'instantiate' })
+    touch('gone')
+    await assert.rejects(node.perform({ ...order, number: 2 }), { doubt: 'inconclusive' })
+    await assert.rejects(node.perform({ ...order, number: 3 }), /exit code 1/)
+    await node.perform({ ...order, number: 4, isRepair: true })
+  })
 
   it('reports a stray copy that ran while no node was active until a repair, if its stop and monitor fail', async t => {
     const { side, node, probe, lock, observed, hasCopy, touch } = standby(t)

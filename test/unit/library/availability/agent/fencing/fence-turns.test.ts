@@ -11,7 +11,7 @@ import { backoffMs } from '../../../../../../src/library/availability/manager/fe
 const DELAY_MS = 5000
 
 function side(rank: number, isListedFirst: boolean, more: Partial<FenceTurns> = {}): FenceTurns {
-  return { delayMs: DELAY_MS, timeoutMs: 60_000, rank, isListedFirst, keepsParity: false, ...more }
+  return { delayMs: DELAY_MS, timeoutMs: 60_000, rank, isListedFirst, ...more }
 }
 
 /** When a fence agent sends its command. It needs `loginMs` with its device, and waits for it for at most `waitMs`. */
@@ -64,20 +64,8 @@ describe('the alternating time slots in which two quorate partitions may fence e
   it('eventually allow enough time for any fence device that finishes within fence_timeout', () => {
     for (const delayMs of [1, 100, 700, 5000, 90_000])
       for (const timeoutMs of [1000, 10_000, 60_000])
-        for (const keepsParity of [false, true])
-          for (const rank of [0, 1, 2, 3])
-            assert.ok(
-              sentAt(side(rank, rank % 2 === 0, { delayMs, timeoutMs, keepsParity }), 0, timeoutMs - 1) < 1_600_000,
-            )
-  })
-
-  it('do not overlap with the fencing attempts of version 0.3.0 during an upgrade', () => {
-    for (const rank of [0, 1, 2, 3])
-      for (let ms = 0; ms < 600_000; ms += 1000)
-        assert.equal(
-          (nextFenceAttempt(side(rank, true, { keepsParity: true }), ms, 'retry').startMs / DELAY_MS) % 2,
-          rank % 2,
-        )
+        for (const rank of [0, 1, 2, 3])
+          assert.ok(sentAt(side(rank, rank % 2 === 0, { delayMs, timeoutMs }), 0, timeoutMs - 1) < 1_600_000)
   })
 
   it('match the schedule in the manual', () => {

@@ -1,4 +1,4 @@
-// Run records pass between this release and 0.3.0 in an upgrade or a rollback.
+// Run records of this release, and those that 0.2.0 and 0.3.0 have left behind.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -8,7 +8,7 @@ import { STATES } from '../../../../../support/availability/component-states.js'
 const SETTINGS = { component: 'c', unit: 'u', isStopCommand: true }
 
 describe('the on-disk record of a running component', () => {
-  it('keeps its meaning and its flags if version 0.3.0 wrote it', () => {
+  it('keeps its meaning if version 0.3.0 wrote it', () => {
     for (const [flags, expected] of [
       [{ state: 'starting', hasNotRun: true }, 'failed untracked start first start'],
       [{ state: 'running', isTracked: true }, 'failed tracked unverified service'],
@@ -20,8 +20,6 @@ describe('the on-disk record of a running component', () => {
       const { state } = cleanup
       assert.ok('run' in state)
       assert.equal([state.is, state.run.workload, state.run.last, state.run.origin].join(' '), expected)
-      const written = Object.entries(encodeCleanup(cleanup).cleanup).filter(([, value]) => value !== false)
-      assert.deepEqual(Object.fromEntries(written), { ...SETTINGS, ...flags })
     }
   })
 
@@ -38,14 +36,13 @@ describe('the on-disk record of a running component', () => {
     }
   })
 
-  it("is read by version 0.3.0 as possibly running if the component's processes are no longer tracked", () => {
+  it('keeps the whole state of the component', () => {
     const cleanup = {
       ...SETTINGS,
       state: { is: 'failed', run: { workload: 'escaped', last: 'stop', origin: 'service' } },
     } as const
     const stored = encodeCleanup(cleanup)
     assert.deepEqual(decodeCleanup(stored), cleanup)
-    assert.deepEqual(decodeCleanup({ cleanup: stored.cleanup }).state, { ...STATES.running, is: 'failed' })
   })
 
   it('is read back as "starting" if it was written just before the start command was spawned', () => {

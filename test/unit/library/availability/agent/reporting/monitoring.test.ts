@@ -16,8 +16,7 @@ import { followReadings } from '../../../../../../src/library/availability/agent
 import type { ManagerContext } from '../../../../../../src/library/availability/manager/context.js'
 import { checkAmf } from '../../../../../../src/library/availability/manager/explanations/problems.js'
 import { AmfManager } from '../../../../../../src/library/availability/manager/manager.js'
-import { newerKeysOf } from '../../../../../../src/library/availability/manager/model/model-level.js'
-import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../../support/processes/eventually.js'
@@ -28,7 +27,7 @@ const INSTANCE = 'safSi=s,safApp=s'
 const STANDARD_AGENT = 'from fencing import *\nfence_action(None)\n'
 const HOUR_MS = 3_600_000
 
-const started = (text: string): ManagerSide => new ManagerSide(text, {}, V0_2_LEVEL).start()
+const started = (text: string): ManagerSide => new ManagerSide(text, {}, V0_5_LEVEL).start()
 const contextOf = (side: ManagerSide): ManagerContext => AmfManager.contextOf(side.manager)!
 
 function checked(side: ManagerSide): string {
@@ -46,7 +45,6 @@ describe('the monitoring of failover services', { timeout: 240_000 }, () => {
     const nodes = [{ name: 'n1', fence: 'f', fenceTestIntervalMs: 0 }]
     assert.deepEqual(loadAmfModel({ fencing: 'none', services, nodes, notify: ['/n', 'a'] }), model)
     assert.deepEqual(loadAmfModel(model), model)
-    assert.deepEqual([newerKeysOf(model), newerKeysOf(readModel(FENCED))], [['notify', 'fence_test_interval'], []])
     assert.throws(() => new ManagerSide(FENCED).submit(2, { do: 'fence-tested', node: 'n1', result: {} }), /unknown/)
   })
 

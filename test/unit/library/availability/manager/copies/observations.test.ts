@@ -324,15 +324,6 @@ describe('an availability agent of version 0.2.0 in a newer cluster (feature lev
     reportOlder(side, { lingering: [COPY] })
     assert.deepEqual(failOver(side), TAKEOVER)
   })
-
-  it('receives snapshots that list stray component copies and pending checks in the old fields', () => {
-    const side = started()
-    side.join(3, { probed: 'older', copies: [COPY] })
-    const older = new AmfManager()
-    older.restore(side.manager.legacy.snapshot(V0_2_LEVEL))
-    const { copies, unprobed } = older.state!.nodes.get(N3)!
-    assert.deepEqual([copies, unprobed, older.state!.observations], [[COPY], [COPY], undefined])
-  })
 })
 
 describe('a planned move or restart of a service', () => {

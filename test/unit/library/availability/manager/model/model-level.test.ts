@@ -2,8 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { newerKeysOf } from '../../../../../../src/library/availability/manager/model/model-level.js'
-import { readAmfState } from '../../../../../../src/library/availability/manager/state.js'
 import { FEATURE_LEVEL, V0_3_LEVEL } from '../../../../../../src/library/replication/consensus/feature-rules.js'
 import { readModel } from '../../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../../support/availability/manager-side.js'
@@ -14,23 +12,10 @@ const file = (code: number) =>
 describe('a model with a monitor_stopped_codes value above 123', () => {
   const model = readModel(file(125))
 
-  it('needs a fully upgraded cluster (feature level 7)', () => {
-    assert.deepEqual(newerKeysOf(model, V0_3_LEVEL), ['monitor_stopped_codes above 123'])
-    assert.deepEqual(newerKeysOf(model, FEATURE_LEVEL), [])
-    assert.deepEqual(newerKeysOf(readModel(file(123)), V0_3_LEVEL), [])
-  })
-
   it('is refused in an older cluster (feature level 6), with the same message as in version 0.3.0', () => {
     assert.equal(new ManagerSide(file(125), {}, V0_3_LEVEL).manager.state, undefined)
     const replace = (level: number) => new ManagerSide(file(123), {}, level).submit(1, { do: 'replace', model })
     assert.deepEqual(replace(V0_3_LEVEL), { isDone: false, reason: 'monitorStoppedCodes of component c is [125]' })
     assert.deepEqual(replace(FEATURE_LEVEL), { isDone: true })
-  })
-
-  it('is still sent to a client of version 0.3.0 in a snapshot', () => {
-    const { legacy, state } = new ManagerSide(file(125), {}, FEATURE_LEVEL).start().manager
-    assert.ok(legacy.level > V0_3_LEVEL)
-    const { model, observations } = readAmfState(new TextDecoder().decode(legacy.snapshot(V0_3_LEVEL)))
-    assert.deepEqual([model, observations], [state!.model, state!.observations])
   })
 })
