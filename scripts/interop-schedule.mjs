@@ -15,6 +15,7 @@ const COSTS = {
   'upgrade-files': [140, 0.6],
   'upgrade-replicas': [15, 1],
   'upgrade-transfers': [15, 1],
+  'upgrade-unfinalized': [20, 1],
   'upgrade-splits': [200, 1.2],
   'upgrade-primary': [75, 1.2],
   votequorum: [131, 0.2],

@@ -6,6 +6,7 @@ import { describe, it } from 'node:test'
 import { Fixture, PLAIN_ENGINE } from '../../support/coordination/history/fixture.js'
 import { type Focus, PROCEDURES } from '../../support/coordination/history/setup.js'
 import { WholeNodeHistory } from '../../support/whole-nodes/history.js'
+import { OLD_DIRECTORIES } from '../../support/whole-nodes/operations/old-directories.js'
 
 const FOCUS: Focus = {
   ...{ nodes: [1, 2, 3, 4], services: ['locks', 'maps'], isDurable: true, isTolerable: false },
@@ -32,6 +33,14 @@ describe('a history of whole nodes', () => {
       await new WholeNodeHistory(1, line => story.push(line), { procedures: PROCEDURES }).run()
     assert.ok(stories[0]!.some(line => line.includes('procedure')))
     assert.deepEqual(stories[0], stories[1])
+  })
+
+  it('starts on the directories of each earlier release', async () => {
+    for (const [i, oldDirectories] of OLD_DIRECTORIES.entries()) {
+      const history = new WholeNodeHistory(i + 1, undefined, { oldDirectories, procedures: ['crashes'] })
+      await history.run()
+      assert.equal(history.counts['starts on old directories'], 1)
+    }
   })
 })
 

@@ -94,6 +94,8 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   readonly hasRecoveries?: boolean
   /** For ../../whole-nodes/operations/, which draws each step from these. */
   readonly procedures?: readonly ProcedureName[]
+  /** For the same: the nodes start on these directories of an earlier release. */
+  readonly oldDirectories?: string
   /** For ../../sessions/site.ts. */
   readonly isTolerable?: boolean
   /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */

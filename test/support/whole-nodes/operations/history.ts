@@ -6,6 +6,7 @@ import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../../src/library/rep
 import { Prng } from '../../../../src/sim/prng.js'
 import { type EngineSetup, type Focus, PROCEDURES, type ProcedureName } from '../../coordination/history/setup.js'
 import { Stage, type Tell } from '../../coordination/history/stage.js'
+import { installOldDirectories, OLD_DIRECTORIES, OLD_NODES, startOnOldDirectories } from './old-directories.js'
 import { Operator } from './operator.js'
 import { outage, sickDisks, splitBrain } from './outages.js'
 import { forcedRecovery, rebuild, strayBackup } from './repairs.js'
@@ -14,6 +15,8 @@ import { crashes, restartBesideHang, rollingRestart, slowSnapshots } from './res
 const STEPS_MAX = 4
 /** The share of histories whose first procedure finds a state that was never written to. */
 const UNUSED = 0.15
+/** The share of histories that start on the directories of an earlier release. */
+const OLD = 0.15
 
 /** Each starts on a cluster whose nodes are all ready, and does nothing if the settings do not suit it. */
 const STEPS: Readonly<Record<ProcedureName, (operator: Operator) => Promise<void>>> = {
@@ -25,12 +28,20 @@ export class OperationHistory {
   readonly #stage: Stage
   readonly #operator: Operator
   readonly #procedures: readonly ProcedureName[]
+  readonly #isOld: boolean
 
-  constructor(seed: number, tell: Tell | undefined, focus: Focus) {
+  constructor(seed: number, tell: Tell | undefined, wanted: Focus) {
+    const age = new Prng(seed, 'old directories')
+    const isDrawn = Object.keys(wanted).length === 0 && age.chance(OLD)
+    const { oldDirectories = isDrawn ? age.pick(OLD_DIRECTORIES) : undefined } = wanted
+    const old = oldDirectories && { oldDirectories, nodes: OLD_NODES, voters: OLD_NODES, isDurable: true }
+    const focus = { ...wanted, ...old }
     const prng = new Prng(seed, 'procedures')
     this.#stage = new Stage(seed, client => this.#operator.audit.started(client), tell, drawSetup(prng, focus))
     this.#operator = new Operator(this.#stage)
     this.#procedures = focus.procedures ?? PROCEDURES
+    this.#isOld = oldDirectories !== undefined
+    if (oldDirectories !== undefined) installOldDirectories(this.#operator.hosts, oldDirectories)
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -45,6 +56,7 @@ export class OperationHistory {
     const [stage, operator] = [this.#stage, this.#operator]
     const { prng, setup } = stage
     stage.tell(JSON.stringify({ ...setup, faults: undefined }), true)
+    if (this.#isOld) await startOnOldDirectories(operator)
     await operator.awaitReady()
     if (!prng.chance(UNUSED)) await operator.recover()
     for (let left = 1 + prng.int(STEPS_MAX); left > 0; left--) {

@@ -7,6 +7,7 @@ import { type ClusterContext, FeatureKey } from '../../../core/context.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { Timer } from '../../../core/timers.js'
 import { readReplica } from '../../../replication/commands.js'
+import { isUpgrade, LOWEST_RUNNING_LEVEL } from '../../../replication/consensus/feature-rules.js'
 import { majorityOf } from '../../../replication/consensus/voters.js'
 import type { ReplicaDirectory } from '../../../replication/storage/directory.js'
 import { Volume } from '../../../replication/storage/volume.js'
@@ -376,8 +377,11 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   // The files.
 
   get hasState(): boolean {
-    const { state } = this.#options.driver.algorithm
-    return state === 'active' || state === 'readonly'
+    const { state, control } = this.#options.driver.algorithm
+    if (state !== 'waiting' || control === undefined) return state === 'active' || state === 'readonly'
+    // A replica whose log is below the lowest running level has its state, although it is waiting.
+    const { stateId, featureLevel } = control.status
+    return stateId !== undefined && control.activity === undefined && isUpgrade(featureLevel, LOWEST_RUNNING_LEVEL)
   }
 
   get snapshotBytes(): number | undefined {
