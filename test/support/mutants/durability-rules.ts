@@ -317,10 +317,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/library/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
-    'count the downtime towards': [
-      ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
-      ['downtime does not count', skip('downtime-counts')],
-    ],
     'hide an expired entry even before the expiry': [
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],

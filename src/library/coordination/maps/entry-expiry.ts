@@ -1,16 +1,13 @@
 // The background work for the maps or retained events in this process's copy of the state: it deletes expired entries,
-// and frees deleted ones. In: the deadline index, and restarts of all nodes. Out: commands that expire entries.
+// and frees deleted ones. In: the deadline index. Out: commands that expire entries.
 //
-// An entry expires at its deadline in the service time. Without one, its time counts from when this host stored it, and
-// the time of day counts only after a stop of all nodes.
+// An entry expires at its deadline in the service time. One from an old log gets that deadline with the first command;
+// until then, its time counts from when this host stored it.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { includesMember } from '../../core/members.js'
 import type { Timer } from '../../core/timers.js'
-import { clock } from '../common/clock.js'
 import type { ServiceReplica } from '../lifecycle/service-replica.js'
 import { ENTRY_WORK_PER_STEP, entryWork } from '../state/entry-work.js'
-import type { Owner } from '../state/tickets.js'
 import { expireEntriesCommand } from './commands.js'
 import type { SharedEntry } from './entry-record.js'
 import { DeadlineClock, type EntryStore, type IndexedDeadline } from './entry-store.js'
@@ -29,8 +26,6 @@ const MICROS_PER_MS = 1000
 const NEVER = Number.POSITIVE_INFINITY
 
 export class EntryExpiry {
-  /** Pending while the entries that expired during a stop of all nodes are deleted. */
-  purging: Promise<void> | undefined
   readonly #replica: ServiceReplica<MapTable, MapAnswer>
   /** Undefined while the replica is closed. Work on any other store stops at its next step. */
   #store: EntryStore | undefined
@@ -53,7 +48,6 @@ export class EntryExpiry {
     const table: MapTable = new MapTable(entry => this.#wake(table.store, entry), {
       ...options,
       localMs: () => this.#replica.timers.now(),
-      restarted: replicas => this.#restarted(table.store, replicas),
     })
     return table
   }
@@ -154,46 +148,5 @@ export class EntryExpiry {
 
   #expire(entries: readonly SharedEntry[]): Promise<void> {
     return this.#replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
-  }
-
-  async #restarted(store: EntryStore, replicas: readonly Owner[]): Promise<void> {
-    // Ignore a restart that this replica was not part of: it is an earlier one, replayed from the log on disk.
-    if (!includesMember(replicas, this.#replica.self)) return
-    // rule: maps-count-downtime
-    const purging = this.#countDowntime(store)
-    this.purging = purging
-    await purging
-    if (this.purging === purging) this.purging = undefined
-  }
-
-  /** For entries without a deadline. Their version is the time of day of the write. */
-  async #countDowntime(store: EntryStore): Promise<void> {
-    // The state machine that reports the restart must finish its work before any command is submitted.
-    await Promise.resolve()
-    const { timers } = this.#replica
-    const { LOCAL } = DeadlineClock
-    const offsetMs = timers.now() - clock(timers) / MICROS_PER_MS
-    let work = 0
-    let due: SharedEntry[] = []
-    for (
-      let next = store.deadlineAfter(LOCAL);
-      next && store === this.#store;
-      next = store.deadlineAfter(LOCAL, next)
-    ) {
-      const entry = store.at(next.mapId, next.position)
-      if (entry?.expiresAt === 0) {
-        const untilMs = offsetMs + entry.version / MICROS_PER_MS + entry.ttlMs
-        // rule: downtime-counts
-        if (untilMs <= timers.now()) due.push(entry)
-        if (untilMs < next.deadline) store.setLocalDeadline(entry, Math.max(1, Math.ceil(untilMs)))
-      }
-      work += entryWork(entry)
-      if (work < BATCH_WORK) continue
-      await Promise.all([nextTurn(), due.length > 0 && this.#expire(due)])
-      work = 0
-      due = []
-    }
-    if (due.length > 0 && store === this.#store) await this.#expire(due)
-    this.#sweepIn(0)
   }
 }

@@ -8,7 +8,6 @@ import type { ServiceReplica } from '../lifecycle/service-replica.js'
 import type { StateCopy } from '../lifecycle/state-copy.js'
 import { ENTRY_WORK_PER_STEP } from '../state/entry-work.js'
 import { expireEntriesCommand } from './commands.js'
-import type { EntryExpiry } from './entry-expiry.js'
 import type { PlacedEntry, SharedEntry } from './entry-record.js'
 import { sortEntries, visitEntries } from './entry-steps.js'
 import type { VersionedValue } from './history.js'
@@ -31,10 +30,9 @@ interface ScanRequest {
   readonly after?: string | undefined
 }
 
-/** The parts that outlive one copy of the state. */
+/** What outlives one copy of the state. */
 export interface LocalMapOwner {
   readonly replica: ServiceReplica<MapTable, MapAnswer>
-  readonly expiry: EntryExpiry
 }
 
 function outlives({ expiresAt }: SharedEntry, micros: number): boolean {
@@ -45,12 +43,10 @@ function outlives({ expiresAt }: SharedEntry, micros: number): boolean {
 export class MapReader {
   protected readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly #copy: StateCopy<MapTable, MapAnswer>
-  readonly #expiry: EntryExpiry
 
-  constructor(copy: StateCopy<MapTable, MapAnswer>, { replica, expiry }: LocalMapOwner) {
+  constructor(copy: StateCopy<MapTable, MapAnswer>, { replica }: LocalMapOwner) {
     this.#copy = copy
     this.replica = replica
-    this.#expiry = expiry
   }
 
   async get(map: string, key: string, mayBeStale: boolean, turn?: ScanTurn): Promise<FoundEntry | undefined> {
@@ -92,18 +88,14 @@ export class MapReader {
   /** The entry, unless it has expired. It does not bring the copy up to date. */
   async entryToUpdate(map: string, key: string): Promise<VersionedValue | undefined> {
     const table = this.#copy.machine
-    await this.#expiry.purging
     await this.#commitExpiry(table, () => [table.store.find(map, key)])
     const entry = table.find(map, key)
     return entry && outlives(entry, this.#readTime(table)) ? entry : undefined
   }
 
   /** Returns the state, which is up to date unless `mayBeStale`. */
-  async table(mayBeStale = false): Promise<MapTable> {
-    if (mayBeStale) return this.#copy.open()
-    const table = await this.#copy.sync()
-    if (this.#expiry.purging !== undefined) await this.#expiry.purging
-    return table
+  table(mayBeStale = false): Promise<MapTable> {
+    return mayBeStale ? this.#copy.open() : this.#copy.sync()
   }
 
   /**

@@ -57,7 +57,6 @@ export interface MapObserver {
 }
 
 export interface MapTableOptions {
-  readonly restarted?: (replicas: readonly Owner[]) => void
   readonly observer?: MapObserver
   /** The number of changes in the history. All replicas of a service must have the same. */
   readonly historyChanges?: number
@@ -263,11 +262,6 @@ export class MapTable {
     this.#version = Math.max(this.#version, floorMicros)
     // rule: restore-drops-history
     this.#history.reset(this.#version)
-  }
-
-  restarted(replicas: readonly Owner[]): boolean {
-    this.#options.restarted?.(replicas)
-    return false
   }
 
   // Commands.

@@ -92,7 +92,6 @@ describe('map entries that were stored without a deadline (feature level 1)', ()
     for (const [key, ttlMs] of Object.entries({ short: 1000, long: 9000 }))
       stored.apply(changeCommand({ ...write, key, ttlMs, clock: Math.floor(clock) }), replica.self)
     replica.machine.restore(stored.snapshot())
-    replica.machine.restarted([replica.self])
     assert.deepEqual([...(await map.page()).entries.keys()], ['long'])
     const { ttlMs } = (await map.getEntry('long'))!
     assert.ok(Math.abs(ttlMs! - 7000) < 100, `${ttlMs} ms are left`)
