@@ -5,6 +5,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import {
+  type FeatureRule,
+  hasRule,
+  LOWEST_RUNNING_LEVEL,
+  RULE_LEVELS,
+} from '../../src/library/replication/consensus/feature-rules.js'
 
 const SRC = fileURLToPath(new URL('../../../src/', import.meta.url))
 
@@ -122,6 +128,30 @@ const PURE = [
   // Membership histories give the event loop a turn, so that the promises of the list editor run.
   /^sim\/(?!replicas\/(campaign|membership\/run)$)/,
 ]
+
+/**
+ * The code that replays old logs and reads old files, and so may ask for a rule up to the lowest running level. No
+ * service opens below that level, so all other code assumes these rules.
+ */
+const REPLAYS_OLD_LEVELS = [
+  // State machines
+  /^library\/coordination\/state\//,
+  /^library\/(coordination|saforum)\/\w+\/state$/,
+  /^library\/availability\/manager\//,
+  // Backups
+  /^library\/(backup\/|coordination\/lifecycle\/saved-histories$|replication\/majority\/restored$)/,
+  // Consensus, which also runs the logs of `replicate()` at level 1
+  /^library\/replication\/(consensus\/|majority\/(quorum-follower|upgrade-status)$)/,
+]
+
+/** The rules up to the lowest running level that a source asks for. Some of their names are also plain words. */
+function oldRulesIn(source: string): string[] {
+  const text = withoutComments(source)
+  const asks = (rule: string): boolean =>
+    (text.includes(`'${rule}'`) && /\b(hasRule|FeatureRule|ManagerContext)\b/.test(text)) ||
+    new RegExp(String.raw`RULE_LEVELS\.${rule}\b|[cC]ontext[?!]?\.has\('${rule}'\)`).test(text)
+  return (Object.keys(RULE_LEVELS) as FeatureRule[]).filter(rule => hasRule(LOWEST_RUNNING_LEVEL, rule) && asks(rule))
+}
 
 /** Globals that give access to a clock, a random source or the process. */
 const AMBIENT =
@@ -292,6 +322,21 @@ describe('the source folders (layers) of src/', () => {
       .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))
       .filter(line => /\/(server-connection|client-copy|replica)\/|\/(local|remote|state)$|replica$/.test(line))
     assert.deepEqual(found, [])
+  })
+
+  it('ask for the rules up to feature level 8 only in state machines, backups and consensus', () => {
+    for (const sample of ["hasRule(level, 'sessions')", "context.has('runStates')", 'RULE_LEVELS.roleMarks'])
+      assert.equal(oldRulesIn(sample).length, 1, sample)
+    assert.deepEqual(oldRulesIn("hasRule(level, 'declaredFencing')"), [])
+    const asking = files.flatMap(({ file, source }) => oldRulesIn(source).map(rule => ({ file, rule })))
+    assert.deepEqual(
+      asking.filter(({ file }) => !REPLAYS_OLD_LEVELS.some(pattern => pattern.test(file))),
+      [],
+    )
+    assert.deepEqual(
+      REPLAYS_OLD_LEVELS.filter(pattern => !asking.some(({ file }) => pattern.test(file))),
+      [],
+    )
   })
 
   it('have at most 30 files directly in each folder of the library', () => {
