@@ -111,6 +111,7 @@ const COSTS = {
   'moving-addresses': [12, 0.55],
   'no-cable': [6, 0.45],
   'worker-upgrade': [6, 0.85],
+  'upgrade-copies': [5, 1],
 }
 /** Short files are not listed. They spend their time on starting processes. */
 const DEFAULT_COST = [7, 0.8]

@@ -193,9 +193,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
 export class AmfManager {
   /** At feature level 9, the copy of a client of 0.5.0 cannot compute what follows from a command. */
   readonly legacy = {
-    level: RULE_LEVELS.programTrials as number,
-    snapshot: (): Uint8Array => this.snapshot(),
-    effect: (): 'snapshot after' => 'snapshot after',
+    level: RULE_LEVELS.programTrials,
     // An agent acts on its copy, whose rules would start work too early. A heartbeat causes no decisions, and succeeds
     // if the agent has joined.
     substitute: (): Uint8Array | undefined =>

@@ -1,12 +1,12 @@
 // What the coordination server sends to one client of a service: a snapshot, then every command in order, and the
 // replies to its calls. A client that does not read is skipped, and gets a new snapshot when it reads again. A client
-// that predates feature level 4 gets the state in the older form. In: notifications of the replica. Out: frames.
+// that lacks the rules of the state gets snapshots instead. In: notifications of the replica. Out: frames.
 
 import type { Socket } from 'node:net'
 import { ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer, Timers } from '../../core/timers.js'
-import { hasRule, RULE_LEVELS, supportsLevel } from '../../replication/consensus/feature-rules.js'
+import { supportsLevel } from '../../replication/consensus/feature-rules.js'
 import { LeaseLength } from '../common/lease.js'
 import { encodeFrame, type ServerFrame } from '../common/server-frames.js'
 import type { StateIdentity } from '../common/service-backend.js'
@@ -69,22 +69,11 @@ export class ClientFeed implements StateFollower {
     return this.#delayed !== undefined
   }
 
-  /** The view of the state for an older client. Undefined if the client gets commands and snapshots unchanged. */
+  /** Undefined if the client's copy applies commands as this replica does. */
   get #legacy(): LegacyView | undefined {
     const { level, replica } = this.#options
-    const view: LegacyView | undefined = replica.machine.legacy
-    const changedAt = view?.level ?? RULE_LEVELS.serviceTime
-    return supportsLevel(replica.level, changedAt) && !supportsLevel(level, changedAt) ? view : undefined
-  }
-
-  /** True if the client supports neither feature levels nor the service time. */
-  get #isLegacy(): boolean {
-    return !hasRule(this.#options.level, 'reportedLevel')
-  }
-
-  #effect(): ReturnType<LegacyView['effect']> {
-    const { replica, level } = this.#options
-    return this.#legacy?.effect() ?? (replica.machine.legacy?.isUnknownAt?.(level) ? 'snapshot' : 'same')
+    const view = replica.machine.legacy
+    return view && supportsLevel(replica.level, view.level) && !supportsLevel(level, view.level) ? view : undefined
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
@@ -94,22 +83,17 @@ export class ClientFeed implements StateFollower {
       if (isOwn) this.reply({ kind: 'failed', number, error: new ResultUnknownError('yes') })
       return
     }
-    const effect = this.#effect()
-    if (typeof effect !== 'string') this.#sendCommands(effect, isOwn ? number : 0)
-    else {
-      const substitute = isOwn ? this.#legacy?.substitute?.(this.#options.level) : undefined
-      if (effect === 'snapshot' || substitute !== undefined) this.#sendState()
-      if (effect === 'same' || isOwn) this.#write({ kind: 'applied', owner, number, command: substitute ?? command })
-      if (effect === 'snapshot after') this.#sendState()
-    }
+    const view = this.#legacy
+    const substitute = isOwn ? view?.substitute() : undefined
+    if (substitute !== undefined) this.#sendState()
+    if (view === undefined || isOwn) this.#write({ kind: 'applied', owner, number, command: substitute ?? command })
+    if (view !== undefined) this.#sendState()
   }
 
   left(owners: readonly Owner[]): void {
     if (this.#mustSkip() || this.#resendAfterViolation()) return
-    const effect = this.#effect()
-    if (effect === 'same') this.#write({ kind: 'left', owners })
-    else if (typeof effect === 'string') this.#sendState()
-    else this.#sendCommands(effect, 0)
+    if (this.#legacy === undefined) this.#write({ kind: 'left', owners })
+    else this.#sendState()
   }
 
   /**
@@ -121,20 +105,13 @@ export class ClientFeed implements StateFollower {
     return true
   }
 
-  /** Sends the commands. Only the last one carries the request number. */
-  #sendCommands(commands: Exclude<ReturnType<LegacyView['effect']>, string>, number: number): void {
-    for (const [i, { owner, command }] of commands.entries()) {
-      this.#write({ kind: 'applied', owner, number: i === commands.length - 1 ? number : 0, command })
-    }
-  }
-
   levelChanged(level: number): void {
-    if (!this.#isLegacy && !this.isBehind) this.#write({ kind: 'level', level })
+    if (!this.isBehind) this.#write({ kind: 'level', level })
   }
 
   advanced(stateMicros: number): void {
     const { socket, replica } = this.#options
-    if (this.#isLegacy || this.isBehind) return
+    if (this.isBehind) return
     // Another frame follows; send both in one write.
     socket.cork()
     process.nextTick(() => socket.uncork())
@@ -150,7 +127,7 @@ export class ClientFeed implements StateFollower {
     this.#reminder?.cancel()
     const { isActive, keepsOwnership, blockingReason = '' } = this.#options.replica
     this.#sendIdentity()
-    if (isActive || this.#isLegacy) this.reply({ kind: 'active', isActive })
+    if (isActive) this.reply({ kind: 'active', isActive })
     else {
       this.reply({ kind: 'blocked', keepsOwnership, reason: blockingReason })
       this.#reminder = this.#options.replica.timers.after(REMINDER_MS, () => this.#remind()).unref()
@@ -195,10 +172,8 @@ export class ClientFeed implements StateFollower {
   }
 
   #sendState(isFirst = false): void {
-    const { replica, self, level } = this.#options
-    const { machine } = replica
-    const snapshot: Uint8Array =
-      this.#legacy?.snapshot(level) ?? machine.legacy?.snapshotAt?.(level) ?? machine.snapshot()
+    const { replica, self } = this.#options
+    const snapshot = replica.machine.snapshot()
     this.#stateBytes = snapshot.length
     this.#violations = replica.violations.count
     this.#sendIdentity()

@@ -12,7 +12,7 @@ import { ClosedError, ClusterError, withFate } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
-import { BASE_LEVEL, type FeatureRule, hasRule } from '../../replication/consensus/feature-rules.js'
+import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isAheadError, isDivergedError, isOtherClusterError } from '../../replication/majority/halt-errors.js'
@@ -197,14 +197,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** The feature level of the local state. */
   get level(): number {
     return this.#level
-  }
-
-  supports(rule: FeatureRule): boolean {
-    return hasRule(this.level, rule)
-  }
-
-  checkSupport(rule: FeatureRule, operation: string): void {
-    if (!this.supports(rule)) throw this.unsupported(operation)
   }
 
   now(): number | undefined {

@@ -30,7 +30,7 @@ interface ScanRequest {
   readonly after?: string | undefined
 }
 
-/** What outlives one copy of the state. */
+/** The part that outlives one copy of the state. */
 export interface LocalMapOwner {
   readonly replica: ServiceReplica<MapTable, MapAnswer>
 }

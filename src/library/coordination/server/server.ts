@@ -514,7 +514,7 @@ class ServedClient {
       }
       const [, name = service, offered] = /^(.+)\?(\d+)$/.exec(service) ?? []
       const level = Number(offered ?? 0)
-      // A later client must be told that there is no such service, so that it offers its next level.
+      // For an unknown level, reply that there is no such service. A later client then offers its next level.
       const replica = await this.#serviceOf(supportsLevel(FEATURE_LEVEL, level) ? name : service)
       if (!CLIENT_LEVELS.includes(level)) throw new ClusterError(CsError.NOT_SUPPORTED, OLD_CLIENT)
       await this.#awaitState(replica)

@@ -388,7 +388,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#advance(0)
     this.#release(keeps ? this.#noteAbsences(ids, isRestart) : left)
     this.#advance(this.#time.micros)
-    if (isRestart && this.#machine.restarted?.(members)) this.#onReplaced()
+    if (isRestart && this.#machine.restarted?.()) this.#onReplaced()
     for (const observer of this.observers) observer.membersChanged?.(joined)
   }
 

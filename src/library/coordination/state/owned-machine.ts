@@ -32,10 +32,10 @@ export interface OwnedMachine<Result> {
   /** Prepares the state of a backup for a new cluster: all owners leave, and counters continue above `floorMicros`. */
   prepareRestore?(floorMicros: number): void
   /**
-   * The state continues with these replicas after all earlier ones have stopped, and their owners have left. Returns
+   * The state continues after all earlier replicas have stopped, and their owners have left. Returns
    * true if the call has changed the state.
    */
-  restarted?(replicas: readonly Owner[]): boolean
+  restarted?(): boolean
   /** A forced recovery: the state may lack later commands. Returns true if the call has changed it. */
   recovered?(): boolean
   /**
@@ -79,25 +79,14 @@ export interface OwnedMachine<Result> {
   commandAtDisconnect?(owner: Owner, unsent: readonly number[]): Uint8Array | undefined
   /** The same, after `commandAtDisconnect`, when an administrator ends a session. It must release no grant. */
   commandAtRevocation?(owner: Owner): Uint8Array | undefined
-  /** The view of the state for older clients. Present if feature level 4 changes commands or snapshots. */
+  /** Present if the latest feature level changes what commands do. */
   readonly legacy?: LegacyView
 }
 
-/** The state as older clients need it. They apply commands to their own, older state machine. */
+/** A client of the previous release applies commands by the older rules, so it gets a snapshot after every change. */
 export interface LegacyView {
-  /** True if a client of this level reads the current snapshots, but cannot apply the last command or departure. */
-  isUnknownAt?(level: number): boolean
-  /** The snapshot for a client of this level that the view does not serve, if later levels extend the format. */
-  snapshotAt?(level: number): Uint8Array
-  /** The view serves clients that predate this feature level. Defaults to that of the service time. */
-  readonly level?: number
-  snapshot(clientLevel?: number): Uint8Array
-  /**
-   * Returns how to reproduce the last `apply` or `left` on an older client's copy: by the `same` call, by other
-   * commands, or by a `snapshot`. The sender gets its result from the last of these commands, or from its own command
-   * after the snapshot; with `snapshot after`, from its own command before the snapshot.
-   */
-  effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
-  /** With `snapshot after`: a command that gives the sender its result from the new state, in place of its own. */
-  substitute?(clientLevel?: number): Uint8Array | undefined
+  /** The level whose rules such a client lacks. */
+  readonly level: number
+  /** A command that gives the sender its result from the new state, in place of the one that was last applied. */
+  substitute(): Uint8Array | undefined
 }

@@ -7,7 +7,6 @@ import type { AmfReplication } from '../../../../src/library/availability/agent/
 import type { AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
 import type { AmfOwner } from '../../../../src/library/availability/manager/state.js'
 import type { StateListener } from '../../../../src/library/coordination/common/store-access.js'
-import { type FeatureRule, hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
 import type { HostProcess } from './kernel.js'
 import type { Outcomes } from './outcomes.js'
 import type { Site } from './sites.js'
@@ -164,14 +163,6 @@ class Replica {
 
   heartbeat(): Promise<void> {
     return new Promise(() => {})
-  }
-
-  supports(rule: FeatureRule): boolean {
-    return hasRule(this.level, rule)
-  }
-
-  checkSupport(rule: FeatureRule, operation: string): void {
-    if (!this.supports(rule)) throw new Error(`${operation} is not available at level ${this.level}`)
   }
 
   keepRunning(): void {}

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClientFeed } from '../../../../../src/library/coordination/client-copy/client-feed.js'
+import { decodeFrame } from '../../../../../src/library/coordination/common/server-frames.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
 import { acquireCommand, LockTable } from '../../../../../src/library/coordination/locks/state.js'
@@ -14,6 +15,8 @@ import { lockLckCommand, openLckCommand } from '../../../../../src/library/safor
 import { LckTable } from '../../../../../src/library/saforum/lck/state.js'
 import { createTestCluster } from '../../../../../src/testing/test-cluster.js'
 import { IGNORED } from '../../../../support/coordination/served-machine.js'
+import { fakeCluster } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
 const owner = (pid: number) => ({ nodeId: 1, pid })
 
@@ -157,20 +160,30 @@ describe('the invariant checks of the client session table', () => {
 describe('a client with a copy of the replicated state', () => {
   it('gets a snapshot instead of a command that has violated an invariant', () => {
     const frames: Uint8Array[] = []
-    const socket = { on() {}, writable: true, writableLength: 0, write: (frame: Uint8Array) => frames.push(frame) }
+    const socket = {
+      on() {},
+      cork() {},
+      uncork() {},
+      writable: true,
+      writableLength: 0,
+      write: (frame: Uint8Array) => frames.push(frame),
+    }
     const replica = {
       machine: { snapshot: () => Buffer.from('snapshot') },
       level: FEATURE_LEVEL,
       violations: { count: 0 },
+      cluster: fakeCluster(new FakeCpg(), 1).cluster,
+      stateTime: 0,
+      now: () => undefined,
     }
-    const feed = new ClientFeed({ socket, replica, self: owner(1), level: 1, onBehind() {} } as never)
+    const feed = new ClientFeed({ socket, replica, self: owner(1), level: FEATURE_LEVEL, onBehind() {} } as never)
     const send = (pid: number) => {
       frames.length = 0
       feed.applied(owner(pid), 1, Buffer.from('acquire'))
-      return frames.map(frame => /snapshot|acquire/.exec(Buffer.from(frame).toString())?.[0] ?? 'error')
+      return frames.map(frame => decodeFrame(frame.subarray(4))?.kind)
     }
     replica.violations.count++
-    assert.deepEqual([send(1), send(2)], [['snapshot', 'error'], ['acquire']])
+    assert.deepEqual([send(1), send(2)], [['level', 'time', 'state', 'failed'], ['applied']])
   })
 })
 
