@@ -11,7 +11,12 @@ import { NAME_BYTES_MAX } from '../../../../src/library/access/rules.js'
 import { CallClient } from '../../../../src/library/call-protocol/client.js'
 import { FrameReader } from '../../../../src/library/call-protocol/frame-reader.js'
 import { CallSession, type CallSessionOptions } from '../../../../src/library/call-protocol/session.js'
-import { decodeFrame, encodeFrame, SERVER_VERSION } from '../../../../src/library/coordination/common/server-frames.js'
+import {
+  CLIENT_LEVELS,
+  decodeFrame,
+  encodeFrame,
+  SERVER_VERSION,
+} from '../../../../src/library/coordination/common/server-frames.js'
 import { CallScheduler, EXECUTING_BYTES_MAX } from '../../../../src/library/coordination/handlers/call-scheduler.js'
 import {
   CONNECTION_CHANNELS_MAX,
@@ -246,7 +251,7 @@ describe('an unprivileged user of a shared socket', { timeout: 600_000 }, () => 
     const frames = new FrameReader(1 << 20)
     const received: ReturnType<typeof decodeFrame>[] = []
     older.on('data', chunk => received.push(...Array.from(frames.take(chunk), bytes => decodeFrame(bytes))))
-    older.write(encodeFrame({ kind: 'open', version: SERVER_VERSION, service: 'maps' }))
+    older.write(encodeFrame({ kind: 'open', version: SERVER_VERSION, service: `maps?${CLIENT_LEVELS[0]}` }))
     await once(older, 'data')
     older.write(encodeFrame({ kind: 'submit', number: 1, command: clearCommand(map) }))
     await eventually(() => received.some(frame => frame?.kind === 'failed' && /denied/.test(frame.error.message)))
