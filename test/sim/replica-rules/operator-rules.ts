@@ -245,7 +245,6 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'elections ignore the rules for in-memory replicas while the state is being moved to disk',
     'the switch from in-memory to on-disk state reaches only one node',
     force('both-rules-during-switch', true),
-    89,
   ],
   [
     'a higher term lets the old cluster win over one restored from a backup',

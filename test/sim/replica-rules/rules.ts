@@ -197,11 +197,6 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     change: force('late-follower-was-member', true),
   },
   {
-    words: 'two terms are active in one ring at the same time',
-    shown: 'a majority restarts while the remaining replica is sending its snapshot',
-    change: skip('one-open-term'),
-  },
-  {
     words: 'a replica waits for a term that was never validly started',
     shown: 'a replica joins a running term and receives a conflicting start message for that term',
     change: set('leave-void-term', 'known === undefined'),

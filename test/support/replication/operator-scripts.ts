@@ -1,7 +1,7 @@
 // Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
 // seed the timing. The checker checks every step; a script adds only the checks that the checker cannot make.
 
-import { V0_1_LEVEL, V0_5_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
 import { EntryKind } from '../../../src/library/replication/consensus/log.js'
 import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'
@@ -366,7 +366,8 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...DEVICE, ...DAEMONS, nodes: THREE },
     startsNodes: true,
     *play(operator, nodes) {
-      for (const node of nodes) node.release = { maxLevel: () => V0_5_LEVEL }
+      // From level 5 on, another rule continues the takeover.
+      for (const node of nodes) node.release = { level: V0_1_LEVEL }
       yield* operator.recover()
       yield* newDiskDuringTakeover(operator, nodes)
     },
@@ -499,7 +500,8 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...UPGRADE, ...DAEMONS },
     *play(operator, nodes) {
       const { cluster } = operator
-      for (const node of nodes) {
+      // Node 3 then has all reports, and proposes the switch when the others have had their turn.
+      for (const node of nodes.toReversed()) {
         yield* operator.awaitReady(nodes)
         yield* operator.stop([node])
         node.isOld = false

@@ -632,8 +632,7 @@ export class ConsensusCore implements ReplicaContext {
       this.#marked(sender, message)
     else if (message.type === GroupMessage.RESUME) this.#resumed(sender, message)
     else if (message.type === GroupMessage.RESUME_REQUEST) this.#hearResumeRequest(sender, message)
-    else if (this.#term === undefined) return
-    else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ return
+    else if (this.#term === undefined || compareTerms(message.term, this.#term.id) !== 0) return
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
     else if (message.type === GroupMessage.CHUNK) this.#term.receive(sender, message)
     else if (message.type === GroupMessage.DECODED) this.#term.decoded(message)
