@@ -34,6 +34,7 @@ const COSTS = {
   libraries: [72, 0.2],
   pacemaker: [70, 0.3],
   availability: [62, 0.4],
+  'fencing-choice': [110, 0.5],
   'open-ring': [70, 0.6],
   incidents: [62, 0.25],
   'shell-failover': [61, 0.25],

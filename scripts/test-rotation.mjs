@@ -164,7 +164,7 @@ const INTEROP_FILES = `
   sharing shell-data shell-detached shell-failover shell-lock shutdown slow-links standalone statefulset status-page
   status-tls status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service
   former-active make-install migration moving-addresses stateful-failover two-nodes udpu-ipv6 upgrade-daemons
-  upgrade-files upgrade-node-list upgrade-primary upgrade-splits upgrade-unfinalized voters
+  fencing-choice upgrade-files upgrade-node-list upgrade-primary upgrade-splits upgrade-unfinalized voters
 `
   .trim()
   .split(/\s+/)

@@ -565,7 +565,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/availability/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
-    'stays blocked': [['a retry excuses a failed stop', set('retry-is-no-repair', '$it || isRetry')]],
+    'stays blocked': [
+      ['a retry excuses a failed stop', set('retry-is-no-repair', '$it || this.#failedCleanups.has(dn)')],
+    ],
     'gets a longer stop timeout': [['a stop may outlast the takeover wait', skip('takeover-wait-grows-first')]],
     'counts as started when its monitor': [
       ['a start does not wait for the monitor', force('start-waits-for-monitor', true)],

@@ -19,6 +19,17 @@ export interface Mutant {
 const STATE_FOLDER = fileURLToPath(new URL('../../../../src/library/availability/agent/state/', import.meta.url))
 const COMPARISONS = ['===', '!==', '<', '<=', '>', '>=', 'in']
 const NAME_LENGTH_MAX = 70
+/**
+ * These need a state that an old release has stored, or a maintenance mode that ends without a running node. The model
+ * has neither, so agent/state/step.test.ts has a case for each.
+ */
+const BEYOND_SEARCH = [
+  'knownCopy: othersBefore !== "active" || monitor.stoppedCodes !== undefined -> true',
+  'knownCopy: isLocal -> true',
+  'transition: event.cannotRestart -> false',
+  'transition: event.isRetried -> true',
+  'start: state.run.copy === undefined -> true',
+]
 
 function isCondition(node: AnyNode): boolean {
   if (node.type === 'LogicalExpression') return node.operator !== '??'
@@ -74,7 +85,7 @@ export async function stateMutants(): Promise<readonly Mutant[]> {
       })
     }
   })
-  return mutants
+  return mutants.filter(({ name }) => !BEYOND_SEARCH.includes(name))
 }
 
 export async function loadWithChange(change: Change): Promise<Code> {

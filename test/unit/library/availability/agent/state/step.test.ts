@@ -98,3 +98,30 @@ it('does not track the new processes at once if it restarts an untracked workloa
   const state = events.reduce<LocalState>((before, event) => step(before, event, policy).state, held)
   assert.deepEqual(state, { is: 'running', run: { workload: 'untracked', last: 'healthy', origin: 'service' } })
 })
+
+// The search does not reach the following transitions; see `BEYOND_SEARCH` in its mutations.ts.
+const PLAIN = { monitor: { kind: 'plain' }, command: 'stop' } as Policy
+
+it('expects no restart of a component whose maintenance mode has ended without its node', () => {
+  const run = { workload: 'tracked', last: 'healthy', origin: 'service' } as const
+  const { state } = step(
+    { is: 'held', processes: 'none', run },
+    { on: 'resume', hasProcesses: false, cannotRestart: true },
+    PLAIN,
+  )
+  assert.deepEqual(state, { is: 'running', run: { workload: 'untracked', last: 'unverified', origin: 'service' } })
+})
+
+it('counts a copy as the service once it is started in place', () => {
+  const copy = { state: 'running', evidence: '', certainty: 'confirmed', stop: 'none' } as const
+  const run = { workload: 'untracked', last: 'unverified', origin: 'copy', copy } as const
+  const { state } = step({ is: 'doubt', run, cause: 'inconclusive' }, { on: 'start', leavesProcesses: false }, PLAIN)
+  assert.deepEqual(state, { is: 'restarting', run: { workload: 'untracked', last: 'start', origin: 'service' } })
+})
+
+it('does not confirm a stored report without a certainty if its monitor may have reached the active node', () => {
+  const reported = { state: 'running', evidence: 'its monitor succeeds' } as const
+  const probe = { on: 'probed', outcome: 0, attempt: 1, occasion: 'periodic', mayStop: false, reported } as const
+  const { state } = step(UNPROBED, { ...probe, othersBefore: 'active', othersAfter: 'active' }, PLAIN)
+  assert.equal(state.is === 'copy' && state.copy.certainty, 'remote')
+})
