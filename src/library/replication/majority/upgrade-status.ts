@@ -70,7 +70,7 @@ function obstacleText(core: ConsensusCore, obstacles: readonly SwitchObstacle[])
     case 'held':
       return `level ${level} is held on ${nodes}, so finalize the upgrade with version 0.5.0, or remove the hold (quorum.max_feature_level, COROSYNC_MAX_FEATURE_LEVEL) and restart`
     case 'silent':
-      return `no replica on ${nodes} has reported its release, so check the log there, and stop any release before 0.5.0`
+      return `no replica on ${nodes} has reported its release, so check the log there, and start that replica or stop the node; stop any release before 0.5.0`
     case 'full':
       return `the volume of the state directory on ${nodes} has no room for a new snapshot, so free space there or enlarge it; the files are intact`
   }
