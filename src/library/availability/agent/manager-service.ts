@@ -17,10 +17,11 @@ import { isDivergedError } from '../../replication/majority/halt-errors.js'
 import type { EarlyReport } from '../manager/copies/records.js'
 import { isCopy } from '../manager/copies/run-state.js'
 import { missingFencingLines } from '../manager/explanations/problems.js'
+import { nodeReleasedBy } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { nodeDnOf } from '../manager/model/catalog.js'
 import type { CopyKind } from '../manager/model/model-copies.js'
-import { isNewCluster } from '../manager/model/model-origin.js'
+import { isInherited, isNewCluster } from '../manager/model/model-origin.js'
 import type { LookupReport } from '../manager/model/name-lookups.js'
 import { missingCopies, missingCopiesBeside } from '../manager/model/required-copies.js'
 import { asReplicated } from '../manager/plain-text.js'
@@ -162,7 +163,6 @@ export class AmfService {
 
   /** Rejects unless the model may replace the current one. A program may pass the one in force again. */
   async checkReplacement(model: AmfModel, warn?: (line: string) => void): Promise<void> {
-    if (missingFencing(model) === undefined && model.fencing === undefined) return
     const { state } = await this.sync()
     if (!isDeepStrictEqual(state?.model, asReplicated(model))) await this.checkFencing(model, warn)
   }
@@ -171,10 +171,17 @@ export class AmfService {
   async checkFencing(model: AmfModel, warn?: (line: string) => void): Promise<void> {
     const missing = missingFencing(model)
     const { state } = await this.sync()
-    if (hasRule(this.replica.level, 'declaredFencing') || state === undefined || isNewCluster(state)) {
-      if (missing !== undefined) throw new ClusterError(CsError.INVALID_PARAM, `the model is refused: ${missing}`)
-    } else if (missing !== undefined) warn?.(`${missing}. ${AFTER_UPGRADE}`)
-    else if (model.fencing !== undefined && state.model.fencing === undefined)
+    const isDeclared = hasRule(this.replica.level, 'declaredFencing')
+    const released = isDeclared ? undefined : state && nodeReleasedBy(AmfManager.contextOf(this.manager)!, model)
+    const refusal = released
+      ? `it drops the fence agent of the lost node ${released}. Make sure that it is off, and run confirm-down first`
+      : missing
+    if (isDeclared || state === undefined || isNewCluster(state)) {
+      if (refusal !== undefined) throw new ClusterError(CsError.INVALID_PARAM, `the model is refused: ${refusal}`)
+    } else if (missing !== undefined) {
+      const effect = isInherited(state, model) ? '' : '. From then until you load it, a takeover needs confirm-down'
+      warn?.(`${missing}. ${AFTER_UPGRADE}${effect}`)
+    } else if (model.fencing !== undefined && state.model.fencing === undefined)
       throw this.replica.unsupported('a configuration with fencing = none')
   }
 

@@ -134,6 +134,20 @@ export function withholdsExpiry(context: ManagerContext, nodeDn: string): boolea
   return lacksFencingChoice(context, nodeDn) && mayRunSomething(context, nodeDn) && !needsConfirmation(context, nodeDn)
 }
 
+/**
+ * At feature level 8, the switch to a model without a lost node's fence agent would release that node, even for a
+ * watchdog that it has never armed. Returns the name of such a node, for which the sender must refuse the model.
+ */
+export function nodeReleasedBy(context: ManagerContext, model: AmfModel): string | undefined {
+  if (!isNewCluster(context.state) || waivesFencing(model)) return undefined
+  const [, released] =
+    [...context.catalog.nodes].find(([dn, { name, fence }]) => {
+      const isDropped = fence !== undefined && model.nodes.find(each => each.name === name)?.fence === undefined
+      return isDropped && isLost(context, dn) && !context.state.nodes.get(dn)!.hasWatchdog
+    }) ?? []
+  return released?.name
+}
+
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
 export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
   if (!context.has('nodeFencing')) return false

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { checkAmf } from '../../../../../src/library/availability/manager/explanations/problems.js'
-import { withholdsExpiry } from '../../../../../src/library/availability/manager/fencing.js'
+import { nodeReleasedBy, withholdsExpiry } from '../../../../../src/library/availability/manager/fencing.js'
 import { modelOriginOf } from '../../../../../src/library/availability/manager/model/model-origin.js'
 import {
   FEATURE_LEVEL,
@@ -91,6 +91,17 @@ describe('a new model without a choice of fencing', () => {
     side.obey()
     assert.ok(withholdsExpiry(side.context, 'safAmfNode=n1'))
     assert.deepEqual(loseActive(upgraded(side)), [])
+  })
+
+  it('takes no watchdog in place of the fence agent of a lost node', () => {
+    const fenced = SERVICE + WATCHDOGS.replaceAll('watchdog = /dev/watchdog', 'fence = /f')
+    const side = new ManagerSide(fenced, {}, V0_5_LEVEL)
+    for (const node of [1, 2]) joinAsCurrent(side, node)
+    side.obey()
+    const released = (text: string) => nodeReleasedBy(side.context, readModel(text))
+    assert.equal(released(SERVICE + WATCHDOGS), undefined)
+    assert.deepEqual(loseActive(side), [])
+    assert.deepEqual([SERVICE + WATCHDOGS, fenced, DECLARED].map(released), ['n1', undefined, undefined])
   })
 
   it('stays new when an agent of 0.5.0 joins later', () => {
