@@ -192,6 +192,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       return scrapesOf({
         services: [{ ...web, isLocked: false, isMaintained: false, ...service }],
         nodes: [{ name: 'n1', isUp: true, isLost: false, failedCleanups: 0, copies: 0, fences: 0, ...node }],
+        violations: 0,
         fenceTests: [{ node: 'n1', from: 'n2', isOk }],
       })
     }

@@ -18,8 +18,7 @@ import { meansDaemon, NO_SERVER, OTHER_NODE_ADVICE, standaloneSocket, type Targe
 
 export interface RecoveryResult {
   readonly services: readonly string[]
-  readonly omitted?: readonly string[]
-  /** The omitted services that cannot commit. */
+  /** The services that were left out, and cannot commit. */
   readonly blocked?: readonly string[]
 }
 

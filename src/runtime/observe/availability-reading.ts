@@ -18,8 +18,7 @@ interface NodeReading {
   readonly isUp: boolean
   readonly isLost: boolean
   readonly failedCleanups: number
-  /** Agents of older releases do not report it. */
-  readonly copies?: number
+  readonly copies: number
   readonly fences: number
 }
 
@@ -29,8 +28,7 @@ export type AvailabilityReading =
   | {
       readonly services: readonly ServiceReading[]
       readonly nodes: readonly NodeReading[]
-      /** Agents of older releases do not report it. */
-      readonly violations?: number
+      readonly violations: number
       /** Set if the model does not say how a lost node is stopped. */
       readonly lacksFencing?: true
       readonly fenceTests: readonly { readonly node: string; readonly from: string; readonly isOk: boolean }[]
@@ -50,14 +48,14 @@ export function availabilityFamilies(reading: AvailabilityReading, cluster_name:
   const labelsOf = ({ application, name }: ServiceReading): Sample[0] => ({ cluster_name, application, name })
   const ofServices = (key: keyof ServiceReading): Sample[] => services.map(each => [labelsOf(each), Number(each[key])])
   const ofNodes = (key: keyof NodeReading): Sample[] =>
-    nodes.filter(each => key in each).map(each => [{ cluster_name, node_name: each.name }, Number(each[key])])
+    nodes.map(each => [{ cluster_name, node_name: each.name }, Number(each[key])])
   const places = services.flatMap(each =>
     each.activeOn.map((node_name): Sample => [{ ...labelsOf(each), node_name }, 1]),
   )
   const tests = fenceTests.map(
     ({ node, from, isOk }): Sample => [{ cluster_name, node_name: node, from_node_name: from }, Number(isOk)],
   )
-  const violations: Sample[] = isKnown ? [[{}, reading.violations ?? 0]] : []
+  const violations: Sample[] = isKnown ? [[{}, reading.violations]] : []
   // biome-ignore format: a table
   return [
     ['corosync_amf_up', 'gauge', '1 when this node knows the current state of the services.', [[{}, Number(isKnown)]]],

@@ -477,9 +477,7 @@ function usageMetrics(out: Writer, { locks, queues, maps, queueSeries, grantPaus
   out.family('corosync_queue_jobs', 'gauge', 'Jobs in the queue, by state.', jobs)
   out.family('corosync_queue_dead_letters', 'gauge', 'Jobs of the queue that are no longer retried.', each('dead'))
   out.family('corosync_queue_waiting_workers', 'gauge', 'Workers that wait for a job of the queue.', each('waiting'))
-  const ages = queueSeries.rows.flatMap(({ name = '', oldestWaitMs: ms }): Sample[] =>
-    ms === undefined ? [] : [[{ queue: name }, ms / 1000]],
-  )
+  const ages = queueSeries.rows.map(({ name = '', oldestWaitMs: ms }): Sample => [{ queue: name }, ms / 1000])
   out.family('corosync_queue_oldest_job_age_seconds', 'gauge', 'Wait of the oldest pending job of the queue.', ages)
   out.gauge('corosync_queues_unlabelled', 'Queues that appear only in the totals.', queueSeries.unlabelled)
 }

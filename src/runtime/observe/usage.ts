@@ -39,8 +39,8 @@ export interface QueueUsage extends Named {
   readonly dead: number
   /** Clients that wait for a job. Each counts once, whatever its concurrency. */
   readonly waiting: number
-  /** How long the oldest pending job has waited, or 0. Absent if the server is of version 0.2.0. */
-  readonly oldestWaitMs?: number
+  /** How long the oldest pending job has waited, or 0. */
+  readonly oldestWaitMs: number
 }
 
 export interface MapUsage extends Named {

@@ -38,10 +38,6 @@ export class ShutdownNegotiation {
     this.#options = options
   }
 
-  get inProgress(): boolean {
-    return this.#current !== undefined
-  }
-
   /** Handles a shutdown request. The requester gets its response immediately or when voting is complete. */
   request(requester: CfgProgram, flags: number): void {
     if (flags === ShutdownFlag.immediate) {

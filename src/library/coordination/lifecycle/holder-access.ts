@@ -2,8 +2,7 @@
 // places a mark, and then confirms that it still holds the lock, so the mark of every later holder replaces its own.
 // In: calls. Out: the same in their order, the writes with the mark.
 
-import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError, conditionOf, withFate } from '../../core/errors.js'
+import { withFate } from '../../core/errors.js'
 import type { DataAccess, WriteArguments, WriteTable, WriteTerms } from '../common/store-access.js'
 import type { HolderName } from './mark-writes.js'
 import { failureOfMark, MarkedCalls, type MarkSource } from './marked-calls.js'
@@ -67,14 +66,6 @@ export async function confirmedMark(
     await claim.confirm()
     return mark
   } catch (error) {
-    throw withFate(claim.signal.reason ?? failureOfHolder(error as Error), 'no')
+    throw withFate(claim.signal.reason ?? failureOfMark(error as Error), 'no')
   }
-}
-
-function failureOfHolder(error: Error): Error {
-  if (conditionOf(error) !== 'unknown_call') return failureOfMark(error)
-  return new ClusterError(
-    CsError.NOT_SUPPORTED,
-    'a call under a lock, leadership or job is not available until the server is upgraded',
-  )
 }

@@ -24,7 +24,7 @@ export interface EntryChange<Value> {
   readonly value: Value | undefined
   /** The previous value; undefined if the entry is new, or that value cannot be decoded. */
   readonly before: Value | undefined
-  /** Pass it as `afterRevision` to resume after this change. 0 until all nodes are upgraded. */
+  /** Pass it as `afterRevision` to resume after this change. */
   readonly revision: number
   /** True if earlier changes may be missing. The changes with this mark lead to the current entries. */
   readonly isResync: boolean

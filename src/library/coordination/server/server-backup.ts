@@ -116,7 +116,6 @@ class ByteReader {
   async #receive(): Promise<Uint8Array> {
     const next = await this.#source.next().catch(() => undefined)
     if (next?.done === false) return next.value
-    const reason = 'it has exited, or runs a release without backups'
-    throw new ConnectionLostError(`the coordination server did not finish the backup: ${reason}`)
+    throw new ConnectionLostError('the coordination server did not finish the backup: it has exited')
   }
 }

@@ -15,15 +15,6 @@ const V0_6_LEVEL = 9
 export const FEATURE_LEVEL = V0_6_LEVEL
 /** The lowest level at which a coordination service runs. Lower logs are only replayed, and then switch to it. */
 export const LOWEST_RUNNING_LEVEL = V0_5_LEVEL
-/** The levels of all numbered releases, newest first. */
-export const RELEASE_LEVELS: readonly number[] = [
-  V0_6_LEVEL,
-  V0_5_LEVEL,
-  V0_4_LEVEL,
-  V0_3_LEVEL,
-  V0_2_LEVEL,
-  V0_1_LEVEL,
-]
 
 export const RULE_LEVELS = {
   // Replication

@@ -39,7 +39,7 @@ import { isOneStep } from './voters.js'
 export const SESSIONS_MAX = 4096
 
 /** The state id shared by all states inherited from older releases, which had no log. */
-export const INHERITED_STATE: Fingerprint = [1, 1]
+const INHERITED_STATE: Fingerprint = [1, 1]
 
 export const EntryKind = {
   OPEN: 0,

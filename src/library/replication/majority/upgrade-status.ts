@@ -17,7 +17,7 @@ import type { ReplicaObstacle } from '../machine/blocking-reason.js'
 import type { NodeVersion, UpgradeState } from '../machine/types.js'
 
 /** All releases that do not report their version have this one. */
-export const UNREPORTED_VERSION = '0.1.0'
+const UNREPORTED_VERSION = '0.1.0'
 export const UNKNOWN_VERSION = 'unknown'
 const FINALIZE_HINT = 'finalize the upgrade (corosync-services --finalize-upgrade, or cluster.finalizeUpgrade())'
 

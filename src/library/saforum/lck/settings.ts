@@ -6,7 +6,7 @@ import { SA_AIS_ERR_INVALID_PARAM } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import { warn } from '../common/warnings.js'
 
-export const ORPHAN_KEY = 'lock.orphan_on_close'
+const ORPHAN_KEY = 'lock.orphan_on_close'
 
 /** Rejects if the key cannot be read or is invalid, because the default would release locks. */
 export async function readOrphansOnClose({ cmap }: ClusterHandle): Promise<boolean> {

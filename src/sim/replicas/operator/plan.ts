@@ -5,7 +5,7 @@ import type { QuorumKind } from './quorum.js'
 
 /**
  * The cluster setups. `memory`: no directories. `durable`: maps and queues on disk. `locks`: commits do not wait for
- * the disk. `upgrade`: all replicas start at feature level 1. `device` and `both sides`: the replicas follow the
+ * the disk. `upgrade`: all replicas start at feature level 8. `device` and `both sides`: the replicas follow the
  * cluster's quorum.
  */
 export const SETUPS = ['memory', 'durable', 'locks', 'upgrade', 'device', 'both sides'] as const
@@ -15,7 +15,7 @@ export interface ClusterPlan {
   readonly setup: Setup
   readonly nodes: readonly number[]
   readonly voters: readonly number[]
-  /** The nodes that have a data directory once they run at feature level 4. */
+  /** The nodes that have a data directory once they run this release. */
   readonly onDisk: readonly number[]
   /** If true, a node stops together with its replica. Otherwise its daemon stays in the ring. */
   readonly isEmbedded: boolean

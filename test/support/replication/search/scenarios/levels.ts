@@ -5,7 +5,7 @@
 import {
   FEATURE_LEVEL,
   LOWEST_RUNNING_LEVEL,
-  RELEASE_LEVELS,
+  V0_5_LEVEL,
 } from '../../../../../src/library/replication/consensus/feature-rules.js'
 import { waitFor } from '../availability.js'
 import { Violation } from '../checker.js'
@@ -15,7 +15,7 @@ import { Ledger } from '../ledger.js'
 import type { Move } from '../moves.js'
 import { Scenario } from './scenario.js'
 
-const OLD_LEVEL = RELEASE_LEVELS[1]!
+const OLD_LEVEL = V0_5_LEVEL
 
 export class Upgrade extends Scenario {
   /** By slot: the level that its process supports. */
