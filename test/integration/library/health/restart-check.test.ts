@@ -186,12 +186,12 @@ describe('the safe-to-restart check on real nodes', { skip: unless('loopback net
     assert.match((usage as { restartProblems: string[] }).restartProblems.join(), /server\.crt/)
   })
 
-  it('falls back to the status of a coordination server that is too old for the check', async t => {
+  it('does not pass on a coordination server that lacks the check', async t => {
     const { start, ready, secrets } = await site(t, 1)
     const node = await start(1)
     const { 'node.checkRestart': _, ...table } = LISTENER_CALLS
     await ClientListener.start(node, secrets.listen, { table })
-    await assert.doesNotReject(ready(node, 60_000))
+    await assert.rejects(ready(node, 60_000), /no call 'node\.checkRestart'/)
   })
 })
 
