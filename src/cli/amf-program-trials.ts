@@ -16,6 +16,7 @@ import {
   openTrialOf,
   trialBlocker,
 } from '../library/availability/manager/model/program-trials.js'
+import { asReplicated } from '../library/availability/manager/plain-text.js'
 import { hasOrders } from '../library/availability/manager/progress.js'
 import type { TrialOutcome } from './amf-trials.js'
 
@@ -24,7 +25,7 @@ type Placement = { readonly subject: string } & ({ readonly unit: CatalogUnit } 
 
 /** After a success, the chosen standbys stay stopped until a model is loaded, or this process exits. */
 export async function tryPrograms(service: AmfService, model: AmfModel, timeoutMs: number): Promise<TrialOutcome> {
-  const next = new Catalog(model)
+  const next = new Catalog(asReplicated(model))
   const stop = new AbortController()
   const { signal } = stop
   setTimeout(() => stop.abort('there is no result within --timeout'), timeoutMs).unref()

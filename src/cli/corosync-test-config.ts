@@ -5,7 +5,6 @@
 import { closeSync, openSync } from 'node:fs'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { withEngineLimits } from '../daemon/engine-limits.js'
-import { AFTER_UPGRADE } from '../engine/config/amf/fencing-declaration.js'
 import { namedMonitorWarnings } from '../engine/config/amf/named-monitors.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
@@ -98,13 +97,16 @@ export function testConfiguration(options: TestOptions): number {
   return configuration.refusals[0]?.exitCode ?? (isComplete ? 0 : ExitCode.CONFIGURATION)
 }
 
-/** Under a hold, `fencing = none` cannot be loaded yet, so its absence is only a warning. */
+const UNDER_HOLD =
+  'In a new cluster, a takeover needs confirm-down until then. During an upgrade from 0.5.0, load that line after it is finished.'
+
+/** Under a hold, `fencing = none` may not be loadable yet, so its absence is only a warning. */
 function fencingLines({ availability, map }: Configuration, environment: TestOptions['environment']): ReportLine[] {
   const missing = availability?.missingFencing
   if (missing === undefined) return []
   const text = `${availability!.file}: ${missing}.`
   if (hasRule(allowedLevel(map.get(HOLD_KEY)?.value, environment), 'declaredFencing')) return [{ level: 'error', text }]
-  return [{ level: 'warning', text: `${text} ${AFTER_UPGRADE}.` }]
+  return [{ level: 'warning', text: `${text} ${UNDER_HOLD}` }]
 }
 
 function printed(lines: readonly ReportLine[], style: LoggingConfiguration, timeMs: number): string {

@@ -164,6 +164,12 @@ describe('corosync-amf load with a changed hot standby', { skip: unless('binding
     assert.match(`${alone.code} ${alone.stderr}`, /^0 .*was not tried: the service has no standby/)
   })
 
+  it('tries no program that is unchanged', async () => {
+    await start('n1')
+    const { code, stderr } = await load(hot('c', program('old')))
+    assert.deepEqual([code, stderr], [0, ''])
+  })
+
   it('warns that the program of a renamed service is not tried', async () => {
     await start('n1 n2')
     services++
