@@ -427,6 +427,11 @@ export interface AmfState {
    * @internal
    */
   programTrial?: OpenTrial | EndedTrial
+  /**
+   * The digest of the last model that has failed its trial since a load. A start does not apply it.
+   * @internal
+   */
+  failedModel?: string
   /** The digests of the models that were replaced, oldest first. */
   replaced?: readonly string[]
   /** True once work is being assigned. Before that, units have the startup timeout in which to start. */

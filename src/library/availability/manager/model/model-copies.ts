@@ -52,11 +52,12 @@ export function noteStart(state: AmfState, owner: AmfOwner, kind: CopyKind | und
   if (known?.pid !== undefined) return false
   if (kind !== undefined) noteCopy(state, owner, kind, digestOf(model))
   if (known === undefined) return state.awaitsModel === true && state.replaced === undefined
-  return known.isEdit && (state.awaitsModel === true || !state.isStarted)
+  return known.isEdit && known.digest !== state.failedModel && (state.awaitsModel === true || !state.isStarted)
 }
 
 /** Call this before the loaded model is replaced. */
 export function noteLoad(state: AmfState): void {
+  delete state.failedModel
   state.replaced = [...(state.replaced ?? []), loadedDigest(state)].slice(-REPLACED_MAX)
   // The copy of an absent node may have changed before this load, or after it.
   state.copies = (state.copies ?? []).filter(({ pid }) => pid !== undefined).map(copy => ({ ...copy, isEdit: false }))

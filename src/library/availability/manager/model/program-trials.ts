@@ -11,6 +11,7 @@ import { isDoneNow } from '../history.js'
 import { type AmfOwner, isSameOwner } from '../state.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import { stoppingComponents } from './model-change.js'
+import { digestOf } from './model-copies.js'
 import { diffModels, needsRestart } from './model-diff.js'
 import { missingCopies } from './required-copies.js'
 
@@ -175,7 +176,10 @@ export function noteProgramTrial(
   if (!isSameOwner(owner, context.node(context.catalog.units.get(unit)!).owner))
     return "this process is not the agent of the unit's node"
   if (failure === undefined) tried.isPassed = true
-  else endTrial(context, { id, reason: failure, failedUnit: unit })
+  else {
+    context.state.failedModel = digestOf(openTrialOf(context)!.model)
+    endTrial(context, { id, reason: failure, failedUnit: unit })
+  }
   return undefined
 }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { needsFence } from '../../../../../../src/library/availability/manager/fencing.js'
 import { Catalog } from '../../../../../../src/library/availability/manager/model/catalog.js'
+import { digestOf } from '../../../../../../src/library/availability/manager/model/model-copies.js'
 import {
   changedPrograms,
   isTrialDue,
@@ -50,6 +51,19 @@ function trying() {
 }
 
 describe('the trial of changed programs', () => {
+  it('keeps a restart of all nodes from applying a file that has failed it', () => {
+    for (const failure of ['exit code 1', undefined]) {
+      const { side, model, report } = trying()
+      for (const each of [side.manager.state!.model, model])
+        for (const node of [1, 2]) side.submit(node, { do: 'file', digest: digestOf(each) })
+      report(failure)
+      for (const node of [1, 2]) side.submit(node, { do: 'leave' })
+      side.manager.restore(side.manager.snapshot())
+      side.manager.restarted()
+      assert.equal(side.submit(1, { do: 'load', model, kind: 'file' }).isDone, failure === undefined)
+    }
+  })
+
   for (const [what, next, names] of [
     ['another command', NEW, ['c']],
     ['another stop timeout', hot('c', 'run = /old\nstop_timeout = 5'), []],
