@@ -28,6 +28,11 @@ export class Operator {
   #actions = 0
   /** After a ring that may lack a quorum decision, or a long block, which is a pause as with the `dgram` engine. */
   #mayBeOutOfSync = false
+  /**
+   * Set from a new disk to the end of the procedure, if the nodes follow the quorum. A node that pauses meanwhile
+   * cannot know whether the lost disk had continued alone, so it needs a forced recovery (docs/how-to/two-nodes.md).
+   */
+  #mustNotPause = false
 
   constructor(stage: Stage) {
     this.stage = stage
@@ -123,6 +128,7 @@ export class Operator {
   replaceDisks(hosts: readonly Host[]): void {
     for (const { disks, nodeId } of hosts) {
       if (disks.size > 0) this.stage.fault('new disks', `node ${nodeId} gets a new disk`)
+      this.#mustNotPause ||= this.followsQuorum && disks.size > 0
       disks.clear()
     }
   }
@@ -169,6 +175,10 @@ export class Operator {
     deployment.review()
   }
 
+  get #busyMsMax(): number {
+    return this.#mustNotPause ? this.stage.setup.tokenMs / 2 : Number.POSITIVE_INFINITY
+  }
+
   #maybeDisturb(): void {
     const { prng, scheduler } = this.stage
     const action = ++this.#actions
@@ -177,7 +187,7 @@ export class Operator {
       await this.stage.nextEvent(prng.pick(EVENTS))
       if (action !== this.#actions) return
       if (prng.chance(0.4)) await this.#renewRing(prng.pick(this.hosts))
-      else await this.block(prng.pick(this.hosts), prng.pick(BUSY_MS))
+      else await this.block(prng.pick(this.hosts), Math.min(prng.pick(BUSY_MS), this.#busyMsMax))
     }
     disturb().catch(scheduler.fail)
   }
@@ -250,6 +260,7 @@ export class Operator {
     const lost = await this.audit.settle(this.stage.prng.pick(this.hosts))
     for (const host of this.hosts) await this.audit.serve(host)
     this.#mayBeOutOfSync = false
+    this.#mustNotPause = false
     return lost
   }
 }
