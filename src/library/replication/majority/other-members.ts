@@ -43,12 +43,15 @@ export class OtherMembers {
     this.#output = output
   }
 
-  membershipChanged(everyone: readonly Member[], left: readonly Member[]): void {
+  /** Returns true if the last optimistic replica has left with the only state, which an empty one must not replace. */
+  membershipChanged(everyone: readonly Member[], left: readonly Member[]): boolean {
+    const hadState = !this.hasLog && left.some(member => this.#isOptimistic(member))
     this.#everyone = everyone
     this.#timeouts = 0
     for (const member of left) {
       for (const set of [this.#majority, this.#optimistic, this.#reported]) set.delete(keyOf(member))
     }
+    return hadState && this.#optimistic.size === 0
   }
 
   hear(from: Member, bytes: Uint8Array): Heard {
@@ -83,7 +86,8 @@ export class OtherMembers {
     const members = this.#everyone.filter(member => this.#optimistic.has(keyOf(member)))
     const nodes = [...new Set(members.map(({ nodeId }) => nodeId))]
     const cause = `replicas whose quorum is no majority run on ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`
-    const remedy = 'give this replica the same quorum, or stop them, which discards their state'
+    const remedy =
+      'give this replica the same quorum, or stop them, which discards their state, and then restart this one'
     return { kind: 'answers', nodes, text: `${cause}: ${remedy}` }
   }
 

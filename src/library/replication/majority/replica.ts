@@ -47,7 +47,7 @@ import type {
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
-import { haltError } from './halt-errors.js'
+import { haltError, otherQuorumError } from './halt-errors.js'
 import { encodeLogNotice, OtherMembers } from './other-members.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
@@ -611,8 +611,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     left: readonly MemberChange[] = [],
     joined: readonly MemberChange[] = [],
   ): void {
-    this.#others.membershipChanged(everyone, left)
-    this.#countMembers(left, joined)
+    const isStateGone = this.#others.membershipChanged(everyone, left)
+    if (isStateGone && !this.#isClosed) this.#options.output.failed(otherQuorumError())
+    else this.#countMembers(left, joined)
   }
 
   #countMembers(left: readonly MemberChange[] = [], joined: readonly MemberChange[] = []): void {

@@ -58,7 +58,7 @@ const states = (replicas: readonly SimReplica[]) => replicas.map(({ core }) => c
 
 for (const isAgreed of [false, true]) {
   describe(`majority replicas beside an optimistic one, with ${isAgreed ? 'agreed' : 'safe'} delivery`, () => {
-    it('create no second state while it runs, name it, and do not stop it', () => {
+    it('create no second state, name it, do not stop it, and fail when it leaves with its state', () => {
       const stage = new Stage(isAgreed)
       const optimistic = stage.start(3, 'optimistic')
       stage.pass(1)
@@ -75,7 +75,7 @@ for (const isAgreed of [false, true]) {
 
       optimistic.kill()
       stage.pass(5)
-      assert.deepEqual([states(replicas), replicas[0]!.list], [ACTIVE, ['early']])
+      for (const { failure } of replicas) assert.match(`${failure}`, /quorum is no majority have left/)
     })
 
     it('keep their log, and transfer it to a new replica', () => {

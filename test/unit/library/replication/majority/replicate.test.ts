@@ -54,6 +54,19 @@ describe("a replica with quorum 'majority'", () => {
       keepsWhatWasAnswered(agreed))
   }
 
+  it('does not continue with an empty state after a rolling restart from a smaller quorum', async () => {
+    const [cpg, all] = await writers({ quorum: 0 })
+    await settled(cpg, all[0]!.replica.submit('a'))
+    const early: Promise<unknown>[] = []
+    for (const { node, replica } of all) {
+      await settled(cpg, replica.close())
+      const next = await settled(cpg, replicate(node.cluster, 'diary', new Diary(), { quorum: 'majority' }))
+      if (early.length < 2) early.push(next.submit('b').catch(String))
+      await quiesce(cpg)
+    }
+    for (const error of await settled(cpg, Promise.all(early))) assert.match(`${error}`, /cannot take over their state/)
+  })
+
   async function keepsWhatWasAnswered(agreed: readonly number[]): Promise<void> {
     const [cpg, all] = await writers({}, undefined, agreed)
     const [a, b, c] = all as [Writer, Writer, Writer]
