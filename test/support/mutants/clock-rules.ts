@@ -30,14 +30,14 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'only replica with a running clock returns': [
       ['a stale stamp is a clock', set('observed-stamps-are-no-clock', 'true')],
     ],
-    'gets the replicated clock from a peer': [
-      ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
-    ],
     'after a backup': [['stamps carry their own clock', skip('stamps-carry-median-clock')]],
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
   }),
   ...caughtIn('unit/library/coordination/replica/time-keeper', {
+    'sends its own reading before the peer': [
+      ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
+    ],
     'does not set the clock of that replica': [
       ['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')],
     ],

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
+import { REPLY_MS } from '../../../../../src/library/coordination/replica/wall-clocks.js'
 import { ClockOffsets } from '../../../../../src/library/coordination/state/clock-offsets.js'
 import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
 
@@ -52,6 +53,48 @@ describe('the replicated clock, when it is started late after a restart of the w
 
   it('does not jump if another replica is already using it', async () => {
     assert.equal(await timeAfterLateStart(3000), 3000)
+  })
+})
+
+describe('a replica that has started the service time late, and gets no reading from its peer,', () => {
+  it('sends its own reading before the peer stops waiting for one', async () => {
+    let nowMs = 0
+    const waits: (() => void)[] = []
+    const submittedAt: number[] = []
+    const commits: (() => void)[] = []
+    const after = (ms: number, act: () => void) => {
+      const dueMs = nowMs + ms
+      waits.push(() => {
+        nowMs = dueMs
+        act()
+      })
+      return { unref: () => ({ cancel: () => {} }) }
+    }
+    const algorithm = {
+      state: 'active',
+      index: 1,
+      pending: 0,
+      established: [SELF, OTHER],
+      sync: (resolve: () => void) => resolve(),
+      submit: (_: Uint8Array, resolve: () => void) => {
+        submittedAt.push(nowMs)
+        commits.push(resolve)
+      },
+    }
+    const time = { micros: 0, timeOfDay: 0, isRunning: true }
+    const machine = { time, timeEpoch: 0, offsets: new ClockOffsets(), observers: new Set() }
+    const timers = { now: () => nowMs, timeOfDay: () => nowMs, after }
+    const driver = { algorithm, timers, relayedCommands: 0, commitLatency: { add: () => {} } }
+    const keeper = new TimeKeeper({ machine, driver, self: SELF, configured: () => [1, 2], warn: assert.fail } as never)
+    keeper.settle()
+    await setImmediate()
+    nowMs = 400
+    time.micros = START_MICROS
+    keeper.stamped({ reading: 0, timeOfDay: 0 }, SELF, { kind: 'ask', id: 1 }, true)
+    while (commits.length > 0) await setImmediate(commits.shift()!())
+    assert.deepEqual(submittedAt, [0, 400], 'the request, and its repetition')
+    await setImmediate(waits.shift()!())
+    assert.deepEqual([submittedAt.slice(2), keeper.clock.isKnown], [[400 + REPLY_MS / 2], false])
   })
 })
 
