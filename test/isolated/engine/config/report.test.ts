@@ -195,7 +195,9 @@ describe('corosync -t', () => {
     return { status, stdout, stderr }
   }
 
-  it('refuses an amf.conf without a choice of fencing, and only warns under a hold', () => {
+  it('refuses an amf.conf without a choice of fencing, and only warns under a hold', {
+    skip: unless('binding'),
+  }, () => {
     const file = join(folder, 'amf.conf')
     const run = (line: string, environment = {}) => {
       writeFileSync(file, `${line}\nservice = s {\nnodes = n1\ncomponent = c {\nrun = /bin/true\n}\n}\n`)
