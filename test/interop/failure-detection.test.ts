@@ -63,7 +63,9 @@ for (const [name, config] of RINGS) {
     it('differ from one that stops, whose leave message names the run id that a C daemon has forwarded', async () => {
       await cluster.stop(2, 'SIGTERM')
       await cluster.settled([1, 3, 4])
-      for (const node of [1, 3, 4]) assert.doesNotMatch(cluster.log(node), /Failed to receive the leave message/)
+      // Node 1 gets the first copy. If node 2 is then preempted, the others may form the ring before they get theirs.
+      assert.doesNotMatch(cluster.log(1), /Failed to receive the leave message/)
+      await cluster.logs(1, /node 2 left cleanly/)
       cluster.start(2)
       await cluster.settled([1, 2, 3, 4])
     })
