@@ -174,7 +174,7 @@ export class AmfService {
     const isDeclared = hasRule(this.replica.level, 'declaredFencing')
     const released = isDeclared ? undefined : state && nodeReleasedBy(AmfManager.contextOf(this.manager)!, model)
     const refusal = released
-      ? `it drops the fence agent of the lost node ${released}. Make sure that it is off, and run confirm-down first`
+      ? `it drops the fence agent of node ${released}, which has no armed watchdog. First load a model with both, while that node runs. To remove a lost node, run confirm-down first`
       : missing
     if (isDeclared || state === undefined || isNewCluster(state)) {
       if (refusal !== undefined) throw new ClusterError(CsError.INVALID_PARAM, `the model is refused: ${refusal}`)

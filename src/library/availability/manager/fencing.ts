@@ -136,14 +136,16 @@ export function withholdsExpiry(context: ManagerContext, nodeDn: string): boolea
 
 /**
  * At feature level 8, the switch to a model without a lost node's fence agent would release that node, even for a
- * watchdog that it has never armed. Returns the name of such a node, for which the sender must refuse the model.
+ * watchdog that it has never armed. A running node may be lost while that switch is pending, so its watchdog must be
+ * armed first. Returns the name of such a node, for which the sender must refuse the model.
  */
 export function nodeReleasedBy(context: ManagerContext, model: AmfModel): string | undefined {
   if (!isNewCluster(context.state) || waivesFencing(model)) return undefined
   const [, released] =
     [...context.catalog.nodes].find(([dn, { name, fence }]) => {
-      const isDropped = fence !== undefined && model.nodes.find(each => each.name === name)?.fence === undefined
-      return isDropped && isLost(context, dn) && !context.state.nodes.get(dn)!.hasWatchdog
+      const next = model.nodes.find(each => each.name === name)
+      if (fence === undefined || next?.fence !== undefined || context.state.nodes.get(dn)!.hasWatchdog) return false
+      return next?.watchdog !== undefined || isLost(context, dn)
     }) ?? []
   return released?.name
 }

@@ -93,15 +93,18 @@ describe('a new model without a choice of fencing', () => {
     assert.deepEqual(loseActive(upgraded(side)), [])
   })
 
-  it('takes no watchdog in place of the fence agent of a lost node', () => {
+  it('takes a watchdog in place of a fence agent only once it is armed', () => {
     const fenced = SERVICE + WATCHDOGS.replaceAll('watchdog = /dev/watchdog', 'fence = /f')
     const side = new ManagerSide(fenced, {}, V0_5_LEVEL)
     for (const node of [1, 2]) joinAsCurrent(side, node)
     side.obey()
     const released = (text: string) => nodeReleasedBy(side.context, readModel(text))
-    assert.equal(released(SERVICE + WATCHDOGS), undefined)
+    assert.equal(released(SERVICE + WATCHDOGS), 'n1', 'it may be lost while the load is pending')
+    assert.equal(released(fenced.replaceAll('fence = /f', 'fence = /f\nwatchdog = /dev/watchdog')), undefined)
     assert.deepEqual(loseActive(side), [])
     assert.deepEqual([SERVICE + WATCHDOGS, fenced, DECLARED].map(released), ['n1', undefined, undefined])
+    for (const node of [1, 2]) side.join(node, { ...currentFacts(side), hasWatchdog: true })
+    assert.equal(released(SERVICE + WATCHDOGS), undefined)
   })
 
   it('stays new when an agent of 0.5.0 joins later', () => {
