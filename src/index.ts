@@ -141,15 +141,17 @@ export { NotAMemberError } from './library/membership/errors.js'
 export type { ClusterMember } from './library/membership/node-list.js'
 export type { Coordinator, CoordinatorChannel } from './library/network-client/coordinator.js'
 export type { BackupInfo, BackupOptions } from './library/operations/backup.js'
-export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
-export type { AppliedCommand } from './library/replication/machine/history.js'
 export type {
   CommandMeta,
-  Discarded,
-  ReplicaState,
-  ReplicasChange,
+  MachineMeta,
+  RestoreMeta,
+  Snapshot,
+  SnapshotMeta,
   StateMachine,
-} from './library/replication/machine/types.js'
+} from './library/replication/application/types.js'
+export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
+export type { AppliedCommand } from './library/replication/machine/history.js'
+export type { Discarded, ReplicaState, ReplicasChange } from './library/replication/machine/types.js'
 export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
 export { connect } from './library/startup/connect.js'

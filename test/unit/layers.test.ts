@@ -96,7 +96,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
 // biome-ignore format: a table
 const PARTS: Readonly<Record<string, string>> = {
   'engine/totem':           '. ordering membership failure-detection single-ring',
-  'library/replication':    'consensus primary machine storage majority optimistic .',
+  'library/replication':    'consensus primary machine storage majority optimistic application .',
   'library/coordination':   `state common replica server-connection client-copy lifecycle maps queues locks channels
                              handlers server`,
   'library/health':         'explain check .',
@@ -123,7 +123,7 @@ const PURE = [
   /^library\/saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
   /^library\/membership\/(changes|cluster-names|disks|first-contact|given-addresses|gossip|list-editor|member-checks|messages|node-list|places|retired|retired-hosts|unedited)$/,
   /^library\/availability\/(manager|agent\/state)\//,
-  /^library\/replication\/handover$/,
+  /^library\/replication\/(handover$|application\/(?!registry))/,
   /^testing\/virtual-clock$/,
   // Membership histories give the event loop a turn, so that the promises of the list editor run.
   /^sim\/(?!replicas\/(campaign|membership\/run)$)/,

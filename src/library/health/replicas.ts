@@ -17,7 +17,7 @@ import { memoryOf } from '../core/node-memory.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../replication/driver.js'
-import { applicationReplicas } from '../replication/replicate.js'
+import { applicationReplicas } from '../replication/registry.js'
 import { VOTER_PROBE_MS } from './voter-probe.js'
 
 /** How long the coordination server may take to report its status. */
@@ -74,10 +74,10 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
 export async function applicationReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
   const { nodeId } = cluster
   const voters = (await ConfiguredNodes.of(cluster)).lists?.voters ?? []
-  return Array.from(applicationReplicas(cluster), ([driver, followsConfiguration]) =>
+  return Array.from(applicationReplicas(cluster).values(), ({ driver, voters: follows }) =>
     readingOf(`replica:${driver.name}`, driver, {
       nodeId,
-      voters: followsConfiguration ? voters : [],
+      voters: follows === 'configuration' ? voters : [],
       mustStore: true,
     }),
   )

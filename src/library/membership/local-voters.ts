@@ -6,16 +6,16 @@ import type { ClusterHandle } from '../core/handle.js'
 import { syncReplica } from '../replication/commands.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../replication/driver.js'
-import { applicationReplicas } from '../replication/replicate.js'
+import { applicationReplicas } from '../replication/registry.js'
 import type { FollowingReplica } from './list-editor.js'
 
 /** The replicas whose voters follow the node list. */
 export function followingReplicas(cluster: ClusterHandle): readonly FollowingReplica[] {
   const services = [...loadedReplicas(cluster)].filter(([, replica]) => replica.status !== undefined)
-  const others = [...applicationReplicas(cluster)].filter(([, follows]) => follows)
+  const others = [...applicationReplicas(cluster).values()].filter(({ voters }) => voters !== 'fixed')
   return [
     ...services.map(([name, { driver }]) => following(name, driver)),
-    ...others.map(([driver]) => following(driver.name, driver)),
+    ...others.map(({ driver }) => following(driver.name, driver)),
   ]
 }
 
@@ -31,9 +31,10 @@ export function replicaThatNeeds(
   staying: readonly number[],
 ): string | undefined {
   const rest = new Set(staying.filter(id => id !== nodeId))
-  for (const [{ name, algorithm }, follows] of applicationReplicas(cluster)) {
-    const { voters = [] } = algorithm
-    if (!follows && voters.includes(nodeId) && countVoters(voters, rest) < majorityOf(voters)) return name
+  for (const [name, replica] of applicationReplicas(cluster)) {
+    const { voters = [] } = replica.driver.algorithm
+    if (replica.voters === 'fixed' && voters.includes(nodeId) && countVoters(voters, rest) < majorityOf(voters))
+      return name
   }
   return undefined
 }

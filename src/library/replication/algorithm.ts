@@ -13,13 +13,13 @@ import { FEATURE_LEVEL } from './consensus/feature-rules.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { majorityOf } from './consensus/voters.js'
 import { encodeSnapshot } from './machine/queue.js'
-import type { GivenSnapshot, ReplicaOutput, ReplicationAlgorithm, StateMachine } from './machine/types.js'
+import type { GivenSnapshot, LogMachine, ReplicaOutput, ReplicationAlgorithm } from './machine/types.js'
 import { MajorityReplica } from './majority/replica.js'
 import { OptimisticReplica } from './optimistic/replica.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 
 export interface AlgorithmOptions<Result> {
-  readonly machine: StateMachine<Result, GivenSnapshot>
+  readonly machine: LogMachine<Result, GivenSnapshot>
   readonly quorum: number | 'majority' | undefined
   /** Set if the voters follow the configuration. */
   readonly configured: (Pick<ConfiguredNodes, 'lists'> & Partial<Pick<ConfiguredNodes, 'changing'>>) | undefined

@@ -14,7 +14,8 @@ import {
   wrongArgument,
 } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
-import type { GivenSnapshot, StateMachine } from './machine/types.js'
+import type { StateMachine } from './application/types.js'
+import type { GivenSnapshot, LogMachine } from './machine/types.js'
 import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'
 
@@ -89,7 +90,7 @@ function checkQuorum(name: string, quorum: unknown): void {
  * Rejects early if `snapshot` does not return bytes, rather than at the first state transfer. A `snapshot` that throws
  * is accepted, because it may work later.
  */
-export async function checkSnapshot(machine: StateMachine<unknown, GivenSnapshot>): Promise<void> {
+export async function checkSnapshot(machine: LogMachine<unknown, GivenSnapshot>): Promise<void> {
   let state: unknown
   try {
     state = await machine.snapshot()

@@ -3,22 +3,22 @@
 // states the guarantees, including those for partitions that merge.
 
 import { CsError } from '../../base/cs-errors.js'
-import { FeatureKey } from '../core/context.js'
 import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validation/arguments.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
+import { ApplicationMachine } from './application/machine.js'
+import type { Snapshot, StateMachine } from './application/types.js'
 import { checkReplicate, checkSnapshot, configuredVoters, isMajority, quorumOf } from './arguments.js'
 import { submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
-import type { Discarded, GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'
-import { observeCalls, RestartingDriver } from './restarting-driver.js'
+import type { Discarded, ReplicaState } from './machine/types.js'
+import { applicationReplicas } from './registry.js'
+import { RestartingDriver } from './restarting-driver.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
-
-const APPLICATION_REPLICAS = new FeatureKey<Map<ReplicaDriver<unknown>, boolean>>()
 
 /** A replica with any result type. */
 export type AnyReplica = Pick<Replica<unknown>, keyof Replica<unknown>>
@@ -78,11 +78,12 @@ export interface ReplicaOptions extends DiskOptions {
 export async function replicate<Result>(
   cluster: ClusterHandle,
   name: string,
-  machine: StateMachine<Result, GivenSnapshot>,
+  machine: StateMachine<Result, Snapshot>,
   options: ReplicaOptions = {},
 ): Promise<Replica<Result>> {
   checkReplicate(cluster, name, machine, options)
-  await checkSnapshot(machine)
+  const adapted = new ApplicationMachine(machine)
+  await checkSnapshot(adapted)
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   const { quorum } = options
   const hasMajority = isMajority(cluster, quorumOf(cluster, quorum))
@@ -91,18 +92,19 @@ export async function replicate<Result>(
     openReplicaDirectory(cluster, name, options, hasMajority)
   const directory = await openDirectory()
   try {
-    const replica = new Replica(cluster, name, { machine, quorum, configured, directory }, options, openDirectory)
+    const replica = new Replica(
+      cluster,
+      name,
+      { machine: adapted, quorum, configured, directory },
+      options,
+      openDirectory,
+    )
     await replica.join()
     return replica
   } catch (error) {
     await directory?.close()
     throw error
   }
-}
-
-/** The open replicas of `replicate`, and whether the voters of each follow the configuration. */
-export function applicationReplicas(cluster: ClusterHandle): Map<ReplicaDriver<unknown>, boolean> {
-  return cluster.context.feature(APPLICATION_REPLICAS, () => new Map())
 }
 
 /**
@@ -114,37 +116,38 @@ export class Replica<Result> {
   readonly name: string
   readonly #drivers: RestartingDriver<Result>
 
-  /** Created by `replicate`. `reopen` opens the directory again after an outage. */
+  /** @internal Created by `replicate`. `reopen` opens the directory again after an outage. */
   constructor(
     cluster: ClusterHandle,
     name: string,
-    setup: AlgorithmOptions<Result>,
+    setup: AlgorithmOptions<Result> & { readonly machine: ApplicationMachine<Result> },
     options: ReplicaOptions,
     reopen?: () => Promise<ReplicaDirectory | undefined>,
   ) {
-    const calls = cluster.context.reconnector && observeCalls(setup.machine)
-    const machine = calls?.machine ?? setup.machine
+    const { machine } = setup
+    const voters = setup.configured === undefined ? 'fixed' : 'configuration'
     let { directory } = setup
     this.name = name
     this.#drivers = new RestartingDriver(cluster, {
       create: callbacks =>
         new ReplicaDriver(cluster, name, {
           ...callbacks,
-          create: output => createAlgorithm(cluster, { ...setup, machine, directory }, output),
+          create: output => createAlgorithm(cluster, { ...setup, directory }, output),
           quorumTimeoutMs: options.quorumTimeoutMs,
           directory,
           path: options.directory,
           onDiscarded: lost => options.onDiscarded?.(lost, this),
         }),
       prepare: async () => {
-        await calls?.settled()
+        await machine.settled()
         directory = await reopen?.()
       },
       onChange: (state, members) => {
         // During an outage the driver is closed, although the replica is not.
         const isOpen = state !== 'closed' && this.#driver.algorithm.state !== 'closed'
-        if (isOpen) applicationReplicas(cluster).set(this.#driver, setup.configured !== undefined)
-        else applicationReplicas(cluster).delete(this.#driver)
+        const replicas = applicationReplicas(cluster)
+        if (isOpen) replicas.set(name, { driver: this.#driver, machine, voters })
+        else if (replicas.get(name)?.machine === machine) replicas.delete(name)
         options.onChange?.(state, members, this)
       },
       onEnd: error => options.onEnd?.(error, this),

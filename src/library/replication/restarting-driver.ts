@@ -7,10 +7,9 @@ import { ClosedError, withFate } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { Restarter } from '../core/reconnect/restarter.js'
-import { isPromise } from '../core/validation/arguments.js'
 import { syncReplica } from './commands.js'
 import type { ReplicaDriver, ReplicaDriverOptions } from './driver.js'
-import type { GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'
+import type { ReplicaState } from './machine/types.js'
 
 export type DriverCallbacks = Pick<ReplicaDriverOptions<unknown>, 'onChange' | 'onEnd'>
 
@@ -214,26 +213,5 @@ export class RestartingDriver<Result> {
 
   #wake(): void {
     for (const wake of this.#waiting.splice(0)) wake()
-  }
-}
-
-/** Observes the promises of a state machine, so that the next driver does not call it before they have settled. */
-export function observeCalls<Result>(machine: StateMachine<Result, GivenSnapshot>): {
-  readonly machine: StateMachine<Result, GivenSnapshot>
-  settled(): Promise<unknown>
-} {
-  let last: unknown
-  const observe = <Value>(result: Value): Value => {
-    if (isPromise(result)) last = result
-    return result
-  }
-  return {
-    machine: {
-      apply: (command, meta) => observe(machine.apply(command, meta)),
-      snapshot: () => observe(machine.snapshot()),
-      restore: snapshot => observe(machine.restore(snapshot)),
-      membersChanged: change => observe(machine.membersChanged?.(change)),
-    },
-    settled: () => Promise.allSettled([last]),
   }
 }

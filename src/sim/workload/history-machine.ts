@@ -2,7 +2,7 @@
 // the applied entries, so that each state includes its position in the history. Input: commands and membership changes.
 // Must not depend on replicas, groups or time.
 
-import type { ReplicasChange, StateMachine } from '../../library/replication/machine/types.js'
+import type { LogMachine, ReplicasChange } from '../../library/replication/machine/types.js'
 import type { HistoryPlace } from '../checker/committed.js'
 import { hashText } from '../trace.js'
 import { type Applied, AuditedMachine, type MachineName } from './machines.js'
@@ -10,7 +10,7 @@ import { type Applied, AuditedMachine, type MachineName } from './machines.js'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-export class HistoryMachine implements StateMachine<Applied> {
+export class HistoryMachine implements LogMachine<Applied> {
   readonly audited: AuditedMachine
   /** Called for every applied command or membership change. */
   readonly #told: (words: string, repeated: boolean) => void

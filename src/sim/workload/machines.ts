@@ -2,7 +2,7 @@
 // JSON. Output: results and state digests. The state includes each client's last command number, so that a duplicate is
 // detected even after a state transfer. Must not depend on replicas, groups or time.
 
-import type { StateMachine } from '../../library/replication/machine/types.js'
+import type { LogMachine } from '../../library/replication/machine/types.js'
 import { hashBytes } from '../../runtime/recorder/payload-hash.js'
 import type { Prng } from '../prng.js'
 import { hashText } from '../trace.js'
@@ -140,7 +140,7 @@ interface Proposal {
 }
 
 /** A state machine that also records each client's last command number. */
-export class AuditedMachine implements StateMachine<Applied> {
+export class AuditedMachine implements LogMachine<Applied> {
   readonly #rules: Rules<KeyValueCommand | QueueCommand>
   /** Per submitter, the number of its last command. */
   #last: Map<number, number> = new Map()

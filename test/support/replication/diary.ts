@@ -1,8 +1,8 @@
 // A replicated state machine for tests: each command is appended to a text.
 
-import type { StateMachine } from '../../../src/library/replication/machine/types.js'
+import type { LogMachine } from '../../../src/library/replication/machine/types.js'
 
-export class Diary implements StateMachine<number> {
+export class Diary implements LogMachine<number> {
   text = ''
   apply(command: Uint8Array): number {
     this.text += new TextDecoder().decode(command)

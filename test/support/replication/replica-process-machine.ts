@@ -23,7 +23,7 @@ export interface Applied {
 export class ObjectStore implements StateMachine<Applied, string> {
   /** Entries in the history: commands, and changes of the replicas. */
   place = 0
-  digest = ''
+  checksum = ''
   #registers: Map<string, string> = new Map()
   #queues: Map<string, string[]> = new Map()
   readonly #entered: (place: number, entry: string) => void
@@ -48,7 +48,7 @@ export class ObjectStore implements StateMachine<Applied, string> {
   }
 
   #enter(entry: string): void {
-    this.digest = digestOf(this.digest, entry)
+    this.checksum = digestOf(this.checksum, entry)
     this.#entered(++this.place, entry)
   }
 
@@ -76,13 +76,13 @@ export class ObjectStore implements StateMachine<Applied, string> {
   }
 
   snapshot(): string {
-    return JSON.stringify([this.place, this.digest, [...this.#registers], [...this.#queues]])
+    return JSON.stringify([this.place, this.checksum, [...this.#registers], [...this.#queues]])
   }
 
   restore(bytes: Uint8Array): void {
     const [place, digest, registers, queues] = JSON.parse(new TextDecoder().decode(bytes))
     this.place = place
-    this.digest = digest
+    this.checksum = digest
     this.#registers = new Map(registers)
     this.#queues = new Map(queues)
   }

@@ -201,7 +201,7 @@ async function perform(word: string): Promise<void> {
     return
   }
   const { store } = await currentState()
-  write({ is: 'end', place: store.place, digest: store.digest })
+  write({ is: 'end', place: store.place, digest: store.checksum })
 }
 
 createInterface({ input: process.stdin })

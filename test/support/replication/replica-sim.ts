@@ -5,7 +5,7 @@ import { CsError } from '../../../src/base/cs-errors.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../../src/engine/services/cpg/types.js'
 import type { RingIdentity } from '../../../src/engine/totem/types.js'
 import { type Member, type MemberChange, toMember, toMemberChange } from '../../../src/library/core/events.js'
-import type { Discarded, ReplicationAlgorithm, StateMachine } from '../../../src/library/replication/machine/types.js'
+import type { Discarded, LogMachine, ReplicationAlgorithm } from '../../../src/library/replication/machine/types.js'
 import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
 import {
   OptimisticReplica,
@@ -21,7 +21,7 @@ export interface Outcome {
   error?: Error
 }
 
-class ListMachine implements StateMachine<number> {
+class ListMachine implements LogMachine<number> {
   list: string[] = []
   apply(command: Uint8Array): number {
     return this.list.push(new TextDecoder().decode(command))

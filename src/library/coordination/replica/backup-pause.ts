@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { FieldReader } from '../../codecs/fields.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { LoggedMembersChange } from '../../replication/consensus/logged-members.js'
-import type { GivenSnapshot, ReplicasChange, ServiceMachine, StateMachine } from '../../replication/machine/types.js'
+import type { GivenSnapshot, LogMachine, ReplicasChange, ServiceMachine } from '../../replication/machine/types.js'
 import { connectionCommand } from '../state/envelope.js'
 
 /** The longest backup pause. It is short compared with the quorum timeout and the availability manager's lease. */
@@ -33,11 +33,11 @@ function pauseOf(command: Uint8Array): number | undefined {
  * acknowledge, so old markers do not slow down a start. The results of delayed calls are promises.
  */
 export function withBackupPause<Result>(
-  machine: Omit<StateMachine<Result>, 'membersChanged'> &
+  machine: Omit<LogMachine<Result>, 'membersChanged'> &
     Required<Pick<ServiceMachine, 'restoreInSteps'>> &
     Omit<ServiceMachine, 'openSnapshot'> & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
-): Required<StateMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {
+): Required<LogMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {
   /** The end of the pause; 0 when there is none. */
   let until = 0
   /**

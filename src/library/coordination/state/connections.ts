@@ -4,7 +4,7 @@ import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../code
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { BASE_LEVEL, FEATURE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
-import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
+import type { LogMachine, ReplicasChange } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
 import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
@@ -79,7 +79,7 @@ export class BatchFailure {
   }
 }
 
-export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {
+export class ConnectedMachine<Result> implements LogMachine<Result | undefined> {
   /** The grant gate; undefined for a service without locks. */
   readonly gate: GrantGate | undefined
   readonly absences = new AbsentReplicas()

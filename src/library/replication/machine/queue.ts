@@ -22,7 +22,7 @@ import { backlogLimitOf } from '../consensus/transfer/transfer-pace.js'
 import { MachineCalls } from './calls.js'
 import { StateDecoder } from './state-decoder.js'
 import { StateLoadError, StateLoader } from './state-loader.js'
-import type { GivenSnapshot, ServiceMachine, StateMachine } from './types.js'
+import type { GivenSnapshot, LogMachine, ServiceMachine } from './types.js'
 
 export interface MachineOwner<Result> {
   /** Removes and returns the callbacks of that command, if this replica submitted it. */
@@ -43,7 +43,7 @@ export interface CommandCallbacks<Result> {
 type Work = Replayed | StateDecoder | (() => void)
 
 export class MachineQueue<Result> {
-  readonly #machine: StateMachine<Result, GivenSnapshot>
+  readonly #machine: LogMachine<Result, GivenSnapshot>
   readonly #self: ReplicaId
   readonly #owner: MachineOwner<Result>
   readonly #calls: MachineCalls
@@ -79,7 +79,7 @@ export class MachineQueue<Result> {
    * settle soon, so its backlog needs no limit.
    */
   constructor(
-    machine: StateMachine<Result, GivenSnapshot>,
+    machine: LogMachine<Result, GivenSnapshot>,
     self: ReplicaId,
     owner: MachineOwner<Result>,
     isService = false,

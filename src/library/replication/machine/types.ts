@@ -1,4 +1,4 @@
-// The types of replicated state: the application's state machine, and the interface of the majority and the optimistic
+// The types of replicated state: the state machine of a log, and the interface of the majority and the optimistic
 // algorithm.
 
 import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
@@ -26,8 +26,8 @@ export interface ServiceMachine {
   restoreInSteps?(input: SnapshotInput): RestoreSteps
 }
 
-/** The second argument of `apply`: the process that submitted the command, and the command's position. */
-export interface CommandMeta extends Member {
+/** The process that submitted a command, and the command's position. */
+export interface EntryMeta extends Member {
   /** The command's number in the history of the state, from 1; the same on every replica. */
   readonly index: number
   /** True if this replica submitted the command. */
@@ -42,35 +42,19 @@ export interface ReplicasChange {
 }
 
 /**
- * The application's state machine, for `replicate`. Each function may return a promise. The next call waits for it, so
- * it must not depend on a later command. If a function other than `apply` throws, the replica closes with that error.
+ * What an algorithm calls: the state machine of a service, or the adapter of an application's. Each function may return
+ * a promise, for which the next call waits. If a function other than `apply` throws, the replica closes.
  */
-export interface StateMachine<Result, Snapshot = Uint8Array> {
-  /**
-   * Applies a command. It must be deterministic: put times and random numbers into the command. Its result or error
-   * settles `submit` on the replica that submitted the command.
-   *
-   * A replica that has received the state catches up in short steps. If the membership changes meanwhile, it applies
-   * the remaining commands at once, because it may have their only copy. That can block the event loop.
-   */
-  apply(command: Uint8Array, meta: CommandMeta): Result
-  /**
-   * Returns a snapshot of the whole state. It is also called at the start, as a check, and with a `directory` after a
-   * received state has been restored.
-   */
+export interface LogMachine<Result, Snapshot = Uint8Array> {
+  apply(command: Uint8Array, meta: EntryMeta): Result
   snapshot(): Snapshot
-  /** Replaces the whole state with a snapshot. */
   restore(snapshot: Uint8Array): void
-  /**
-   * Called when replicas join or leave, with a majority quorum only. It runs between the same two commands on every
-   * replica, so it may change the state, for example to release the locks of replicas that left.
-   */
   membersChanged?(change: ReplicasChange): void
-  /** @internal The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
+  /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
-  /** @internal The state continues, but committed commands may have been lost. Called in log order on all replicas. */
+  /** The state continues, but committed commands may have been lost. Called in log order on all replicas. */
   recovered?(term: Term): void
-  /** @internal True for a command that stores no data. It does not make its side of a partition win a merge. */
+  /** True for a command that stores no data. It does not make its side of a partition win a merge. */
   isBookkeeping?(command: Uint8Array): boolean
 }
 

@@ -36,12 +36,12 @@ import { type ReplicaObstacle, toBlockingReason } from '../machine/blocking-reas
 import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
 import type {
   GivenSnapshot,
+  LogMachine,
   MajorityControl,
   ReplicaHealth,
   ReplicaOutput,
   ReplicaState,
   ReplicationAlgorithm,
-  StateMachine,
   UpgradeState,
 } from '../machine/types.js'
 import type { ReplicaDirectory } from '../storage/directory.js'
@@ -66,7 +66,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly self: Member
   /** Differs between any two replicas that ever have the same node id and pid: a random u32. */
   readonly incarnation: number
-  readonly machine: StateMachine<Result, GivenSnapshot>
+  readonly machine: LogMachine<Result, GivenSnapshot>
   /** Nodes of the cluster: the voters of a new state. */
   readonly configured: readonly number[]
   /** The current configuration, if the voters follow it. Returns undefined while it is unknown. */

@@ -23,12 +23,12 @@ import { DEFAULT_CHUNK_BYTES, MAX_BACKLOG_BYTES, OutgoingState } from '../consen
 import { MachineCalls } from '../machine/calls.js'
 import { History } from '../machine/history.js'
 import type {
-  CommandMeta,
+  EntryMeta,
   GivenSnapshot,
+  LogMachine,
   ReplicaOutput,
   ReplicaState,
   ReplicationAlgorithm,
-  StateMachine,
 } from '../machine/types.js'
 import { sameState, winningStatus } from './election.js'
 import { IncomingState } from './incoming-state.js'
@@ -51,7 +51,7 @@ export interface OptimisticReplicaOptions<Result> {
   readonly self: Member
   /** Differs between any two replicas that ever have the same node id and pid: a random u32. */
   readonly incarnation: number
-  readonly machine: StateMachine<Result, GivenSnapshot>
+  readonly machine: LogMachine<Result, GivenSnapshot>
   /** Nodes that must hold the state for commands to be applied; 0 for no such rule. */
   readonly quorum: number
   readonly output: ReplicaOutput
@@ -583,7 +583,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
       submission?.reject(new ResultUnknownError())
       return
     }
-    const meta: CommandMeta = {
+    const meta: EntryMeta = {
       nodeId: from.nodeId,
       pid: from.pid,
       index: this.#history.point.count,

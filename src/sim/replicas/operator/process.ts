@@ -10,7 +10,7 @@ import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../library/replication/consensu
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
 import { StateLoadError } from '../../../library/replication/machine/state-loader.js'
-import type { ReplicaOutput, ServiceMachine, StateMachine } from '../../../library/replication/machine/types.js'
+import type { LogMachine, ReplicaOutput, ServiceMachine } from '../../../library/replication/machine/types.js'
 import { MajorityReplica, type StateDirectory } from '../../../library/replication/majority/replica.js'
 import type { BusEvent, BusProgram } from '../bus.js'
 import { type CheckedProcess, type OperatorChecker, RECOVERED } from './checker.js'
@@ -123,7 +123,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     else if (plan.usesDirectReports) replica.useDirectReceipts()
   }
 
-  get #machine(): StateMachine<StateNode> & ServiceMachine {
+  get #machine(): LogMachine<StateNode> & ServiceMachine {
     const { steps } = this
     const restore = (snapshot: Uint8Array): void => {
       const state = this.#checker.tree.byId(Number(decoder.decode(snapshot)))

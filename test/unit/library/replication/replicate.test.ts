@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClosedError, NoQuorumError, QueueFullError } from '../../../../src/library/core/errors.js'
-import type { StateMachine } from '../../../../src/library/replication/machine/types.js'
+import type { StateMachine } from '../../../../src/library/replication/application/types.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../src/library/replication/replicate.js'
 import { type FakeCluster, fakeCluster, quiesce, settled } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
