@@ -2,9 +2,11 @@
 // replica directories. Out: the same bytes. Every write is complete and durable at once.
 
 import { randomInt } from 'node:crypto'
+import { basename, dirname, resolve } from 'node:path'
 import { ServiceStorage } from '../library/coordination/replica/disk/service-storage.js'
 import type { ClusterHandle } from '../library/core/handle.js'
 import { FIRST_WITNESS } from '../library/replication/consensus/replica-id.js'
+import type { ApplicationDisk } from '../library/replication/storage/default-folder.js'
 import { ReplicaDirectory } from '../library/replication/storage/directory.js'
 import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from '../library/replication/storage/files.js'
 
@@ -35,6 +37,13 @@ class MemoryFile implements StorageFile {
     this.#resize(length)
   }
 
+  copy(): MemoryFile {
+    const copy = new MemoryFile()
+    copy.#buffer = this.#buffer.slice()
+    copy.#length = this.#length
+    return copy
+  }
+
   async sync(): Promise<void> {}
 
   async close(): Promise<void> {}
@@ -51,6 +60,7 @@ class MemoryFile implements StorageFile {
 class MemoryDirectory implements StorageFiles {
   readonly path: string
   readonly #files = new Map<string, MemoryFile>()
+  #isLocked = false
 
   constructor(path: string) {
     this.path = path
@@ -88,12 +98,22 @@ class MemoryDirectory implements StorageFiles {
 
   async syncNames(): Promise<void> {}
 
-  /** Always succeeds, because the test cluster starts a node only after its previous run has closed its directories. */
   async lock(): Promise<boolean> {
-    return true
+    const wasFree = !this.#isLocked
+    this.#isLocked = true
+    return wasFree
   }
 
-  async unlock(): Promise<void> {}
+  async unlock(): Promise<void> {
+    this.#isLocked = false
+  }
+
+  /** A copy without the lock, which the calls of the previous run of the node no longer reach. */
+  afterRestart(): MemoryDirectory {
+    const copy = new MemoryDirectory(this.path)
+    for (const [name, file] of this.#files) copy.#files.set(name, file.copy())
+    return copy
+  }
 
   #existing(name: string): MemoryFile {
     const file = this.#files.get(name)
@@ -102,15 +122,34 @@ class MemoryDirectory implements StorageFiles {
   }
 }
 
-export class MemoryDisk {
+export class MemoryDisk implements ApplicationDisk {
   /** The last ring sequence number, which a real node keeps in its ring id file. */
   ringSequence = 0
+  nodeFolder: string | undefined = resolve('/(virtual disk)')
   readonly #directories = new Map<string, MemoryDirectory>()
 
-  directoryOf(service: string): StorageFiles {
-    const directory = this.#directories.get(service) ?? new MemoryDirectory(service)
-    this.#directories.set(service, directory)
+  directoryOf(path: string): StorageFiles {
+    const directory = this.#directories.get(path) ?? new MemoryDirectory(path)
+    this.#directories.set(path, directory)
     return directory
+  }
+
+  filesAt(path: string): StorageFiles {
+    return this.directoryOf(resolve(path))
+  }
+
+  readonly list = async (path: string): Promise<readonly string[]> => {
+    const folder = resolve(path)
+    const below = [...this.#directories.keys()].filter(each => dirname(each) === folder).map(each => basename(each))
+    return [...below, ...((await this.#directories.get(folder)?.list()) ?? [])]
+  }
+
+  /** The disk for the next run of the node. A replica of the previous run may still wait for its state machine. */
+  afterRestart(): MemoryDisk {
+    const disk = new MemoryDisk()
+    disk.ringSequence = this.ringSequence
+    for (const [path, directory] of this.#directories) disk.#directories.set(path, directory.afterRestart())
+    return disk
   }
 }
 

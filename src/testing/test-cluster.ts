@@ -250,10 +250,9 @@ export class TestCluster {
 
   async #start(nodeIds: readonly number[]): Promise<void> {
     const nodes = nodeIds.map(
-      nodeId => new TestNode(this.#site, nodeId, this.#nodes.get(nodeId)?.disk ?? new MemoryDisk()),
+      nodeId => new TestNode(this.#site, nodeId, this.#nodes.get(nodeId)?.disk.afterRestart() ?? new MemoryDisk()),
     )
     for (const node of nodes) this.#nodes.set(node.cluster.nodeId, node)
-    // This also lets a node that was just killed close its directories.
     await this.#formRings()
     await Promise.all(nodes.map(node => node.startServices([...this.#site.services])))
     await this.#recover()

@@ -13,6 +13,7 @@ import { applicationRecord } from '../library/embedded/application-log.js'
 import { createInlineNode, type InlineNode } from '../library/embedded/inline-node.js'
 import { configurationText, type NodeDescription } from '../library/embedded/node-description.js'
 import { holdServices, servicesLoaded } from '../library/operations/services.js'
+import { APPLICATION_DISK } from '../library/replication/storage/default-folder.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
@@ -63,6 +64,7 @@ export class TestNode {
     context.unlistedGroups = () => unusedGroups(cluster)
     context.departure.handOverMs = HAND_OVER_MS
     context.feature(SERVICE_STORAGE, () => new MemoryDiskStorage(cluster, disk))
+    context.feature(APPLICATION_DISK, () => disk)
     this.cluster = cluster
     this.#engine?.driven.start(site.network.nowMs, disk.ringSequence)
   }

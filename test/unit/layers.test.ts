@@ -71,7 +71,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/access':         `engine/services library/core library/call-protocol library/coordination library/health
                              library/membership library/operations library/cluster`,
   'library/startup':        `engine/config runtime/log runtime/recorder runtime/executive library/core
-                             library/embedded library/daemon-ipc library/coordination library/health
+                             library/embedded library/daemon-ipc library/replication library/coordination library/health
                              library/membership library/backup library/operations library/cluster library/access`,
   'library/component':      'engine/config library/core library/availability library/cluster library/startup',
   'testing':                `engine/config engine/node runtime/log runtime/net runtime/executive library/core

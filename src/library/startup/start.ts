@@ -80,6 +80,7 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
+import { applicationDiskOf } from '../replication/storage/default-folder.js'
 import { resolveNodes } from './own-name.js'
 import { hasChangingList, type JoinedList, nameSetupOf, withMembership } from './start-membership.js'
 
@@ -101,7 +102,7 @@ export interface StartOptions {
    */
   readonly engine?: 'auto' | 'native' | 'dgram'
   /**
-   * A directory for the ring id and for the state of maps, queues and the other built-in services. It must exist, and
+   * A directory for the ring id and for the state of the built-in services and of `replicate`. It must exist, and
    * several nodes may share it. If `config` is a file, the default is the state directory of that configuration. If it
    * is a description, there is no default. Maps, queues and retained events store data only if every voter has a
    * directory, or with `memoryOnly`. Groups, locks and elections need none.
@@ -254,6 +255,7 @@ async function chooseStorage(
 ): Promise<void> {
   const { context } = cluster
   const storage = storageOf(cluster)
+  applicationDiskOf(cluster).nodeFolder = folder
   if (folder !== undefined) storage.host = new HostStorage(cluster, folder, marker)
   if (memoryOnly === true) {
     const advice =

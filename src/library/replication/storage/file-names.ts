@@ -60,6 +60,11 @@ export function fileNumber(name: string): number | undefined {
   return match === null ? undefined : Number(match[1])
 }
 
+/** True for a file that shows that the directory has, or had, a state. */
+export function isStateFile(name: string): boolean {
+  return fileNumber(name) !== undefined || name.startsWith(DAMAGED_PREFIX)
+}
+
 export function isTemporary(name: string): boolean {
   return name === OUTDATED_FILE || /^(?:state-\d+|replica|promise)\.new$/.test(name)
 }

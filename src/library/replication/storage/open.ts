@@ -9,9 +9,10 @@ import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ImageSource } from '../consensus/journal.js'
 import { FIRST_WITNESS, type ReplicaId } from '../consensus/replica-id.js'
+import { applicationDiskOf } from './default-folder.js'
 import type { DirectoryOptions, ReplicaDirectory } from './directory.js'
 import type { DiskWatch } from './disk-watch.js'
-import { DirectoryFiles } from './files.js'
+import { DirectoryFiles, type StorageFiles } from './files.js'
 import type { VolumeFiles } from './volume-files.js'
 
 const loadDirectory = lazyModule(() => import('./directory.js'))
@@ -39,7 +40,7 @@ export interface DiskOptions {
 
 interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs' | 'onOpeningStalled' | 'mayHaveMoved'> {
   /** Accounts for the files on the volume of the node. */
-  readonly onVolume?: (files: DirectoryFiles) => VolumeFiles
+  readonly onVolume?: (files: StorageFiles) => VolumeFiles
   /** Leases depend on it, so it does not wait for the other directories of a slow disk. */
   readonly isUrgent?: boolean
 }
@@ -58,7 +59,7 @@ export async function openReplicaDirectory(
       CsError.INVALID_PARAM,
       "directory needs quorum 'majority', and a configuration with a nodelist",
     )
-  return openDirectory(cluster, directory, { name, isSynced: fsync })
+  return openDirectory(cluster, applicationDiskOf(cluster).filesAt(directory), { name, isSynced: fsync })
 }
 
 /**
@@ -69,9 +70,9 @@ export function openServiceDirectory(
   cluster: ClusterHandle,
   name: string,
   path: string,
-  options: ServiceDirectoryOptions = {},
+  { isUrgent, ...options }: ServiceDirectoryOptions = {},
 ): Promise<ReplicaDirectory> {
-  return openDirectory(cluster, path, {
+  return openDirectory(cluster, new DirectoryFiles(path, isUrgent), {
     name,
     neighbours: cluster.context.feature(SERVICE_WATCHES, () => new Set()),
     isSynced: true,
@@ -89,7 +90,7 @@ export async function writeRestoredDirectory(
 ): Promise<void> {
   const { lockDirectory } = await loadDirectory()
   const { createWithImage } = await loadRecovery()
-  return withFiles(path, async files => {
+  return withFiles(new DirectoryFiles(path), async files => {
     await lockDirectory(files)
     try {
       await createWithImage(files, { name, directoryId: newDirectoryId(nodeId) }, state)
@@ -101,18 +102,17 @@ export async function writeRestoredDirectory(
 
 async function openDirectory(
   cluster: ClusterHandle,
-  path: string,
-  { onVolume, isUrgent, ...options }: Omit<DirectoryOptions, 'self' | 'log'> & ServiceDirectoryOptions,
+  files: StorageFiles,
+  { onVolume, ...options }: Omit<DirectoryOptions, 'self' | 'log'> & ServiceDirectoryOptions,
 ): Promise<ReplicaDirectory> {
   const { ReplicaDirectory } = await loadDirectory()
   const isCancelled = (): boolean => cluster.context.departure.isClosed
   const self = newDirectoryId(cluster.nodeId)
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
-  const open = (files: DirectoryFiles): Promise<ReplicaDirectory> => {
+  return withFiles(files, () => {
     const space = onVolume?.(files)
     return ReplicaDirectory.open(space ?? files, { ...options, self, log, isCancelled, space })
-  }
-  return withFiles(path, open, isUrgent)
+  })
 }
 
 function newDirectoryId(nodeId: number): ReplicaId {
@@ -120,9 +120,10 @@ function newDirectoryId(nodeId: number): ReplicaId {
 }
 
 /** Turns errors of the file system into a ReplicaFilesError. */
-async function withFiles<T>(path: string, use: (files: DirectoryFiles) => Promise<T>, isUrgent = false): Promise<T> {
+async function withFiles<T>(files: StorageFiles, use: (files: StorageFiles) => Promise<T>): Promise<T> {
+  const { path } = files
   try {
-    return await use(new DirectoryFiles(path, isUrgent))
+    return await use(files)
   } catch (error) {
     if (error instanceof ClusterError) throw error
     const { errno = 0, message } = error as NodeJS.ErrnoException

@@ -8,7 +8,7 @@ import { replaceDurably } from '../../../../base/sys/durable-files.js'
 import { PACKAGE_VERSION } from '../../../../base/version.js'
 import { hostReportText } from '../../../../base/wire/host-report.js'
 import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
-import { DAMAGED_PREFIX, fileNumber } from '../../../replication/storage/file-names.js'
+import { isStateFile } from '../../../replication/storage/file-names.js'
 
 export interface HostMarker {
   /** The folders in which this node has kept its services, in the order of their first use. */
@@ -71,9 +71,7 @@ export async function mayHoldState(folder: string): Promise<boolean> {
 /** False only if the directory of one service is known to have no state. */
 export async function mayHoldLog(directory: string): Promise<boolean> {
   try {
-    return (await hostDisk.readdir(directory)).some(
-      name => fileNumber(name) !== undefined || name.startsWith(DAMAGED_PREFIX),
-    )
+    return (await hostDisk.readdir(directory)).some(isStateFile)
   } catch (error) {
     return mayHide(directory, error)
   }
