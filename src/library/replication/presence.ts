@@ -25,6 +25,7 @@ const RESEND_MS = 2000
 const NUMBER_BYTES = 8
 export const LEASE_NOTICE = 1
 export const MEMORY_NOTICE = 2
+export const REPLICAS_GROUP_PREFIX = 'replicas of '
 
 /** The nodes of the ring on which a message of this process was delivered. Undefined if it never will be. */
 type Delivery = readonly number[] | undefined
@@ -196,7 +197,7 @@ export class ReplicaPresence {
 
 /** The name of the group that only replicas join. */
 export function replicasGroup(name: string): string {
-  const group = `replicas of ${name}`
+  const group = `${REPLICAS_GROUP_PREFIX}${name}`
   if (textLength(group) <= CPG_MAX_NAME_LENGTH) return group
-  return `replicas of ${createHash('sha256').update(textBytes(name)).digest('hex')}`
+  return `${REPLICAS_GROUP_PREFIX}${createHash('sha256').update(textBytes(name)).digest('hex')}`
 }

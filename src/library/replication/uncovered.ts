@@ -1,0 +1,47 @@
+// Names the replicas of applications that an operation in this process cannot cover. In: the registry, and the process
+// groups of the ring. Out: their names, each with a reason. A replica whose processes have all exited is in no group.
+
+import { escapeControls } from '../../base/printable.js'
+import { isBuiltInGroup } from '../../engine/services/cpg/shared-groups.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { nodesInWords } from '../core/members.js'
+import { REPLICAS_GROUP_PREFIX, replicasGroup } from './presence.js'
+import { applicationReplicas, stoppedReplicas, whyStopped } from './registry.js'
+
+/** A replica of `replicate` that an operation has left out. */
+export interface UncoveredReplica {
+  /** For a name of over 116 bytes in another process, its SHA-256 hash. */
+  readonly name: string
+  /** Why it was left out, as text for an operator. */
+  readonly reason: string
+}
+
+/** All known replicas that are not open in this process. Waits while a ring forms. */
+export async function uncoveredReplicas(cluster: ClusterHandle): Promise<readonly UncoveredReplica[]> {
+  const processes = await cluster.cpg.processes()
+  const stopped = Array.from(stoppedReplicas(cluster), ([name, replica]) => ({ name, reason: whyStopped(replica) }))
+  const own = [...applicationReplicas(cluster).keys(), ...stoppedReplicas(cluster).keys()]
+  return [...stopped, ...replicasInGroups(processes, own)]
+}
+
+/** The replicas that these members of process groups show, other than those named in `own`. */
+export function replicasInGroups(
+  processes: readonly { readonly group: string; readonly nodeId: number }[],
+  own: readonly string[] = [],
+): readonly UncoveredReplica[] {
+  const ownGroups = own.map(replicasGroup)
+  const nodes = new Map<string, Set<number>>()
+  for (const { group, nodeId } of processes) {
+    if (!group.startsWith(REPLICAS_GROUP_PREFIX) || isBuiltInGroup(group) || ownGroups.includes(group)) continue
+    nodes.set(group, (nodes.get(group) ?? new Set<number>()).add(nodeId))
+  }
+  return Array.from(nodes, ([group, nodeIds]) => ({
+    name: group.slice(REPLICAS_GROUP_PREFIX.length),
+    reason: `this process does not hold its state; it runs on ${nodesInWords([...nodeIds].sort((a, b) => a - b))}`,
+  })).sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+/** One line for a log or a terminal. */
+export function uncoveredLine({ name, reason }: UncoveredReplica): string {
+  return escapeControls(`the replica '${name}' is not covered, because ${reason}`)
+}
