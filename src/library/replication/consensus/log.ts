@@ -316,6 +316,10 @@ export class ReplicaLog {
     return this.#loggedMembers.members
   }
 
+  get committedMembers(): readonly ReplicaId[] {
+    return this.#loggedMembers.committed
+  }
+
   get membersAt(): number {
     return this.#membersAt
   }

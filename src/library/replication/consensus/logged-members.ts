@@ -34,6 +34,10 @@ export class LoggedMembers {
     return this.#members
   }
 
+  get committed(): readonly ReplicaId[] {
+    return this.#committed
+  }
+
   departuresOf(replica: ReplicaId): number {
     return this.#departures.get(replicaNumber(replica)) ?? 0
   }

@@ -260,7 +260,7 @@ export class Kernel {
   /** A durable or restored log must survive a new state that this replica has joined too late to prevent. */
   get #mustKeepLog(): boolean {
     const { isDurable, features } = this.#log
-    return this.#context.rules.isService ? isDurable || features.restoredAt > 0 : this.hasDurableWrites
+    return features.restoredAt > 0 || (this.#context.rules.isService ? isDurable : this.hasDurableWrites)
   }
 
   /** This replica has the log of the entered term, with every entry that its node may have lost. */

@@ -151,7 +151,10 @@ function logOf(fields: LogFields): ReportedLog {
 
 export function logFieldsOf(log: ReadonlyLog, unreadable?: LogBound): LogFields {
   const { level, restoredAt, root } = log.features
-  const hasDetails = hasRule(level, 'reportedLevel') || unreadable !== undefined
+  // Without the cluster id, an application's directory from before a restore would win by its later term.
+  // rule: restored-replica-reports-cluster
+  const isRestored = restoredAt > 0
+  const hasDetails = hasRule(level, 'reportedLevel') || unreadable !== undefined || isRestored
   return {
     stateId: log.stateId,
     point: log.point,
