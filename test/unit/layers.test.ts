@@ -112,7 +112,7 @@ const PURE = [
   /^engine\//,
   /^runtime\/(executive\/(mailbox|local-members)|ipc\/ring-buffer|recorder\/(format|payload-hash|reader))$/,
   /^runtime\/executive\/(explanations|transport\/knet-readings)$/,
-  /^runtime\/observe\/(departure|explain-(links|membership)|keys|membership-\w+|recent|refused-packets|sick-nodes|sickness|token-losses|words)$/,
+  /^runtime\/observe\/(departure|explain-(links|membership)|interval-histogram|keys|membership-\w+|recent|refused-packets|sick-nodes|sickness|token-losses|words)$/,
   /^library\/codecs\//,
   /^library\/core\/(validation\/arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|primary|machine|majority|optimistic)\//,

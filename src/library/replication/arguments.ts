@@ -5,7 +5,6 @@ import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import {
-  argumentBytes,
   checkAmount,
   checkBoolean,
   checkFunction,
@@ -15,7 +14,6 @@ import {
 } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
 import type { StateMachine } from './application/types.js'
-import type { GivenSnapshot, LogMachine } from './machine/types.js'
 import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'
 
@@ -84,20 +82,6 @@ export async function configuredVoters(cluster: ClusterHandle, hasMajority: bool
 function checkQuorum(name: string, quorum: unknown): void {
   if (quorum === 'majority' || (typeof quorum === 'number' && quorum >= 0 && Number.isFinite(quorum))) return
   throw wrongArgument(name, "a number of nodes or 'majority'", quorum)
-}
-
-/**
- * Rejects early if `snapshot` does not return bytes, rather than at the first state transfer. A `snapshot` that throws
- * is accepted, because it may work later.
- */
-export async function checkSnapshot(machine: LogMachine<unknown, GivenSnapshot>): Promise<void> {
-  let state: unknown
-  try {
-    state = await machine.snapshot()
-  } catch {
-    return
-  }
-  if (state !== undefined && state !== null) argumentBytes('the result of snapshot', state)
 }
 
 /** Returns the number of nodes that must hold the state, or 0 if no quorum is required. */

@@ -2,6 +2,7 @@
 // `restore`, and calls `submit`. algorithm.ts chooses the algorithm, and driver.ts runs it. docs/reference/library.md
 // states the guarantees, including those for partitions that merge.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
 import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
@@ -10,7 +11,7 @@ import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validati
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
 import { ApplicationMachine } from './application/machine.js'
 import type { Snapshot, StateMachine } from './application/types.js'
-import { checkReplicate, checkSnapshot, configuredVoters, isMajority, quorumOf } from './arguments.js'
+import { checkReplicate, configuredVoters, isMajority, quorumOf } from './arguments.js'
 import { submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
@@ -82,8 +83,12 @@ export async function replicate<Result>(
   options: ReplicaOptions = {},
 ): Promise<Replica<Result>> {
   checkReplicate(cluster, name, machine, options)
-  const adapted = new ApplicationMachine(machine)
-  await checkSnapshot(adapted)
+  const adapted = new ApplicationMachine(machine, {
+    timers: cluster.context.timers,
+    nextTurn,
+    log: (level, text) => cluster.context.log(level, `The replica '${name}' ${text}.`),
+  })
+  await adapted.checkSnapshot()
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   const { quorum } = options
   const hasMajority = isMajority(cluster, quorumOf(cluster, quorum))
@@ -150,7 +155,10 @@ export class Replica<Result> {
         else if (replicas.get(name)?.machine === machine) replicas.delete(name)
         options.onChange?.(state, members, this)
       },
-      onEnd: error => options.onEnd?.(error, this),
+      onEnd: error => {
+        machine.close()
+        options.onEnd?.(error, this)
+      },
     })
   }
 

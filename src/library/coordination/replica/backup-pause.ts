@@ -33,9 +33,9 @@ function pauseOf(command: Uint8Array): number | undefined {
  * acknowledge, so old markers do not slow down a start. The results of delayed calls are promises.
  */
 export function withBackupPause<Result>(
-  machine: Omit<LogMachine<Result>, 'membersChanged'> &
+  machine: Omit<LogMachine<Result>, 'membersChanged' | 'openSnapshot'> &
     Required<Pick<ServiceMachine, 'restoreInSteps'>> &
-    Omit<ServiceMachine, 'openSnapshot'> & { openSnapshot(): SnapshotView },
+    ServiceMachine & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
 ): Required<LogMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {
   /** The end of the pause; 0 when there is none. */

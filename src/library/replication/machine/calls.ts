@@ -2,6 +2,7 @@
 // settled. In: calls. Out: their results, and a callback when the next call may follow.
 
 import { isPromise } from '../../core/validation/arguments.js'
+import type { MachineReading } from './types.js'
 
 export class MachineCalls {
   readonly #goOn: () => void
@@ -36,6 +37,25 @@ export class MachineCalls {
     } catch (error) {
       failed(error)
     }
+  }
+
+  /** Like `call`, but the next call may follow before the result, which is passed on even after `close`. */
+  read<Value>(work: () => MachineReading<Value>, done: (value: Value) => void, failed: (error: unknown) => void): void {
+    let reading: MachineReading<Value>
+    try {
+      reading = work()
+    } catch (error) {
+      failed(error)
+      return
+    }
+    if (!isPromise(reading)) {
+      done(reading as Value)
+      return
+    }
+    const promise = reading as Exclude<MachineReading<Value>, Value> & PromiseLike<Value>
+    const ignore = (): void => {}
+    promise.then(done, failed).then(() => this.#isClosed || this.#goOn())
+    this.await(promise.released ?? promise, ignore, ignore)
   }
 
   await<Value>(promise: PromiseLike<Value>, done: (value: Value) => void, failed: (error: unknown) => void): void {

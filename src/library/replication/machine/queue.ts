@@ -22,7 +22,7 @@ import { backlogLimitOf } from '../consensus/transfer/transfer-pace.js'
 import { MachineCalls } from './calls.js'
 import { StateDecoder } from './state-decoder.js'
 import { StateLoadError, StateLoader } from './state-loader.js'
-import type { GivenSnapshot, LogMachine, ServiceMachine } from './types.js'
+import type { GivenSnapshot, LogMachine, MachineReading, ServiceMachine } from './types.js'
 
 export interface MachineOwner<Result> {
   /** Removes and returns the callbacks of that command, if this replica submitted it. */
@@ -49,6 +49,8 @@ export class MachineQueue<Result> {
   readonly #calls: MachineCalls
   readonly #work = new Fifo<Work>()
   readonly #service: ServiceMachine | undefined
+  /** Fails the calls of `inspect` that have no result yet. */
+  readonly #readers = new Set<(error: unknown) => void>()
   #workBytes = 0
   /** The number of queued calls of `restore`. */
   #restores = 0
@@ -183,30 +185,41 @@ export class MachineQueue<Result> {
     this.#work.push(level)
   }
 
-  snapshot(done: (state: SnapshotView) => void): void {
-    const finish = (state: Uint8Array | SnapshotView): void => {
-      const view = viewOf(encodeSnapshot(new Uint8Array(), this.#index, this.#parts), state)
-      if (this.#calls.isClosed) view.close()
-      else done(view)
+  /** Calls `read` after all work that is queued so far. Then calls back once, also after `close`. */
+  inspect<Value>(
+    read: () => MachineReading<Value>,
+    done: (value: Value) => void,
+    failed: (error: unknown) => void,
+  ): void {
+    const fail = (error: unknown): void => {
+      if (this.#readers.delete(fail)) failed(error)
     }
-    const failed = (error: unknown): void => this.#owner.failed(error)
-    const open = this.#service?.openSnapshot?.bind(this.#service)
-    this.#snapshots++
-    this.inOrder(() => {
+    const finish = (value: Value): void => {
+      if (this.#readers.delete(fail)) done(value)
+    }
+    this.#readers.add(fail)
+    this.inOrder(() => this.#calls.read(read, finish, fail))
+  }
+
+  snapshot(done: (state: SnapshotView) => void, failed: (error: unknown) => void): void {
+    const machine = this.#machine
+    const read = (): MachineReading<SnapshotView> => {
       this.#snapshots--
-      if (open !== undefined) {
-        // A view that opens after `close` must still reach `finish`.
-        const call = (): unknown => {
-          const view = open()
-          return 'then' in view ? view.then(finish) : finish(view)
-        }
-        this.#calls.call(call, () => {}, failed)
-      } else {
-        // The application may reuse its bytes.
-        const copy = (given: Bytes): void => finish(new Uint8Array(argumentBytes('the result of snapshot', given)))
-        this.#calls.call(() => this.#machine.snapshot(), copy, failed)
+      const start = encodeSnapshot(new Uint8Array(), this.#index, this.#parts)
+      const wrap = (state: SnapshotView | Bytes): SnapshotView => {
+        // A state machine may reuse its bytes.
+        const isView = typeof state === 'object' && 'read' in state
+        const view = viewOf(start, isView ? state : new Uint8Array(argumentBytes('the result of snapshot', state)))
+        if (this.#calls.isClosed) view.close()
+        return view
       }
-    })
+      const state: MachineReading<SnapshotView | Bytes> = machine.openSnapshot?.() ?? machine.snapshot()
+      return typeof state === 'object' && 'then' in state
+        ? Object.assign(state.then(wrap), { released: state.released ?? state })
+        : wrap(state)
+    }
+    this.#snapshots++
+    this.inspect(read, done, failed)
   }
 
   /** Starts with a state on disk. Call this before any other work is queued. */
@@ -356,11 +369,12 @@ export class MachineQueue<Result> {
     }
   }
 
-  close(): void {
+  close(error?: Error): void {
     this.#closeLoader()
     this.#incoming = undefined
     this.#work.clear()
     this.#calls.close()
+    for (const fail of this.#readers) fail(error)
   }
 
   #apply({ from, number, data }: CommittedEntry['entry']): void {

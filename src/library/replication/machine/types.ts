@@ -20,8 +20,6 @@ export interface ServiceMachine {
   /** A command or a read of a replica on that node is about to be applied. */
   heard?(nodeId: number): void
   membersChanged?(change: ReplicasChange, ids?: LoggedMembersChange): void
-  /** Used instead of `snapshot`. */
-  openSnapshot?(): SnapshotView | PromiseLike<SnapshotView>
   /** Used instead of `restore`. */
   restoreInSteps?(input: SnapshotInput): RestoreSteps
 }
@@ -48,6 +46,8 @@ export interface ReplicasChange {
 export interface LogMachine<Result, Snapshot = Uint8Array> {
   apply(command: Uint8Array, meta: EntryMeta): Result
   snapshot(): Snapshot
+  /** The majority algorithm uses it instead of `snapshot`. */
+  openSnapshot?(): MachineReading<SnapshotView>
   restore(snapshot: Uint8Array): void
   membersChanged?(change: ReplicasChange): void
   /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
@@ -57,6 +57,9 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   /** True for a command that stores no data. It does not make its side of a partition win a merge. */
   isBookkeeping?(command: Uint8Array): boolean
 }
+
+/** The result of a call that reads the state. Commands wait for a promise, or only for its `released` if it has that. */
+export type MachineReading<Value> = Value | (PromiseLike<Value> & { readonly released?: PromiseLike<unknown> })
 
 /** The allowed return types of `snapshot`. */
 export type GivenSnapshot = Bytes | PromiseLike<Bytes>
@@ -222,6 +225,14 @@ export interface MajorityControl {
   hostsChanged(): void
   /** Like `sync`, but usually without a log entry. Other replicas do not see it, so it is no heartbeat. */
   read(resolve: () => void, reject: (error: unknown) => void): void
+  /** Calls `read` once the state machine has applied all that is committed now. Fails if the replica closes first. */
+  inspect<Value>(
+    read: () => MachineReading<Value>,
+    done: (value: Value) => void,
+    failed: (error: unknown) => void,
+  ): void
+  /** The same for the state as an image has it. The caller must close the view. */
+  snapshot(done: (state: SnapshotView) => void, failed: (error: unknown) => void): void
   /** Announces that this replica is closing. */
   depart(): void
   /** True once no other member still waits for this replica's departure announcement. */

@@ -37,6 +37,7 @@ import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } fro
 import type {
   GivenSnapshot,
   LogMachine,
+  MachineReading,
   MajorityControl,
   ReplicaHealth,
   ReplicaOutput,
@@ -578,7 +579,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#closedBy = error
     this.#quorumFollower?.close()
     this.#core.close()
-    this.#machine.close()
+    this.#machine.close(error)
     for (const [, { reject }] of this.#submissions.entries()) reject(error)
     this.#submissions.clear()
     this.#rejectSyncs(error)
@@ -768,8 +769,23 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.inOrder(() => this.#synced(number))
   }
 
-  snapshot(done: (state: SnapshotView) => void): void {
-    this.#machine.snapshot(done)
+  snapshot(done: (state: SnapshotView) => void, failed?: (error: unknown) => void): void {
+    if (failed === undefined) this.#machine.snapshot(done, error => this.#isClosed || this.violated(error as Error))
+    else if (this.#closedBy !== undefined) failed(this.#closedBy)
+    else {
+      this.#machine.snapshot(done, failed)
+      this.#scheduleSteps()
+    }
+  }
+
+  inspect<Value>(
+    read: () => MachineReading<Value>,
+    done: (value: Value) => void,
+    failed: (error: unknown) => void,
+  ): void {
+    if (this.#closedBy !== undefined) failed(this.#closedBy)
+    else this.#machine.inspect(read, done, failed)
+    this.#scheduleSteps()
   }
 
   leaderTimedOut(replica: ReplicaId): void {
