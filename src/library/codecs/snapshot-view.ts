@@ -17,6 +17,22 @@ export interface SnapshotView {
   close(): void
 }
 
+/** Stands for a snapshot that could not be taken. */
+export class FailedSnapshot implements SnapshotView {
+  readonly byteLength = 0
+  readonly error: Error
+
+  constructor(error: Error) {
+    this.error = error
+  }
+
+  read(): never {
+    throw this.error
+  }
+
+  close(): void {}
+}
+
 export function viewOfChunks(byteLength: number, chunks: Iterator<Uint8Array>, release?: () => void): SnapshotView {
   let readBytes = 0
   let isOpen = true

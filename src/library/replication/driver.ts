@@ -15,6 +15,7 @@ import { ReplicaChanges } from './changes.js'
 import { BASE_LEVEL } from './consensus/feature-rules.js'
 import { ReplicaGroups } from './groups.js'
 import { handOver } from './handover.js'
+import type { LastSnapshot } from './last-snapshot.js'
 import { lossMessage, replicaLogMessages } from './log-messages.js'
 import type { Discarded, ReplicaHealth, ReplicaOutput, ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 import { type ReplicaPresence, replicasGroup } from './presence.js'
@@ -52,6 +53,8 @@ export interface ReplicaDriverOptions<Result> {
   /** The replica's directory, which the driver closes. `path` is used in log messages. */
   readonly directory?: ReplicaDirectory | undefined
   readonly path?: string | undefined
+  /** Set for an application's replica with a directory. */
+  readonly lastSnapshot?: LastSnapshot | undefined
   readonly onChange: (state: ReplicaState, members: readonly Member[]) => void
   /** The algorithm has learned of a new ring, which may have changed neither its state nor its members. */
   readonly onRing?: () => void
@@ -231,7 +234,17 @@ export class ReplicaDriver<Result> implements Leaver {
   }
 
   async release(): Promise<void> {
+    this.#startLastSnapshot()
     await this.#options.directory?.close()
+    this.#options.lastSnapshot?.report()
+  }
+
+  /** For a clean close without a handover. */
+  #startLastSnapshot(): void {
+    const { control, state } = this.algorithm
+    if (this.isRefusing && this.#failure === undefined && state !== 'closed' && control !== undefined) {
+      this.#options.lastSnapshot?.start(control)
+    }
   }
 
   /** Joins the groups, and registers the replica so that it hands over its state when the cluster handle closes. */
@@ -287,7 +300,10 @@ export class ReplicaDriver<Result> implements Leaver {
     if (control === undefined || state === 'closed') return
     const { context } = this.#cluster
     const now = (): number => this.timers.now()
-    const steps = handOver(control, { now, timeoutMs, absentMs, startProbe: () => this.#startProbe() })
+    const { lastSnapshot } = this.#options
+    const deadline = now() + timeoutMs
+    const startProbe = (): (() => boolean) => this.#startProbe()
+    const steps = handOver(control, { now, timeoutMs, absentMs, startProbe, awaitsCommits: lastSnapshot !== undefined })
     let step = steps.next()
     for (; !step.done; step = steps.next()) await this.timers.pause(step.value)
     const result = step.value
@@ -306,6 +322,7 @@ export class ReplicaDriver<Result> implements Leaver {
       const level = context.isMemoryOnly ? 'notice' : 'warning'
       context.log(level, `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)
     }
+    if (this.algorithm.state !== 'closed') await lastSnapshot?.take(control, deadline - now())
   }
 
   #startProbe(): () => boolean {
@@ -348,6 +365,7 @@ export class ReplicaDriver<Result> implements Leaver {
 
   #close(error: Error): void {
     if (error instanceof ClusterError && !this.#options.isWitness) error.applied ??= 'unknown'
+    this.#startLastSnapshot()
     this.algorithm.close(error)
     const forget = (): void => this.#cluster.context.departure.delete(this)
     this.release().then(forget, forget)

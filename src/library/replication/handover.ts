@@ -6,6 +6,8 @@ import type { MajorityControl } from './machine/types.js'
 const POLL_MS = 5
 /** The longest wait for a message to pass through the ring, unless the state is at risk. The ring may be broken. */
 const ROTATION_MS = 2000
+/** The longest wait for the commit of the entries in the log. A majority of the disks may hang. */
+const COMMIT_MS = 500
 
 /**
  * The outcome of a handover. `last`: no other replica has this memory-only state, or too few have this durable one.
@@ -30,6 +32,8 @@ export interface HandoverOptions {
    * true once all nodes have the message and all earlier events have been read.
    */
   readonly startProbe: () => () => boolean
+  /** Set if a snapshot follows, which should include the entries that other replicas may commit. */
+  readonly awaitsCommits?: boolean
 }
 
 export function* handOver(replica: MajorityControl, options: HandoverOptions): HandoverSteps {
@@ -37,6 +41,7 @@ export function* handOver(replica: MajorityControl, options: HandoverOptions): H
   // Read pending events first: they may show that the other replicas with the state have left.
   if (!replica.hasDeparted || replica.handover === 'last') yield* waitFor(options.startProbe(), options, deadline)
   yield* waitForReceivers(replica, options, deadline)
+  if (options.awaitsCommits) yield* waitForCommits(replica, options, deadline)
   const { handover } = replica
   replica.depart()
   yield* waitFor(() => replica.hasDeparted, options, deadline)
@@ -46,6 +51,19 @@ export function* handOver(replica: MajorityControl, options: HandoverOptions): H
 function* waitFor(isDone: () => boolean, { now }: HandoverOptions, deadline: number): HandoverSteps<void> {
   const until = Math.min(deadline, now() + ROTATION_MS)
   while (!isDone() && now() < until) yield 1
+}
+
+/**
+ * Suppose that all replicas close together, and only 1 has learned that the last command is committed. After a restart,
+ * 2 and 3 would apply it with the code of the next deployment.
+ */
+function* waitForCommits(replica: MajorityControl, options: HandoverOptions, deadline: number): HandoverSteps<void> {
+  const { length } = replica.logProgress
+  const isDone = (): boolean => replica.logProgress.committed >= length || !replica.status.isReady
+  // This also requests the reports that followers may put off.
+  if (!isDone()) replica.nodesReaching(length)
+  // rule: close-waits-for-commits
+  yield* waitFor(isDone, options, Math.min(deadline, options.now() + COMMIT_MS))
 }
 
 function* waitForReceivers(replica: MajorityControl, options: HandoverOptions, deadline: number): HandoverSteps<void> {

@@ -14,6 +14,7 @@ import type { Snapshot, StateMachine } from './application/types.js'
 import { checkReplicate, configuredVoters, isMajority, quorumOf } from './arguments.js'
 import { submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
+import { LastSnapshot } from './last-snapshot.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, ReplicaState } from './machine/types.js'
 import { applicationReplicas } from './registry.js'
@@ -141,6 +142,7 @@ export class Replica<Result> {
           quorumTimeoutMs: options.quorumTimeoutMs,
           directory,
           path: options.directory,
+          lastSnapshot: directory && new LastSnapshot(machine, directory, cluster.context.timers),
           onDiscarded: lost => options.onDiscarded?.(lost, this),
         }),
       prepare: async () => {
@@ -277,7 +279,7 @@ export class Replica<Result> {
     return new Promise((resolve, reject) => algorithm.setVoter?.(nodeId, isVoter, resolve, reject))
   }
 
-  /** Leaves the group, after the other members have received the state if they lack it. */
+  /** Hands the state over to the members that lack it, stores a snapshot in the directory, and leaves the group. */
   close(): Promise<void> {
     return this.#drivers.leave()
   }

@@ -34,7 +34,7 @@ function pauseOf(command: Uint8Array): number | undefined {
  */
 export function withBackupPause<Result>(
   machine: Omit<LogMachine<Result>, 'membersChanged' | 'openSnapshot'> &
-    Required<Pick<ServiceMachine, 'restoreInSteps'>> &
+    Required<Pick<LogMachine<Result>, 'restoreInSteps'>> &
     ServiceMachine & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
 ): Required<LogMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {

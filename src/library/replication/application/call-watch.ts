@@ -14,7 +14,7 @@ export interface MachineHost {
   /** Resolves in a later turn of the event loop. */
   nextTurn(): Promise<void>
   /** `text` continues "The replica 'name'". */
-  log(level: 'error' | 'notice', text: string): void
+  log(level: 'error' | 'warning' | 'notice', text: string): void
 }
 
 export class CallWatch {
@@ -37,6 +37,10 @@ export class CallWatch {
 
   nextTurn(): Promise<void> {
     return this.#host.nextTurn()
+  }
+
+  log(level: 'warning' | 'notice', text: string): void {
+    this.#host.log(level, text)
   }
 
   /** The call that commands wait for, and the time since its start or its last chunk. */

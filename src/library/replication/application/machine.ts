@@ -12,10 +12,14 @@ import type { Snapshot, StateMachine } from './types.js'
 export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnapshot> {
   /** The version of the commands that are applied now. */
   version = 0
+  /** The state may differ from the last one that was restored. */
+  hasChanged = false
   readonly calls: CallWatch
   readonly #machine: StateMachine<Result, Snapshot>
   /** The header of the last restored snapshot. */
   #restored = UNVERSIONED
+  /** `snapshot` returns chunks even at version 0, so it can store no state of that version. */
+  #needsVersion = false
   #isClosed = false
 
   constructor(machine: StateMachine<Result, Snapshot>, host: MachineHost) {
@@ -35,6 +39,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   apply(command: Uint8Array, { nodeId, pid, index, own }: EntryMeta): Result {
     const { calls } = this
     const began = calls.now()
+    this.hasChanged = true
     let result: Result | undefined
     try {
       result = this.#machine.apply(command, { nodeId, pid, index, own, version: this.version, timeMs: 0 })
@@ -50,15 +55,22 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
    * accepted, because it may work later.
    */
   async checkSnapshot(): Promise<void> {
-    const version = this.#machine.supportedVersion ?? 0
+    const { supportedVersion = 0 } = this.#machine
+    this.#needsVersion = await this.#givesChunks(0)
+    if (supportedVersion > 0) await this.#givesChunks(supportedVersion)
+    else if (this.#needsVersion) throw unversionedChunksError()
+  }
+
+  async #givesChunks(version: number): Promise<boolean> {
     let given: unknown
     try {
       given = await this.#machine.snapshot({ version, release: () => {} })
     } catch {
-      return
+      return false
     }
-    if (!isChunks(given)) argumentBytes('the result of snapshot', given ?? '')
-    else if (version === 0) throw unversionedChunksError()
+    if (isChunks(given)) return true
+    argumentBytes('the result of snapshot', given ?? '')
+    return false
   }
 
   /** Takes a snapshot, and passes a copy to `use`. Call it only through the queue, between two commands. */
@@ -104,13 +116,19 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   }
 
   restore(snapshot: Uint8Array): unknown {
+    // The first version needs an image of version 0 on every replica, so all would stop to commit at the rise. This
+    // stops the deployment at its first node instead.
+    // rule: unversioned-state-needs-whole-snapshot
+    if (this.version === 0 && this.#needsVersion) throw unversionedChunksError()
     const { header, state, chunks } = decodeSnapshot(snapshot, this.version)
     this.#restoreHeader(header)
+    this.hasChanged = false
     const meta = { version: header.version, chunks: chunksInSlices(chunks, this.calls) }
     return this.#observe('restore', this.#machine.restore(state, meta))
   }
 
   membersChanged(change: ReplicasChange): unknown {
+    this.hasChanged ||= this.#machine.membersChanged !== undefined
     return this.#observe('membersChanged', this.#machine.membersChanged?.(change, { version: this.version }))
   }
 

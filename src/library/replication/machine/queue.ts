@@ -58,6 +58,7 @@ export class MachineQueue<Result> {
   #snapshots = 0
   /** The entries that have queued behind a restore are not all applied yet. */
   #isBehind = false
+  #isRunning = false
   readonly #stepBytes: number
   /** The bytes of entries that the next `run` may apply. */
   #creditBytes = 0
@@ -227,9 +228,7 @@ export class MachineQueue<Result> {
     this.#stored = state
   }
 
-  /** Returns undefined if the state machine restores only whole snapshots. */
-  receive(byteLength: number): StateReceiver | undefined {
-    if (this.#service?.restoreInSteps === undefined) return undefined
+  receive(byteLength: number): StateReceiver {
     const decoder = this.#decoderOf(byteLength)
     this.#incoming = decoder
     // The files can be read again if the transfer fails.
@@ -266,13 +265,19 @@ export class MachineQueue<Result> {
 
   *#decode(input: SnapshotInput): RestoreSteps {
     const { index, parts } = yield* input.one(fields => ({ index: fields.u53(), parts: CommandParts.read(fields) }))
-    const install = yield* this.#service!.restoreInSteps!(input)
+    const install = yield* this.#machine.restoreInSteps?.(input) ?? this.#collect(input)
     return () => {
       this.#index = index
       this.#parts = parts
       this.#isBehind = true
       return install()
     }
+  }
+
+  /** The decoder of a state machine that needs its snapshot in one piece. */
+  *#collect(input: SnapshotInput): RestoreSteps {
+    const snapshot = yield* input.copy(input.remainingBytes)
+    return () => this.#machine.restore(snapshot)
   }
 
   restore(state: Uint8Array): void {
@@ -309,7 +314,14 @@ export class MachineQueue<Result> {
 
   /** Runs queued work until the state machine returns a promise, or the rest needs steps. */
   run(): void {
-    while (this.#runNext());
+    // A function of the state machine may close its replica.
+    if (this.#isRunning) return
+    this.#isRunning = true
+    try {
+      while (this.#runNext());
+    } finally {
+      this.#isRunning = false
+    }
     this.#creditBytes = 0
     if (this.#work.length === 0) this.#isBehind = false
   }

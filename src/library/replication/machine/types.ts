@@ -20,8 +20,6 @@ export interface ServiceMachine {
   /** A command or a read of a replica on that node is about to be applied. */
   heard?(nodeId: number): void
   membersChanged?(change: ReplicasChange, ids?: LoggedMembersChange): void
-  /** Used instead of `restore`. */
-  restoreInSteps?(input: SnapshotInput): RestoreSteps
 }
 
 /** The process that submitted a command, and the command's position. */
@@ -49,6 +47,8 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   /** The majority algorithm uses it instead of `snapshot`. */
   openSnapshot?(): MachineReading<SnapshotView>
   restore(snapshot: Uint8Array): void
+  /** The majority algorithm uses it instead of `restore`, for a snapshot that arrives or is read in parts. */
+  restoreInSteps?(input: SnapshotInput): RestoreSteps
   membersChanged?(change: ReplicasChange): void
   /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
@@ -233,6 +233,8 @@ export interface MajorityControl {
   ): void
   /** The same for the state as an image has it. The caller must close the view. */
   snapshot(done: (state: SnapshotView) => void, failed: (error: unknown) => void): void
+  /** The state machine has applied everything that is committed. */
+  readonly isApplied: boolean
   /** Announces that this replica is closing. */
   depart(): void
   /** True once no other member still waits for this replica's departure announcement. */

@@ -6,7 +6,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
 import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
 import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
-import type { SnapshotView } from '../../codecs/snapshot-view.js'
+import { FailedSnapshot, type SnapshotView } from '../../codecs/snapshot-view.js'
 import {
   ClusterError,
   CommandOutdatedError,
@@ -421,6 +421,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   depart(): void {
     this.#core.depart()
+    // The last snapshot may be queued.
+    this.#machine.run()
     this.#options.output.wake()
   }
 
@@ -770,12 +772,24 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   snapshot(done: (state: SnapshotView) => void, failed?: (error: unknown) => void): void {
-    if (failed === undefined) this.#machine.snapshot(done, error => this.#isClosed || this.violated(error as Error))
+    if (failed === undefined) this.#machine.snapshot(done, error => this.#snapshotFailed(error, done))
     else if (this.#closedBy !== undefined) failed(this.#closedBy)
     else {
       this.#machine.snapshot(done, failed)
       this.#scheduleSteps()
     }
+  }
+
+  /** The state of an application is intact if its `snapshot` throws, so only that image or transfer fails. */
+  #snapshotFailed(error: unknown, done: (state: SnapshotView) => void): void {
+    if (this.#isClosed) return
+    // rule: failed-snapshot-closes-no-replica
+    if (this.#options.service === undefined) done(new FailedSnapshot(error as Error))
+    else this.#options.output.failed(error)
+  }
+
+  get isApplied(): boolean {
+    return this.#machine.isIdle
   }
 
   inspect<Value>(
@@ -809,7 +823,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.restore(state)
   }
 
-  receive(byteLength: number): StateReceiver | undefined {
+  receive(byteLength: number): StateReceiver {
     return this.#machine.receive(byteLength)
   }
 

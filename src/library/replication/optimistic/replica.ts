@@ -19,6 +19,7 @@ import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember, sameMemberList } from '../../core/members.js'
 import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
+import { SnapshotBackoff } from '../consensus/transfer/failed-donors.js'
 import { DEFAULT_CHUNK_BYTES, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer/transfer.js'
 import { MachineCalls } from '../machine/calls.js'
 import { History } from '../machine/history.js'
@@ -115,6 +116,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   #current = false
   #incoming: IncomingState<PostponedCommand> | undefined
   #outgoing: OutgoingState | undefined
+  readonly #backoff = new SnapshotBackoff()
   #counter = 0
   /** Calls of the state machine. While one is pending, events from the group wait in `#inputs`. */
   readonly #calls = new MachineCalls(() => this.#resume())
@@ -482,15 +484,21 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   #beginTransfer(counter: number): void {
-    const { machine, output } = this.#options
     this.#calls.call(
-      () => machine.snapshot(),
+      () => this.#options.machine.snapshot(),
       given => {
         const state = argumentBytes('the result of snapshot', given)
         this.#outgoing = new OutgoingState(counter, this.#history.encode(), new Uint8Array(state))
       },
-      error => output.failed(error),
+      () => this.#backoff.failed(),
     )
+  }
+
+  /** Offers the state again after a failed snapshot. Receivers accept no other donor, and start over at its marker. */
+  confirmationsTimedOut(): void {
+    if (!this.#backoff.tick() || this.#outgoing !== undefined) return
+    this.#offerState()
+    this.#options.output.wake()
   }
 
   #takeChunk(outgoing: OutgoingState): Uint8Array {

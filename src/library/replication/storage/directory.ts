@@ -79,6 +79,12 @@ export interface DirectoryListener extends StallListener {
   violated?(error: Error): void
 }
 
+/** The progress of the image with which a directory ends. */
+export interface LastImage {
+  state: 'taking' | 'writing' | 'stored' | 'failed'
+  error?: Error | undefined
+}
+
 /** A log rotation: a new log file, and the image with the same number. */
 interface Turn {
   readonly number: number
@@ -180,6 +186,9 @@ export class ReplicaDirectory implements ReplicaStorage {
   #isRemoved = false
   #reclaiming: Promise<void> | undefined
   #lacksIdentity = false
+  /** No further entry or image is accepted, but the last image may still be to come. */
+  #isSealed = false
+  #last: (LastImage & { readonly number: number }) | undefined
   #isClosed = false
   #closing: Promise<void> | undefined
 
@@ -271,6 +280,22 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.watch.attach(listener, () => this.promise(this.#lastPromise))
   }
 
+  /** Ends the stored log, if asked with an image that replaces it. `close` writes that image if it has arrived. */
+  seal(withImage: boolean): LastImage | undefined {
+    const lacksImage = this.#lastLog !== this.#goodLog && !this.isWritingImage
+    if (withImage || lacksImage) {
+      this.#last = { number: this.#lastNumber + 1, state: this.#isIdle ? 'failed' : 'taking', error: this.#trouble }
+      if (!this.#isIdle) this.#core?.renewImage()
+    }
+    // rule: no-entry-after-last-image
+    this.#isSealed = true
+    return this.#last
+  }
+
+  #noteLast({ number }: Turn, state: LastImage['state'], error?: Error): void {
+    if (number === this.#last?.number && this.#last.state !== 'failed') Object.assign(this.#last, { state, error })
+  }
+
   /** Flushes pending writes and unlocks the directory. On a stuck disk, it resolves before that is done. */
   close(): Promise<void> {
     this.#closing ??= this.watch.close(this.#close())
@@ -348,6 +373,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     return ({ history, state }) => {
       const view = viewOf(state)
       if (this.#isClosed) return view.close()
+      this.#noteLast(turn, 'writing')
       this.#snapshotBytes = view.byteLength
       this.#views.set(turn, view)
       this.#abandonImages()
@@ -392,7 +418,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   get #isIdle(): boolean {
-    return this.#isClosed || this.#trouble !== undefined
+    return this.#isClosed || this.#isSealed || this.#trouble !== undefined
   }
 
   /** The manifest lists an image of the log that is being written. */
@@ -537,15 +563,16 @@ export class ReplicaDirectory implements ReplicaStorage {
     } catch (error) {
       await this.#files.remove(name).catch(() => {})
       if (isOutOfSpace(error)) this.#kept.dropAll()
+      this.#noteLast(turn, 'failed', error as Error)
       if (this.#isObsolete(turn) || !this.#views.has(turn)) return
       if (turn.log !== this.#goodLog) return this.#fail(error as Error)
       // The log is unchanged, so all data is still on disk without this image.
-      this.#listener?.diskTroubled(error as Error)
+      if (!this.#isSealed) this.#listener?.diskTroubled(error as Error)
       this.#isRecovering = true
       this.#isRenewing = false
       this.#loggedBytes = 0
       // Each attempt adds a log file.
-      if (this.space !== undefined && this.#logFiles.length <= MAX_LOG_FILES) this.#compactLater()
+      if (this.#logFiles.length <= MAX_LOG_FILES) this.#compactLater()
     } finally {
       this.#views.delete(turn)
     }
@@ -583,6 +610,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (this.space?.lacksImage) await this.#files.remove(OUTDATED_FILE).then(() => this.#files.syncNames())
     this.#logFiles = logs
     this.#goodLog = turn.log
+    this.#noteLast(turn, 'stored')
     if (this.space !== undefined) this.space.lacksImage = false
     this.#imageBytes = bytes
     this.#loggedBytes = 0
@@ -645,6 +673,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #fail(error: Error): void {
     if (this.#trouble !== undefined) return
     this.#trouble = error
+    if (this.#last !== undefined && this.#last.state !== 'stored') Object.assign(this.#last, { state: 'failed', error })
     if (isOutOfSpace(error)) this.#kept.dropAll()
     // rule: disk-error-closes-views
     this.#abandonImages()

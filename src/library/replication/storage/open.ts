@@ -18,7 +18,7 @@ import type { VolumeFiles } from './volume-files.js'
 const loadDirectory = lazyModule(() => import('./directory.js'))
 const loadRecovery = lazyModule(() => import('./recovery.js'))
 
-/** The most bytes of a service's snapshot and entries that are restored in one step. */
+/** The most bytes of a snapshot and entries that are restored in one step. */
 const INLINE_BYTES = 256 << 10
 const SERVICE_WATCHES = new FeatureKey<Set<DiskWatch>>()
 
@@ -77,7 +77,6 @@ export function openServiceDirectory(
     neighbours: cluster.context.feature(SERVICE_WATCHES, () => new Set()),
     isSynced: true,
     replacesDamaged: true,
-    inlineBytes: INLINE_BYTES,
     ...options,
   })
 }
@@ -111,7 +110,14 @@ async function openDirectory(
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
   return withFiles(files, () => {
     const space = onVolume?.(files)
-    return ReplicaDirectory.open(space ?? files, { ...options, self, log, isCancelled, space })
+    return ReplicaDirectory.open(space ?? files, {
+      ...options,
+      inlineBytes: INLINE_BYTES,
+      self,
+      log,
+      isCancelled,
+      space,
+    })
   })
 }
 

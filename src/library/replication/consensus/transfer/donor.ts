@@ -2,7 +2,7 @@
 // entries that a member has missed, or a refusal for a member of an older release. open-term.ts receives them.
 // It also resumes the transfers of earlier terms (sent-transfers.ts).
 
-import { type SnapshotView, STEP_BYTES } from '../../../codecs/snapshot-view.js'
+import { FailedSnapshot, type SnapshotView, STEP_BYTES } from '../../../codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
 import {
   type CatchUpMarker,
@@ -17,6 +17,7 @@ import { type ReplicaId, sameReplica } from '../replica-id.js'
 import { remembers, type StatusReport } from '../status/report.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
 import { ChunkWindow } from './chunk-window.js'
+import { FAILED_CHUNK, FailedDonors } from './failed-donors.js'
 import type { SentTransfer } from './sent-transfers.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
@@ -44,6 +45,7 @@ export class Donor {
   #isClosed = false
   /** The replicas that were already offered their missed entries. Each gets one offer per term. */
   readonly #offered: ReplicaId[] = []
+  readonly #failed = new FailedDonors()
 
   constructor(context: ReplicaContext, term: Term) {
     this.#context = context
@@ -111,7 +113,9 @@ export class Donor {
     if (this.#isClosed) this.close()
   }
 
-  chunkDelivered({ incarnation, counter, offset, data }: TransferChunk): void {
+  chunkDelivered(chunk: TransferChunk): void {
+    const { incarnation, counter, offset, data } = chunk
+    this.#failed.chunkDelivered(chunk)
     if (counter !== this.#outgoing?.counter || incarnation !== this.#context.options.self.incarnation) return
     this.#window!.delivered(offset + data.length)
   }
@@ -139,6 +143,7 @@ export class Donor {
   }
 
   tick(): void {
+    this.#failed.backoff.tick()
     const transfer = this.#transfer
     if (!transfer?.isOpen) return
     transfer.idleTicks = 0
@@ -197,9 +202,10 @@ export class Donor {
     }
   }
 
-  /** Announces the next snapshot, if one is needed. Only the lowest holder calls this. */
+  /** Announces the next snapshot, if one is needed and this replica is its donor. */
   offerSnapshot(): void {
-    const { group, kernel, send } = this.#context
+    const { group, kernel, options, send } = this.#context
+    if (!this.#failed.mayOffer(options.self, group)) return
     const { level } = kernel.log.features
     // A replica without this level would skip the commands that it does not know, and diverge.
     // rule: refuse-older-replicas
@@ -237,6 +243,12 @@ export class Donor {
     }
     const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
     output.snapshot(state => {
+      if (state instanceof FailedSnapshot) {
+        sent.drop(counter)
+        this.#failed.backoff.failed()
+        send({ type: GroupMessage.CHUNK, ...this.#header, counter, ...FAILED_CHUNK })
+        return
+      }
       const outgoing = new OutgoingState(counter, history, state)
       const { total } = outgoing
       if (total <= stateBytes) {
