@@ -121,7 +121,7 @@ groups:
           severity: critical
         annotations:
           summary: The replicated state on {{ $labels.instance }} differs from that of another node.
-          description: Either side may have acknowledged writes that the other lacks. Keep all directories, and see /readyz on this node.
+          description: Either side may have acknowledged writes that the other lacks. Keep all directories, and see /explain/health on this node.
 
       - alert: CorosyncInvariantViolated
         expr: corosync_replica_invariant_violations_total > 0 or corosync_amf_invariant_violations_total > 0
@@ -139,6 +139,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is in the cluster, but not ready."
           description: Do not stop another node. /readyz on this node shows the reason.
+
+      - alert: CorosyncReplicaLagging
+        expr: corosync_replica_lag_entries > 1000 or corosync_replica_pending_call_seconds > 10
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.name }} on {{ $labels.instance }} does not keep up with its log."
+          description: Its reads are out of date. Compare corosync_replica_apply_seconds between the nodes.
+
+      - alert: CorosyncSnapshotFailing
+        expr: corosync_replica_snapshot_error == 1
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: "snapshot() of {{ $labels.name }} fails on {{ $labels.instance }}."
+          description: Its log grows, and it cannot send its state to a new replica. The node's log has the error.
 
       # A server that was stopped has no series, like a host that never had one.
       - alert: CorosyncServerDown

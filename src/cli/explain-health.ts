@@ -75,7 +75,7 @@ async function askServers(settings: ClientSettings, without: StoppingNode): Prom
   const summary = `corosync-services --ready fails: ${unready}`
   const remedy = `${SEE_SERVICES}; if one was removed, update the credential file`
   const finding: Finding = { status: 'warning', kind: 'services', nodeIds: [], summary, remedy }
-  return healthResult([...health.findings.filter(one => !isRepeated(one)), finding])
+  return healthResult([...health.findings.filter(one => !isRepeated(one)), finding], '', health.uncovered)
 }
 
 async function askOneServer(settings: ClientSettings, without: StoppingNode): Promise<HealthResult> {

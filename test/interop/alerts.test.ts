@@ -137,6 +137,25 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
     await timeline.hold(1, diverged(1)).expect('CorosyncReplicaDiverged instance="a"').verify()
   })
 
+  it("report an application's replica that lags, hangs or cannot take a snapshot, but not for a moment", async () => {
+    const scrapes = (scale: number) => ({
+      a: `corosync_replica_lag_entries{name="replica:seats"} ${2000 * scale}`,
+      b: `corosync_replica_pending_call_seconds{name="replica:seats"} ${60 * scale}`,
+      c: `corosync_replica_snapshot_error{name="replica:seats"} ${scale}`,
+    })
+    await new AlertTimeline()
+      .hold(4, scrapes(1))
+      .hold(2, scrapes(0))
+      .expect()
+      .hold(8, scrapes(1))
+      .expect(
+        'CorosyncReplicaLagging instance="a"',
+        'CorosyncReplicaLagging instance="b"',
+        'CorosyncSnapshotFailing instance="c"',
+      )
+      .verify()
+  })
+
   it('fire for state size limits, slow disks, an unready node, a dead server and memory-only state', async () => {
     const sized = (limit: string): string =>
       `corosync_replica_state_bytes{name="maps"} 50\ncorosync_replica_state_bytes{name="queues"} 40\n${limit}`

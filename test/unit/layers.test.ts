@@ -67,7 +67,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/operations':     `engine/services runtime/observe library/core library/call-protocol library/coordination
                              library/availability library/saforum library/backup`,
   'library/cluster':        `engine/config library/core library/embedded library/coordination library/health
-                             library/membership library/evs library/availability library/operations`,
+                             library/replication library/membership library/evs library/availability
+                             library/operations`,
   'library/access':         `engine/services library/core library/call-protocol library/coordination library/health
                              library/membership library/operations library/cluster`,
   'library/startup':        `engine/config runtime/log runtime/recorder runtime/executive library/core

@@ -1,10 +1,12 @@
 // `corosync-services --force-recovery`. In: one node that is to continue. Out: the recovered services, or a failure
 // unless a majority has confirmed a write of every service.
 
+import type { ForcedRecovery } from '../../library/coordination/lifecycle/force-quorum.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
+import { uncoveredLine } from '../../library/replication/uncovered.js'
 import type { Terminal } from '../tool.js'
 import { targetSettings } from './admin-connection.js'
-import { administer } from './administration.js'
+import { administer, type RecoveryResult } from './administration.js'
 import { servicesFailure } from './options.js'
 import type { Target } from './target.js'
 
@@ -12,16 +14,21 @@ export async function forceRecoveryCommand(target: Target | undefined, terminal:
   // The servers may be in different partitions, of which only one may continue.
   if (target !== undefined && (await targetSettings(target)).servers.length > 1)
     throw servicesFailure('--force-recovery needs exactly one --server: a node that is to continue')
-  const { services, blocked = [] } = await administer(target, async cluster => {
+  const {
+    services,
+    blocked = [],
+    uncovered = [],
+  } = await administer(target, async cluster => {
     const recovered = await cluster.forceRecovery()
     // This rejects for a server before 0.5.0, which replies before a majority has confirmed. Its status shows its
     // release only while a service has a log.
     if ((await cluster.upgradeStatus()).length === 0 && recovered.services.length > 0)
       throw servicesFailure('a majority has not confirmed the recovery; repeat it')
-    return recovered
+    return recovered as RecoveryResult & Partial<ForcedRecovery>
   })
   for (const line of linesByText(services.map(name => [name, 'continuing without the missing nodes'])))
     terminal.out(line)
+  for (const replica of uncovered) terminal.err(`corosync-services: ${uncoveredLine(replica)}`)
   if (blocked.length > 0)
     throw servicesFailure(
       'the availability manager (amf) still waits, and cannot be recovered over the network. ' +

@@ -6,6 +6,7 @@ import type { CallClient } from '../../library/call-protocol/client.js'
 import { oldReleaseError } from '../../library/core/errors.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { checkAddress, normalAddress } from '../../library/membership/member-checks.js'
+import { type UncoveredReplica, uncoveredLine } from '../../library/replication/uncovered.js'
 import { withOptionNames } from '../standalone/option-names.js'
 import { type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { changeOn, nodeStatusOf, withServer } from './admin-connection.js'
@@ -184,6 +185,10 @@ async function setAddressOn({ server, hasMajority }: ClusterView, nodeId: number
   return result?.isStored ?? hasMajority
 }
 
+interface RemovalReply {
+  readonly uncovered?: readonly UncoveredReplica[]
+}
+
 /** An operand of `node remove`. Without `isListed`, it has left the list earlier. */
 interface Removal {
   readonly nodeId: number | undefined
@@ -232,8 +237,9 @@ export async function removeNodesCommand({ operands: [list], settings, terminal 
     const timers = [setTimeout(() => note(removalNotice(ids, absent)), SLOW_REMOVAL_MS)]
     if (absent.length === 0) timers.push(setTimeout(() => note(`still waiting; ${RECOVERY_NOTICE}`), STUCK_REMOVAL_MS))
     // The removals overlap, because one of them may need a majority without the other absent nodes.
-    const calls = ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))
-    await Promise.all(calls).finally(() => timers.forEach(clearTimeout))
+    const calls = ids.map(nodeId => changeOn<RemovalReply | undefined>(server, 'node.remove', { nodeId }))
+    const replies = await Promise.all(calls).finally(() => timers.forEach(clearTimeout))
+    for (const replica of replies[0]?.uncovered ?? []) note(uncoveredLine(replica))
     const after = await listingOf(server)
     const remaining = after.nodes.find(({ nodeId }) => ids.includes(nodeId))
     if (remaining !== undefined) throw servicesFailure(`${nodeText(remaining)} is still a member; repeat this`)

@@ -14,6 +14,7 @@ import type { ServerAddress } from '../../library/network-client/addresses.js'
 import { joinServerReasons } from '../../library/network-client/server-reasons.js'
 import type { ClientSettings } from '../../library/network-client/settings.js'
 import { isHeldByOthers, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
+import { type UncoveredReplica, uncoveredLine, uncoveredReplicas } from '../../library/replication/uncovered.js'
 import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
 import { isAccessRefused, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
@@ -29,14 +30,17 @@ const CONNECT_MS = 4000
 /** How long the last check may continue after the timeout. It covers `CONNECT_MS`, whose error names the server. */
 const LAST_CHECK_MS = 5000
 
-/** When the servers expect to grant locks again, as a time of `performance.now()`. */
-interface GrantPause {
-  endsAt: number
+/** What a passed check has to add. */
+interface Notes {
+  /** When the servers expect to grant locks again, as a time of `performance.now()`. */
+  pauseEndsAt: number
+  /** The replicas that no check has covered. Undefined before the first check of a round. */
+  uncovered?: readonly UncoveredReplica[] | undefined
 }
 
 export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
-  const grants: GrantPause = { endsAt: 0 }
-  const waiting = target ? waitForServers(target, waitMs, grants) : waitForDaemon(waitMs, grants)
+  const notes: Notes = { pauseEndsAt: 0 }
+  const waiting = target ? waitForServers(target, waitMs, notes) : waitForDaemon(waitMs, notes)
   const line = await resultUnlessLate(
     waitMs + LAST_CHECK_MS,
     waiting.then(() => 'ready'),
@@ -47,24 +51,25 @@ export async function waitUntilReady(target: Target | undefined, waitMs: number,
     throw notReady(`not ready after ${waitMs} ms: ${target ? 'a server' : 'the daemon'} is not responding`)
   terminal.out(line)
   // Scripts compare the output, so this goes to standard error.
-  const pauseMs = grants.endsAt - performance.now()
+  for (const replica of notes.uncovered ?? []) terminal.err(`corosync-services: ${uncoveredLine(replica)}`)
+  const pauseMs = notes.pauseEndsAt - performance.now()
   if (pauseMs > 0) terminal.err(`corosync-services: ${grantPauseLine(pauseMs)}; maps and queues are not affected`)
 }
 
-function notePause(grants: GrantPause, remainingMs = 0): void {
-  grants.endsAt = Math.max(grants.endsAt, performance.now() + remainingMs)
+function notePause(notes: Notes, remainingMs = 0): void {
+  notes.pauseEndsAt = Math.max(notes.pauseEndsAt, performance.now() + remainingMs)
 }
 
 function notReady(message: string): Failure {
   return new Failure(`corosync-services: ${message}`, NOT_READY)
 }
 
-async function waitForServers(target: Target, waitMs: number, grants: GrantPause): Promise<void> {
+async function waitForServers(target: Target, waitMs: number, notes: Notes): Promise<void> {
   const settings = await targetSettings(target)
-  await untilReady(() => findMissingOnServers(settings, grants), { waitMs })
+  await untilReady(() => findMissingOnServers(settings, notes), { waitMs })
 }
 
-async function waitForDaemon(waitMs: number, grants: GrantPause): Promise<void> {
+async function waitForDaemon(waitMs: number, notes: Notes): Promise<void> {
   let cluster: Cluster | undefined
   const check = async (): Promise<string | undefined> => {
     try {
@@ -75,22 +80,25 @@ async function waitForDaemon(waitMs: number, grants: GrantPause): Promise<void> 
       throw error
     }
     const missing = await findMissing(cluster)
-    if (missing === undefined) notePause(grants, (await serverUsage(cluster.context.serverSocket))?.grantPauseMs)
-    return missing
+    if (missing !== undefined) return missing
+    notePause(notes, (await serverUsage(cluster.context.serverSocket))?.grantPauseMs)
+    notes.uncovered = await uncoveredReplicas(cluster)
+    return undefined
   }
   await untilReady(check, { waitMs }).finally(() => cluster?.close())
 }
 
 /** One round of `--ready`. Undefined if all servers are ready. */
 export function whyServersAreUnready(settings: ClientSettings): Promise<string | undefined> {
-  return findMissingOnServers(settings, { endsAt: 0 })
+  return findMissingOnServers(settings, { pauseEndsAt: 0 })
 }
 
 /** Every server must be ready. One that cannot be reached may be restarting. */
-async function findMissingOnServers(settings: ClientSettings, grants: GrantPause): Promise<string | undefined> {
+async function findMissingOnServers(settings: ClientSettings, notes: Notes): Promise<string | undefined> {
   const histories = new Map<string, ServedHistory>()
+  notes.uncovered = undefined
   const check = async (server: CallClient): Promise<string | undefined> => {
-    const missing = await askServer(server, grants)
+    const missing = await askServer(server, notes)
     if (server.history !== undefined) histories.set(server.name, server.history)
     return missing
   }
@@ -118,13 +126,15 @@ async function findMissingOnName(
   return servers.flatMap(({ missing }) => missing ?? [])
 }
 
-async function askServer(server: CallClient, grants: GrantPause): Promise<string | undefined> {
+async function askServer(server: CallClient, notes: Notes): Promise<string | undefined> {
   const { hasStarted } = await nodeStatusOf(server)
   if (!hasStarted) return 'the node is starting'
-  const missing = reasonOf(await server.call<HealthCheck>('node.checkRestart'))
-  if (missing !== undefined) return missing
+  const check = await server.call<HealthCheck>('node.checkRestart')
+  if (!check.isOk) return reasonOf(check)
+  const { uncovered = [] } = check
+  notes.uncovered = notes.uncovered?.filter(({ name }) => uncovered.some(other => other.name === name)) ?? uncovered
   // The pause may have begun during the check.
-  notePause(grants, (await nodeStatusOf(server)).grantPauseMs)
+  notePause(notes, (await nodeStatusOf(server)).grantPauseMs)
   return undefined
 }
 
@@ -141,11 +151,11 @@ function reasonToWait(error: unknown): string {
 
 async function findMissing(cluster: Cluster): Promise<string | undefined> {
   const status = await statusOnServer(cluster)
-  if (typeof status === 'object') return whatIsMissing(status) ?? reasonOf(await cluster.health.checkRestart())
+  if (typeof status === 'object') return whatIsMissing(status) ?? reasonOf(await cluster.health.restartFindings(true))
   if (status === undefined) {
     const { lists } = await ConfiguredNodes.of(cluster)
     if (lists?.voters.includes(cluster.nodeId) === false) return undefined
     if (!(await isHeldByOthers(cluster))) return 'no coordination server (corosync-services serve) runs on this node'
   }
-  return reasonOf(await cluster.health.checkRestart())
+  return reasonOf(await cluster.health.restartFindings(true))
 }

@@ -5,6 +5,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { REPLICATED_SERVICES, traitsOf } from '../../base/service-traits.js'
 import type { CallSession, CallTable } from '../call-protocol/session.js'
 import type { Cluster } from '../cluster/cluster.js'
+import { removeNode as removeFromList } from '../cluster/cluster-membership.js'
 import { type CallDefinition, defineCall } from '../coordination/handlers/define.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
@@ -18,7 +19,7 @@ import { membershipOf } from '../membership/lookup.js'
 import { normalAddress } from '../membership/member-checks.js'
 import { type ClusterMember, findNode } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
-import { blockedServices, forceQuorum, isServiceUnused } from '../operations/services.js'
+import { blockedServices, forceRecovery, isServiceUnused } from '../operations/services.js'
 import { nodeListing } from './node-listing.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
@@ -68,8 +69,11 @@ async function addNode(cluster: Cluster, node: ClusterMember): Promise<void> {
   throw withFate(new ClusterError(CsError.NOT_SUPPORTED, reason), 'no')
 }
 
-function removeNode(cluster: Cluster, { nodeId }: ClusterMember): Promise<void> {
-  if (nodeId !== cluster.nodeId) return cluster.removeNode(nodeId)
+async function removeNode(cluster: Cluster, { nodeId }: ClusterMember): Promise<object | undefined> {
+  if (nodeId !== cluster.nodeId) {
+    const uncovered = await removeFromList(cluster, nodeId)
+    return uncovered.length > 0 ? { uncovered } : undefined
+  }
   const reason = `this server is node ${nodeId}, and would stop before it replies; remove it through another node`
   throw withFate(new ClusterError(CsError.BAD_OPERATION, reason), 'no')
 }
@@ -117,9 +121,9 @@ export const ADMIN_CALLS: CallTable = {
       const omitted = REPLICATED_SERVICES.filter(
         name => isRemote && traitsOf(name).isPrivileged && !isServiceUnused(cluster, name),
       )
-      const services = await forceQuorum(cluster, omitted)
+      const { services, uncovered } = await forceRecovery(cluster, omitted)
       const blocked = await blockedServices(cluster, omitted)
-      return { services, omitted, ...(blocked.length > 0 && { blocked }) }
+      return { services, omitted, ...(blocked.length > 0 && { blocked }), ...(uncovered.length > 0 && { uncovered }) }
     },
   }),
 }

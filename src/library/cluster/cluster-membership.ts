@@ -2,6 +2,7 @@
 // checked calls of its `MembershipDriver`.
 
 import { parseIp } from '../../engine/config/ip.js'
+import { logUncovered } from '../coordination/lifecycle/application-replicas.js'
 import { FeatureKey } from '../core/context.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { PeerControl } from '../core/peer-control.js'
@@ -12,6 +13,7 @@ import { WAIT_CHECKS, type WaitOptions } from '../core/validation/wait-options.j
 import { membershipOf } from '../membership/lookup.js'
 import { checkNodeId, MEMBER_CHECKS } from '../membership/member-checks.js'
 import { type ClusterMember, memberOf, type NodeEntry, retiredAddresses } from '../membership/node-list.js'
+import { type UncoveredReplica, uncoveredReplicas } from '../replication/uncovered.js'
 
 const ENGINE_CONTROL = new FeatureKey<EngineControl>()
 
@@ -78,10 +80,21 @@ export async function addNode(cluster: ClusterHandle, node: ClusterMember): Prom
   await membershipOf(cluster).editor.add(node)
 }
 
-export async function removeNode(cluster: ClusterHandle, nodeId: number, options: WaitOptions = {}): Promise<void> {
+/** Resolves with the replicas whose voters it could not check, and logs them. */
+export async function removeNode(
+  cluster: ClusterHandle,
+  nodeId: number,
+  options: WaitOptions = {},
+): Promise<readonly UncoveredReplica[]> {
   checkNodeId('nodeId', nodeId)
   checkOptions(options, WAIT_CHECKS, 'removeNode', STRICT)
-  await membershipOf(cluster).editor.remove(nodeId, options)
+  const { editor } = membershipOf(cluster)
+  // The groups are listed first, because a replica may run only on that node. This fails only if the removal does.
+  const listing = uncoveredReplicas(cluster).catch(() => [])
+  await editor.remove(nodeId, options)
+  const uncovered = await listing
+  logUncovered(cluster, `the removal of node ${nodeId}`, uncovered)
+  return uncovered
 }
 
 export async function setNodeAddress(cluster: ClusterHandle, nodeId: number, address: string): Promise<void> {

@@ -5,6 +5,7 @@ import { lazyModule } from '../../base/sys/lazy-module.js'
 import type { Availability, AvailabilityOptions } from '../availability/api.js'
 import type { EventChannel } from '../coordination/channels/api.js'
 import { openChannel } from '../coordination/channels/replica.js'
+import { logUncovered } from '../coordination/lifecycle/application-replicas.js'
 import {
   acquireLead,
   acquireLock,
@@ -33,7 +34,7 @@ import type { Health } from '../health/api.js'
 import type { ClusterMember } from '../membership/node-list.js'
 import type { BackupInfo, BackupOptions } from '../operations/backup.js'
 import { ready, serviceStatus } from '../operations/readiness.js'
-import { forceQuorum, keepReplica } from '../operations/services.js'
+import { forceRecovery, keepReplica } from '../operations/services.js'
 import { finalizeUpgrade, upgradeStatus } from '../operations/upgrade.js'
 import { healthOf } from './cluster-health.js'
 import { addNode, type MemberStatus, nodeList, removeNode, setNodeAddress } from './cluster-membership.js'
@@ -52,8 +53,8 @@ export class Cluster extends ClusterHandle {
   #evs: OpenGroups | undefined
 
   /**
-   * Resolves when this node has the state of all built-in services, and another node may stop. Await it between the
-   * steps of a rolling restart.
+   * Resolves when this node has the state of all built-in services and of the replicas that this process has opened,
+   * and another node may stop. Await it after `replicate`, and between the steps of a rolling restart.
    *
    * @throws `WaitTimeoutError` after `waitMs`. Its message names what is missing.
    * @example
@@ -114,10 +115,11 @@ export class Cluster extends ClusterHandle {
   /**
    * Removes a node, which may be down or this one, and resolves when no replica counts it as a voter. A running node
    * closes with NotAMemberError. Rejects if the others would be no majority. After `waitMs` (default: 60 000), it
-   * rejects with WaitTimeoutError, and the removal continues.
+   * rejects with WaitTimeoutError, and the removal continues. It logs the replicas of `replicate` that do not run in
+   * this process, whose majority it cannot check.
    */
-  removeNode(nodeId: number, options?: WaitOptions): Promise<void> {
-    return removeNode(this, nodeId, options)
+  async removeNode(nodeId: number, options?: WaitOptions): Promise<void> {
+    await removeNode(this, nodeId, options)
   }
 
   /** Gives a node that is down a new address. Without a majority, this node uses it at once and commits it later. */
@@ -343,9 +345,14 @@ export class Cluster extends ClusterHandle {
    * They continue with the available state, and the present nodes become the voters. Writes that only the missing nodes
    * have are lost, even if these nodes return. Resolves with the names of the services that needed it, when a majority
    * has confirmed a write of every running service. Rejects with CS_ERR_TRY_AGAIN if that takes more than 30 s.
+   *
+   * It includes a replica of `replicate` in this process, as `replica:NAME`, if a running replica has its state, and
+   * every voter in the ring runs it. It logs the others, and leaves them alone.
    */
-  forceRecovery(): Promise<readonly string[]> {
-    return forceQuorum(this)
+  async forceRecovery(): Promise<readonly string[]> {
+    const { services, uncovered } = await forceRecovery(this)
+    logUncovered(this, 'the forced recovery', uncovered)
+    return services
   }
 
   /**

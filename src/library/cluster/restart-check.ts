@@ -1,8 +1,10 @@
 // Decides whether a node may be restarted, for `health.checkRestart`, `corosync-services --ready` and the status page.
 // It accepts only evidence that it has gathered itself. In: a cluster handle. Out: the reasons against a restart.
 
+import { listReplicas } from '../coordination/lifecycle/application-replicas.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
+import { replicaStatus, type ServiceStatus } from '../coordination/replica/service-status.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { nodesInWords } from '../core/members.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
@@ -11,22 +13,35 @@ import { serverRestartProblems } from '../health/replicas.js'
 import { serverStopVerdicts } from '../health/server-checks.js'
 import { reasonLines } from '../health/standing.js'
 import { findStartProblems } from '../health/start-checks.js'
-import { type ListedVoters, probeStop, probeVoters } from '../health/voter-probe.js'
+import { type ListedVoters, type ProbedReplica, probeStop, probeVoters } from '../health/voter-probe.js'
 import { completeStatus, whatIsMissing } from '../operations/readiness.js'
 
-export async function findRestartProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
-  return (await Promise.all([findStartProblems(cluster), findServiceProblems(cluster, mayWrite)])).flat()
+/** A replica of a service or an application. One that has no driver yet has the reason in its status. */
+interface CheckedReplica {
+  readonly name: string
+  readonly status: ServiceStatus | undefined
+  readonly probed: ProbedReplica | undefined
 }
 
-/** Judges the stop of one node, for the services of this host's coordination server or else of this process. */
+/** An application need not run on every listed node, and the services already report a change of the list. */
+const NO_LIST = (): ListedVoters => ({ lists: undefined, leaving: [] })
+
+export async function findRestartProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
+  const ofApplications = findVoterProblems(() => checkedApplications(cluster), mayWrite)
+  return (
+    await Promise.all([findStartProblems(cluster), findServiceProblems(cluster, mayWrite), ofApplications])
+  ).flat()
+}
+
+/**
+ * Judges the stop of one node: for the services of this host's coordination server or else of this process, and for the
+ * applications' replicas in this process.
+ */
 export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): Promise<readonly StopVerdict[]> {
-  const served = await serverStopVerdicts(cluster.context.serverSocket, nodeId)
-  if (served !== undefined) return served
-  const listed = await listedVoters(cluster)
-  const verdicts = Array.from(loadedReplicas(cluster), async ([service, { driver, status }]): Promise<StopVerdict> => {
-    if (driver === undefined)
+  const judge = async ({ name: service, status, probed }: CheckedReplica): Promise<StopVerdict> => {
+    if (probed === undefined)
       return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
-    const verdict = await probeStop(driver, listed, nodeId)
+    const verdict = await probeStop(probed, nodeId)
     const space = spaceOf(cluster).services.get(service)
     if (verdict.majority !== 'kept' || !space?.needsRoomOf(nodeId)) return { service, ...verdict }
     return {
@@ -34,30 +49,67 @@ export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): 
       majority: 'lost',
       reason: `writes would be refused for lack of space on ${nodesInWords(space.fullVoters)}`,
     }
-  })
-  return Promise.all(verdicts)
+  }
+  const judgeAll = async (replicas: Promise<readonly CheckedReplica[]>): Promise<readonly StopVerdict[]> =>
+    Promise.all((await replicas).map(judge))
+  const ofServices = serverStopVerdicts(cluster.context.serverSocket, nodeId).then(
+    served => served ?? judgeAll(checkedServices(cluster)),
+  )
+  return (await Promise.all([ofServices, judgeAll(checkedApplications(cluster))])).flat()
 }
 
-async function listedVoters(cluster: ClusterHandle): Promise<() => ListedVoters> {
+async function checkedServices(cluster: ClusterHandle): Promise<readonly CheckedReplica[]> {
   const configured = await ConfiguredNodes.of(cluster)
-  return () => ({
+  const listed = (): ListedVoters => ({
     lists: configured.lists,
     leaving: configured.changing?.leavingVoters() ?? [],
     isFromFile: configured.changing === undefined,
+  })
+  return Array.from(loadedReplicas(cluster), ([name, { driver, status }]) => ({
+    name,
+    status,
+    probed: driver && { driver, listed },
+  }))
+}
+
+/** The restart of a replica that has stopped takes nothing away, and is its cure. So is that of a hanging `restore`. */
+async function checkedApplications(cluster: ClusterHandle): Promise<readonly CheckedReplica[]> {
+  return (await listReplicas(cluster)).flatMap(({ name, hasMajority, open, expected, fault }) => {
+    if (!hasMajority || open === undefined) return []
+    const { driver } = open
+    const hungNode = fault === undefined ? undefined : cluster.nodeId
+    if (hungNode !== undefined && driver.algorithm.state === 'waiting') return []
+    return { name, status: replicaStatus(name, driver, expected), probed: { driver, listed: NO_LIST, hungNode } }
   })
 }
 
 async function findServiceProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
   const served = await serverRestartProblems(cluster.context.serverSocket, mayWrite)
   if (served !== undefined) return served
-  const missing = whatIsMissing(await completeStatus(cluster))
-  if (missing !== undefined) return [missing]
-  const listed = await listedVoters(cluster)
-  const probes = Array.from(loadedReplicas(cluster), async ([name, { driver }]) => ({
+  const replicas = async (): Promise<readonly CheckedReplica[]> => {
+    // The status may come from a server that has no such check.
+    const statuses = await completeStatus(cluster)
+    const loaded = await checkedServices(cluster)
+    const probedOf = (service: string): ProbedReplica | undefined => loaded.find(({ name }) => name === service)?.probed
+    return statuses.map(status => ({ name: status.service, status, probed: probedOf(status.service) }))
+  }
+  return findVoterProblems(replicas, mayWrite)
+}
+
+async function findVoterProblems(
+  list: () => Promise<readonly CheckedReplica[]>,
+  mayWrite: boolean,
+): Promise<readonly string[]> {
+  const missingOf = (replicas: readonly CheckedReplica[]): readonly string[] =>
+    [whatIsMissing(replicas.flatMap(({ status }) => status ?? [])) ?? []].flat()
+  const replicas = await list()
+  const missing = missingOf(replicas)
+  if (missing.length > 0) return missing
+  const probes = replicas.map(async ({ name, probed }) => ({
     name,
-    notReadyReason: driver && (await probeVoters(driver, listed, mayWrite)),
+    notReadyReason: probed && (await probeVoters(probed, mayWrite)),
   }))
   const unconfirmed = reasonLines(await Promise.all(probes))
   // A voter may have stopped after it has confirmed.
-  return unconfirmed.length > 0 ? unconfirmed : [whatIsMissing(await completeStatus(cluster)) ?? []].flat()
+  return unconfirmed.length > 0 ? unconfirmed : missingOf(await list())
 }

@@ -18,6 +18,7 @@ import { ClusterError } from '../core/errors.js'
 import { checkWord } from '../core/validation/arguments.js'
 import type { Strictness } from '../core/validation/ignored-input.js'
 import { checkOptions } from '../core/validation/options.js'
+import type { UncoveredReplica } from '../replication/uncovered.js'
 import { explainedHealth } from './check/findings.js'
 import type { ServiceChecks, StopVerdict } from './check/service-findings.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
@@ -41,6 +42,8 @@ export interface HealthCheck {
   readonly isOk: boolean
   /** Why the check failed; empty if it passed. */
   readonly reasons: readonly string[]
+  /** The replicas of `replicate` that a passed restart check could not cover, if there are any. */
+  readonly uncovered?: readonly UncoveredReplica[]
 }
 
 /** The options of `cluster.health.metrics()`. */
@@ -66,10 +69,14 @@ export interface HealthSource {
   readonly listenerProblem?: string | undefined
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
+  /** The part of `replicas` that belongs to applications in this process. */
+  applications?(): Promise<readonly ReplicaReading[]>
   /** The reasons against a restart, from the files of this node and the voters of its services. */
   restartProblems?(mayWrite: boolean): Promise<readonly string[]>
   /** Whether each service of this node would keep its majority if that node stopped. */
   stopVerdicts?(nodeId: number): Promise<readonly StopVerdict[]>
+  /** Undefined if this process has no replicas of applications, so that all of them are uncovered. */
+  uncovered?(): Promise<readonly UncoveredReplica[]>
   /** Undefined if this node manages no services. Never rejects. */
   availability?(): Promise<AvailabilityReading | undefined>
   /** With names. Undefined if this node runs no coordination services. */
@@ -107,7 +114,7 @@ export class Health {
 
   /**
    * Passes if this node is in a ring with a majority, and all its replicas have caught up and vote. Fails as soon as
-   * a shutdown begins. Never rejects.
+   * a shutdown begins, and while a replica of `replicate` hangs or has ended with an error. Never rejects.
    */
   async readiness(): Promise<HealthCheck> {
     const early = this.#localProblem()
@@ -122,12 +129,17 @@ export class Health {
   }
 
   /**
-   * Passes if a node may be restarted now: enough voters confirm a new entry in the log of each built-in service, no
-   * change of the voters is in progress, and this node could start again from its files. Unlike `readiness`, it depends
-   * on other nodes, so it is not for a load balancer. Never rejects.
+   * Passes if a node may be restarted now: enough voters confirm a new entry in the log of each built-in service and of
+   * each replica in this process, no change of the voters is in progress, and this node could start again from its
+   * files. Unlike `readiness`, it depends on other nodes, so it is not for a load balancer. Never rejects.
    */
-  checkRestart(): Promise<HealthCheck> {
-    return this.restartFindings(true)
+  async checkRestart(): Promise<HealthCheck> {
+    const check = await this.restartFindings(true)
+    if (!check.isOk) return check
+    return nodeReply(this.#source.uncovered?.() ?? Promise.resolve([])).then(
+      uncovered => (uncovered.length === 0 ? check : { ...check, uncovered }),
+      ({ message }: Error) => checkOf(message),
+    )
   }
 
   /** @internal Without `mayWrite`, it misses a frozen voter of an idle log. */
@@ -163,6 +175,11 @@ export class Health {
   /** @internal */
   get showsNames(): boolean {
     return this.#source.showsNames === true
+  }
+
+  /** @internal */
+  async applicationReplicas(): Promise<readonly ReplicaReading[]> {
+    return (await this.#source.applications?.()) ?? []
   }
 
   /** @internal */
@@ -209,11 +226,12 @@ export class Health {
     const services: ServiceChecks = {
       state: async () => {
         const readings = nodeReply(this.#source.replicas()).catch(() => [])
-        const { reasons } = await this.checkRestart()
+        const { reasons } = await this.restartFindings(true)
         const availability = await this.#source.availability?.()
         return { ...serviceProblems(await readings, reasons), lacksFencing: lacksFencing(availability) }
       },
       stopVerdicts: nodeId => this.stopVerdicts(nodeId),
+      uncovered: this.#source.uncovered?.bind(this.#source),
     }
     const { text, json } = await this.#source.withClients(async clients =>
       explainedHealth(await checkHealth(explainSession(clients), services, without)),

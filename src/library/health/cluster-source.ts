@@ -14,6 +14,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import type { Strictness } from '../core/validation/ignored-input.js'
 import { settledWithin } from '../core/validation/wait-options.js'
+import { type UncoveredReplica, uncoveredReplicas } from '../replication/uncovered.js'
 import type { HealthSource } from './api.js'
 import type { StopVerdict } from './check/service-findings.js'
 import { readStallMs } from './explain/read-stall.js'
@@ -92,7 +93,15 @@ export class ClusterHealthSource implements HealthSource {
   async replicas(): Promise<readonly ReplicaReading[]> {
     const served = await serverReadings(this.#cluster.context.serverSocket)
     await this.servicesLoaded()
-    return [...(served ?? (await serviceReadings(this.#cluster))), ...(await applicationReadings(this.#cluster))]
+    return [...(served ?? (await serviceReadings(this.#cluster))), ...(await this.applications())]
+  }
+
+  applications(): Promise<readonly ReplicaReading[]> {
+    return applicationReadings(this.#cluster)
+  }
+
+  uncovered(): Promise<readonly UncoveredReplica[]> {
+    return uncoveredReplicas(this.#cluster)
   }
 
   async availability(): Promise<AvailabilityReading | undefined> {

@@ -3,9 +3,15 @@
 
 import { existsSync } from 'node:fs'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
-import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
+import {
+  type ApplicationReading,
+  type Durations,
+  type ReplicaReading,
+  SERVER_READING,
+} from '../../runtime/observe/metrics.js'
 import type { Usage } from '../../runtime/observe/usage.js'
 import { RESTART_PREVIEW_QUERY, RESTART_QUERY, USAGE_QUERY } from '../coordination/common/server-frames.js'
+import { listReplicas, votersNeverSeen } from '../coordination/lifecycle/application-replicas.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { storageOf } from '../coordination/replica/disk/service-storage.js'
@@ -14,10 +20,9 @@ import { askServerStatus, queryServer } from '../coordination/server-connection/
 import { STATE_BYTES_MAX } from '../coordination/state/size-limit.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { memoryOf } from '../core/node-memory.js'
-import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { FEATURE_LEVEL } from '../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../replication/driver.js'
-import { applicationReplicas } from '../replication/registry.js'
+import type { ApplicationReplica } from '../replication/registry.js'
 import { VOTER_PROBE_MS } from './voter-probe.js'
 
 /** How long the coordination server may take to report its status. */
@@ -70,17 +75,29 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
   }
 }
 
-/** The open replicas of `replicate` in this process. The prefix keeps their names apart from those of services. */
+/** The replicas of `replicate` in this process, including those that have failed. */
 export async function applicationReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
-  const { nodeId } = cluster
-  const voters = (await ConfiguredNodes.of(cluster)).lists?.voters ?? []
-  return Array.from(applicationReplicas(cluster).values(), ({ driver, voters: follows }) =>
-    readingOf(`replica:${driver.name}`, driver, {
-      nodeId,
-      voters: follows === 'configuration' ? voters : [],
-      mustStore: true,
-    }),
-  )
+  const readings = (await listReplicas(cluster)).map(({ name, open, expected, fault }): ReplicaReading => {
+    const faulty = fault !== undefined && { notReadyReason: fault, isBlocked: true }
+    if (open === undefined) return { name, isDurable: false, ...faulty }
+    return { ...readingOf(name, open.driver, expected), ...faulty, application: applicationOf(open, cluster.members) }
+  })
+  return readings.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+function applicationOf(replica: ApplicationReplica, ring: readonly number[]): ApplicationReading {
+  const { driver, machine } = replica
+  const { index, voters = [], members } = driver.algorithm
+  const running = [...members.map(({ nodeId }) => nodeId), ...votersNeverSeen(replica)]
+  return {
+    index,
+    voters,
+    absentVoters: voters.filter(voter => ring.includes(voter) && !running.includes(voter)),
+    snapshotError: machine.calls.snapshotError?.message,
+    applyTimes: durationsOf(machine.calls.applyTimes),
+    snapshotTimes: durationsOf(machine.calls.snapshotTimes),
+    pendingMs: machine.calls.pending?.ms ?? 0,
+  }
 }
 
 /** The replicas of the coordination server at this socket. Undefined if no server listens, or it reports no status. */
@@ -138,11 +155,12 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Repli
     diskError,
     ...((driver.algorithm.state !== 'active' || driver.algorithm.blockingReason !== undefined) && { isBlocked: true }),
     ...(driver.algorithm.blockingReason?.kind === 'diverged' && { hasDiverged: true }),
-    syncLatency: durationsOf(driver.syncLatency),
+    lag: driver.algorithm.lag,
+    syncLatency: driver.syncLatency && durationsOf(driver.syncLatency),
     commitLatency: durationsOf(driver.commitLatency),
   }
 }
 
-function durationsOf(histogram: IntervalHistogram | undefined): Durations | undefined {
-  return histogram && { counts: [...histogram.counts], sumMs: histogram.sumMs }
+function durationsOf(histogram: IntervalHistogram): Durations {
+  return { counts: [...histogram.counts], sumMs: histogram.sumMs }
 }

@@ -1,7 +1,7 @@
 // The checks of the coordination services for `corosync-explain health` beside a daemon. In: the socket of this host's
 // coordination server, which need not exist. Out: its problems, and its verdicts on the stop of a node.
 
-import { type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
+import { REPLICA_PREFIX, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import { SERVER_VERSION, STOP_QUERY } from '../coordination/common/server-frames.js'
 import { NEARLY_FULL } from '../coordination/replica/disk/service-space.js'
 import { askServer } from '../coordination/server-connection/server-requests.js'
@@ -30,13 +30,17 @@ export async function serverProblems(ipcPrefix: string): Promise<readonly string
   return [...reasonLines(readings), ...shortagesOf(readings)]
 }
 
-/** The reasons against a restart include those of the built-in replicas. */
-export function serviceProblems(
-  readings: readonly ReplicaReading[],
-  restartProblems: readonly string[],
-): ServiceProblems {
+/** The reasons against a restart include those of the built-in replicas. Each starts with the replicas that have it. */
+export function serviceProblems(all: readonly ReplicaReading[], reasons: readonly string[]): ServiceProblems {
+  const isOfApplication = (text: string): boolean => text.startsWith(REPLICA_PREFIX)
+  const readings = all.filter(({ name }) => !isOfApplication(name))
+  const restartProblems = reasons.filter(line => !isOfApplication(line))
   return {
     problems: restartProblems.length > 0 ? restartProblems : reasonLines(readings),
+    applications: {
+      readings: all.filter(({ name }) => isOfApplication(name)),
+      restartProblems: reasons.filter(isOfApplication),
+    },
     isBlocked: readings.some(({ name, isBlocked }) => isBlocked || name === SERVER_READING),
     shortages: shortagesOf(readings),
     isProbed: readings.length > 0,

@@ -14,6 +14,7 @@ import { connectionBound } from '../../base/sys/unix-socket.js'
 import type { StatusListen } from '../../engine/config/status.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
+import { REPLICA_PREFIX } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { withRepairCommands } from '../../runtime/observe/repair-commands.js'
 import type { Health } from './api.js'
@@ -269,11 +270,24 @@ export class StatusServer {
 
   async #readUsage(): Promise<object> {
     const { health } = this.#options
-    const [reading, restartProblems] = await Promise.all([health.usage(), this.#restart.reasons()])
+    const [reading, restartProblems, applications] = await Promise.all([
+      health.usage(),
+      this.#restart.reasons(),
+      health.applicationReplicas(),
+    ])
+    const replicas = applications.map(({ name, notReadyReason, isDurable, lag, application }) => ({
+      name: name.slice(REPLICA_PREFIX.length),
+      isReady: notReadyReason === undefined,
+      problem: application?.difference ?? notReadyReason ?? application?.snapshotError,
+      isDurable,
+      index: application?.index,
+      lag,
+      voters: application?.voters,
+    }))
     const { queueSeries: _, ...usage } = reading ?? {}
     const time = Date.now()
     const { showsNames } = health
-    return { schema: USAGE_SCHEMA, time, showsNames, restartProblems, ...withRepairCommands(usage, time) }
+    return { schema: USAGE_SCHEMA, time, showsNames, restartProblems, replicas, ...withRepairCommands(usage, time) }
   }
 
   /**

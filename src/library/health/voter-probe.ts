@@ -21,19 +21,25 @@ export interface ListedVoters {
   readonly isFromFile?: boolean
 }
 
-/** Never rejects. `listed` is called again after the wait. */
-export async function probeVoters(
-  driver: ReplicaDriver<unknown>,
-  listed: () => ListedVoters,
-  mayWrite: boolean,
-): Promise<string | undefined> {
+/** The replica in this process through which a probe runs. */
+export interface ProbedReplica {
+  readonly driver: ReplicaDriver<unknown>
+  /** Called again after the wait. */
+  readonly listed: () => ListedVoters
+  /** This node, if the replica's state machine hangs. Its log still grows, but it serves nothing. */
+  readonly hungNode?: number | undefined
+}
+
+/** Never rejects. */
+export async function probeVoters(replica: ProbedReplica, mayWrite: boolean): Promise<string | undefined> {
+  const { driver, listed } = replica
   const { algorithm } = driver
   const { control } = algorithm
   // The optimistic algorithm has no voters.
   if (control === undefined) return undefined
   const change = pendingChange(control, listed())
   if (change !== undefined || !mayWrite) return change
-  return probe(driver, control, confirmed => {
+  return probe(replica, control, confirmed => {
     const silent = neededVoters(algorithm.voters ?? [], confirmed)
     if (silent.length === 0) return pendingChange(control, listed())
     const cause = 'a process is frozen, or a disk hangs'
@@ -42,18 +48,16 @@ export async function probeVoters(
 }
 
 /** Whether the voters that confirm a new entry could go on without this node. Never rejects. */
-export async function probeStop(
-  driver: ReplicaDriver<unknown>,
-  listed: () => ListedVoters,
-  nodeId: number,
-): Promise<Omit<StopVerdict, 'service'>> {
+export async function probeStop(replica: ProbedReplica, nodeId: number): Promise<Omit<StopVerdict, 'service'>> {
+  const { driver, listed, hungNode } = replica
   const { algorithm } = driver
   const { control } = algorithm
   if (control === undefined) return { majority: 'unknown', reason: 'the replica has no voters' }
   let lack: string | undefined
-  const reason = await probe(driver, control, confirmed => {
+  const reason = await probe(replica, control, confirmed => {
     const voters = algorithm.voters ?? []
     const others = new Set(confirmed.filter(other => /* rule: stop-discounts-node */ other !== nodeId))
+    if (hungNode !== undefined) others.delete(hungNode)
     const [count, needed] = [countVoters(voters, others), majorityOf(voters)]
     // Under the cluster's quorum, the voters that remain in the ring take over, however few they are.
     const remaining = control.quorateRing?.nodes.filter(other => other !== nodeId && voters.includes(other)) ?? []
@@ -71,12 +75,13 @@ export async function probeStop(
 
 /** Commits an entry, and waits until `whyTooFew` accepts the nodes that have confirmed it. */
 async function probe(
-  driver: ReplicaDriver<unknown>,
+  { driver, hungNode }: ProbedReplica,
   control: MajorityControl,
   whyTooFew: (confirmed: readonly number[]) => string | undefined,
 ): Promise<string | undefined> {
   const { timers } = driver
   let entry: { readonly length: number } | Error | undefined
+  const before = control.logProgress.length
   syncReplica(driver).then(
     () => {
       entry = { length: control.logProgress.committed }
@@ -86,6 +91,8 @@ async function probe(
     },
   )
   const whyUnconfirmed = (): string | undefined => {
+    // A state machine that hangs never reaches the entry.
+    if (hungNode !== undefined && control.logProgress.committed > before) entry ??= { length: before + 1 }
     if (entry === undefined) return `a majority has not confirmed a write within ${VOTER_PROBE_MS} ms`
     if (entry instanceof Error) return entry.message
     return whyTooFew(control.nodesReaching(/* rule: probe-needs-new-entry */ entry.length))

@@ -43,7 +43,7 @@ export interface EditorHost {
   readonly timers: Omit<Timers, 'timeOfDay'>
   readonly store: Pick<ListStore, keyof ListStore>
   followingReplicas(): readonly FollowingReplica[]
-  /** The name of a replica with fixed voters that has a majority only with this node. */
+  /** The name of an application's replica that has a majority only with this node. */
   replicaThatNeeds(nodeId: number, staying: readonly number[]): string | undefined
   /** How long the ring may take to exclude a node that has stopped. */
   detectionMs(): Promise<number>
@@ -172,7 +172,7 @@ export class ListEditor {
       const staying = host.members.filter(id => findNode(list, id)?.isLeaving === false)
       const name = host.replicaThatNeeds(nodeId, staying)
       if (name === undefined) return { kind: 'remove', nodeId }
-      const advice = 'call its removeVoter first, or start it with followConfiguration'
+      const advice = 'start it on more nodes or, if its voters are fixed, call its removeVoter first'
       throw refusal(CsError.TRY_AGAIN, `the replica '${name}' has no majority without node ${nodeId}; ${advice}`)
     })
     this.isRemovingItself ||= nodeId === host.nodeId

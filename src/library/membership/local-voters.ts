@@ -24,17 +24,21 @@ function following(name: string, driver: ReplicaDriver<unknown> | undefined): Fo
   return { name, settledVoters: () => driver?.status.settledVoters, sync: async () => driver && syncReplica(driver) }
 }
 
-/** The name of a replica with fixed voters that has a majority only with this node. */
+/** The name of an application's replica that has a majority only with this node. */
 export function replicaThatNeeds(
   cluster: ClusterHandle,
   nodeId: number,
   staying: readonly number[],
 ): string | undefined {
-  const rest = new Set(staying.filter(id => id !== nodeId))
   for (const [name, replica] of applicationReplicas(cluster)) {
-    const { voters = [] } = replica.driver.algorithm
-    if (replica.voters === 'fixed' && voters.includes(nodeId) && countVoters(voters, rest) < majorityOf(voters))
-      return name
+    const { voters = [], members } = replica.driver.algorithm
+    const running = members.map(member => member.nodeId)
+    const rest = new Set(staying.filter(id => id !== nodeId && running.includes(id)))
+    const isFixed = replica.voters === 'fixed'
+    // If the voters follow the list, the removal of a node that runs no replica only helps.
+    if (!voters.includes(nodeId) || !(isFixed || running.includes(nodeId))) continue
+    const remaining = isFixed ? voters : voters.filter(voter => voter !== nodeId)
+    if (countVoters(remaining, rest) < majorityOf(remaining)) return name
   }
   return undefined
 }

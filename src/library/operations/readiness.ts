@@ -2,6 +2,7 @@
 // the status of each service, from the coordination server of this host or from the replicas of this process.
 
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { applicationStatus } from '../coordination/lifecycle/application-replicas.js'
 import { SERVER_IS_DOWN } from '../coordination/lifecycle/server-choice.js'
 import { runningStatus } from '../coordination/lifecycle/service-replica.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from '../coordination/replica/service-status.js'
@@ -55,7 +56,9 @@ export async function completeStatus(cluster: ClusterHandle): Promise<readonly S
 
 export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
   checkOptions(options, WAIT_CHECKS, 'ready', cluster.context)
-  return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options, cluster.context.timers)
+  const findMissing = async (): Promise<string | undefined> =>
+    whatIsMissing([...(await completeStatus(cluster)), ...(await applicationStatus(cluster))])
+  return untilReady(findMissing, options, cluster.context.timers)
 }
 
 /** Describes why services are not ready. Undefined if all of them are ready. */

@@ -8,7 +8,7 @@ import { lazyModule } from '../../base/sys/lazy-module.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { AmfManager } from '../availability/manager/manager.js'
 import { channelsOf } from '../coordination/channels/replica.js'
-import { ProbeWrite } from '../coordination/lifecycle/force-quorum.js'
+import { type ForcedRecovery, forceApplicationQuorum, ProbeWrite } from '../coordination/lifecycle/force-quorum.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { locksOf } from '../coordination/locks/replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
@@ -144,6 +144,14 @@ export async function servicesLoaded(cluster: ClusterHandle): Promise<void> {
 
 function loadingOf(cluster: ClusterHandle): Loading {
   return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve(), starting: new Map() }))
+}
+
+/** Forced recovery of the services and of the applications' replicas. Neither part is cut short if the other fails. */
+export async function forceRecovery(cluster: ClusterHandle, omitted: readonly string[] = []): Promise<ForcedRecovery> {
+  const parts = [forceQuorum(cluster, omitted), forceApplicationQuorum(cluster)] as const
+  await Promise.allSettled(parts)
+  const [services, applications] = await Promise.all(parts)
+  return { ...applications, services: [...services, ...applications.services] }
 }
 
 /**

@@ -1,6 +1,7 @@
 // The replicas of `replicate()` in this process, for readiness, stop checks, backups and the other operations.
 
 import { FeatureKey } from '../core/context.js'
+import { ClosedError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ApplicationMachine } from './application/machine.js'
 import type { ReplicaDriver } from './driver.js'
@@ -10,6 +11,7 @@ export interface ApplicationReplica {
   readonly machine: ApplicationMachine<unknown>
   /** The voters follow all listed nodes, those without `shared_state: no`, or only `addVoter` and `removeVoter`. */
   readonly voters: 'nodes' | 'configuration' | 'fixed'
+  readonly registration: Registration
 }
 
 /** A replica that the application has not closed, and that has no running driver. */
@@ -37,7 +39,86 @@ export function whyStopped({ error }: StoppedReplica): string {
   return error === undefined ? 'it is restarting after an outage' : `it has stopped: ${error.message}`
 }
 
+export function whyHung({ machine }: ApplicationReplica): string | undefined {
+  const { hang } = machine.calls
+  return hang && `it ${hang}`
+}
+
 /** Why the state of an open replica cannot be relied on. */
-export function whyUnfit(_: ApplicationReplica): string | undefined {
-  return undefined
+export function whyUnfit(replica: ApplicationReplica): string | undefined {
+  return whyHung(replica)
+}
+
+/** Keeps the entry of one call of `replicate` up to date, across the drivers of a reconnect. */
+export class Registration {
+  /** The nodes on which this replica has seen another one. */
+  readonly nodes = new Set<number>()
+  /** When it first became active. */
+  activeAt: number | undefined
+  readonly #cluster: ClusterHandle
+  readonly #name: string
+  #replica: ApplicationReplica | undefined
+  /** While it joins, a failure rejects `replicate`, and the application has no replica that it could close. */
+  #phase: 'joining' | 'joined' | 'closed' = 'joining'
+  #hasEnded = false
+  #error: Error | undefined
+
+  constructor(cluster: ClusterHandle, name: string) {
+    this.#cluster = cluster
+    this.#name = name
+  }
+
+  /** `isClosed` is false during an outage, although the driver is closed then. */
+  changed(replica: Omit<ApplicationReplica, 'registration'>, isClosed: boolean): void {
+    const { driver } = replica
+    for (const { nodeId } of driver.algorithm.members) this.nodes.add(nodeId)
+    if (driver.algorithm.state === 'active') this.activeAt ??= driver.timers.now()
+    this.#replica = { ...replica, registration: this }
+    if (isClosed) {
+      // `ended` follows only when the replica has left its groups.
+      const error = driver.closeError()
+      this.#end(error instanceof ClosedError ? undefined : error)
+    } else this.#publish()
+  }
+
+  joined(): void {
+    this.#phase = 'joined'
+    stoppedReplicas(this.#cluster).delete(this.#name)
+    this.#publish()
+  }
+
+  ended(error: Error | undefined): void {
+    const cluster = this.#cluster
+    this.#end(error)
+    // The end of the whole cluster handle has a message of its own.
+    if (error === undefined || this.#phase === 'joining' || cluster.context.departure.isClosed) return
+    const effect = 'This node is not ready until the replica is opened again, or closed.'
+    cluster.context.alert(
+      'error',
+      `The replica '${this.#name}' has stopped: ${error.message.replace(/\.$/, '')}. ${effect}`,
+    )
+  }
+
+  /** The application has called `close`. */
+  closed(): void {
+    this.#phase = 'closed'
+    this.#publish()
+  }
+
+  #end(error: Error | undefined): void {
+    this.#hasEnded = true
+    this.#error = error
+    this.#publish()
+  }
+
+  #publish(): void {
+    const [name, replica] = [this.#name, this.#replica]
+    if (replica === undefined) return
+    const [open, stopped] = [applicationReplicas(this.#cluster), stoppedReplicas(this.#cluster)]
+    const { machine, driver } = replica
+    for (const replicas of [open, stopped]) if (replicas.get(name)?.machine === machine) replicas.delete(name)
+    if (!this.#hasEnded && driver.algorithm.state !== 'closed') open.set(name, replica)
+    else if (this.#phase === 'joined' && !open.has(name) && (!this.#hasEnded || this.#error !== undefined))
+      stopped.set(name, { machine, hasMajority: driver.algorithm.control !== undefined, error: this.#error })
+  }
 }

@@ -17,7 +17,7 @@ import { ReplicaDriver } from './driver.js'
 import { LastSnapshot } from './last-snapshot.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, ReplicaState } from './machine/types.js'
-import { applicationReplicas } from './registry.js'
+import { Registration } from './registry.js'
 import { RestartingDriver } from './restarting-driver.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
@@ -121,6 +121,7 @@ export class Replica<Result> {
   /** The name that all replicas of this state share. */
   readonly name: string
   readonly #drivers: RestartingDriver<Result>
+  readonly #registration: Registration
 
   /** @internal Created by `replicate`. `reopen` opens the directory again after an outage. */
   constructor(
@@ -134,6 +135,7 @@ export class Replica<Result> {
     const voters = setup.configured === undefined ? 'fixed' : 'configuration'
     let { directory } = setup
     this.name = name
+    this.#registration = new Registration(cluster, name)
     this.#drivers = new RestartingDriver(cluster, {
       create: callbacks =>
         new ReplicaDriver(cluster, name, {
@@ -150,15 +152,12 @@ export class Replica<Result> {
         directory = await reopen?.()
       },
       onChange: (state, members) => {
-        // During an outage the driver is closed, although the replica is not.
-        const isOpen = state !== 'closed' && this.#driver.algorithm.state !== 'closed'
-        const replicas = applicationReplicas(cluster)
-        if (isOpen) replicas.set(name, { driver: this.#driver, machine, voters })
-        else if (replicas.get(name)?.machine === machine) replicas.delete(name)
+        this.#registration.changed({ driver: this.#driver, machine, voters }, state === 'closed')
         options.onChange?.(state, members, this)
       },
       onEnd: error => {
         machine.close()
+        this.#registration.ended(error)
         options.onEnd?.(error, this)
       },
     })
@@ -281,6 +280,7 @@ export class Replica<Result> {
 
   /** Hands the state over to the members that lack it, stores a snapshot in the directory, and leaves the group. */
   close(): Promise<void> {
+    this.#registration.closed()
     return this.#drivers.leave()
   }
 
@@ -290,7 +290,8 @@ export class Replica<Result> {
   }
 
   /** @internal */
-  join(): Promise<void> {
-    return this.#drivers.join()
+  async join(): Promise<void> {
+    await this.#drivers.join()
+    this.#registration.joined()
   }
 }

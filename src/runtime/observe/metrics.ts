@@ -38,7 +38,28 @@ export interface ReplicaReading {
   readonly violations?: number | undefined
   readonly syncLatency?: Durations | undefined
   readonly commitLatency?: Durations | undefined
+  /** The committed entries that wait for the state machine. */
+  readonly lag?: number | undefined
+  /** Set for an open replica of `replicate`. */
+  readonly application?: ApplicationReading | undefined
 }
+
+export interface ApplicationReading {
+  readonly index: number
+  readonly voters: readonly number[]
+  /** The voters in the ring that have run the replica, and do not run it now. */
+  readonly absentVoters: readonly number[]
+  /** Set while two running replicas differ. */
+  readonly difference?: string | undefined
+  readonly snapshotError?: string | undefined
+  readonly applyTimes: Durations
+  readonly snapshotTimes: Durations
+  /** How long the pending call of the state machine has taken; 0 without one. */
+  readonly pendingMs: number
+}
+
+/** Precedes the name of a replica of `replicate`. */
+export const REPLICA_PREFIX = 'replica:'
 
 /** The name of the only reading if the coordination server does not reply. */
 export const SERVER_READING = 'corosync-services'
@@ -257,9 +278,20 @@ function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void 
     })
   const lowest = (samples: readonly Sample[]): Sample[] =>
     samples.length === 0 ? [] : [[{}, Math.min(...samples.map(([, value]) => value))]]
-  const isUp = each(({ name }) => (name.startsWith('replica:') ? undefined : Number(name !== SERVER_READING)))
+  const isUp = each(({ name }) => (name.startsWith(REPLICA_PREFIX) ? undefined : Number(name !== SERVER_READING)))
   const gauges: readonly (readonly [string, string, readonly Sample[]])[] = [
     ['services_up', '0 when the coordination server has died or does not respond.', lowest(isUp)],
+    ['replica_lag_entries', 'Committed entries that this replica has yet to apply.', each(({ lag }) => lag)],
+    [
+      'replica_pending_call_seconds',
+      'Age of the promise of the state machine for which commands wait.',
+      each(({ application }) => application && application.pendingMs / 1000),
+    ],
+    [
+      'replica_snapshot_error',
+      '1 when the last call of snapshot() has failed.',
+      each(({ application }) => application && Number(application.snapshotError !== undefined)),
+    ],
     ['replica_state_bytes', 'Data of the service, as its limits count it.', each(({ size }) => size?.bytes)],
     ['replica_state_limit_bytes', 'Fixed limit on the data of the service.', each(({ size }) => size?.limitBytes)],
     ['state_quota_bytes', 'Quota in effect for all services together.', lowest(each(({ size }) => size?.quotaBytes))],
@@ -285,6 +317,13 @@ function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void 
   const [syncs, commits] = [each(one => one.syncLatency), each(one => one.commitLatency)]
   out.histogram('corosync_replica_sync_seconds', 'Duration of writes that wait for the disk.', syncs)
   out.histogram('corosync_replica_commit_seconds', 'Time from submitting a command to its result.', commits)
+  const [applies, snapshots] = [each(one => one.application?.applyTimes), each(one => one.application?.snapshotTimes)]
+  out.histogram('corosync_replica_apply_seconds', 'Time in apply() of an application.', applies)
+  out.histogram(
+    'corosync_replica_snapshot_seconds',
+    'Time in snapshot() of an application, with all chunks.',
+    snapshots,
+  )
 }
 
 function engineMetrics(out: Writer, { node, main }: EngineFacts): void {

@@ -1,6 +1,7 @@
 // Whether a coordination service is ready on this node, and where its state is kept. In: the driver of a replica. Out:
 // a plain object for applications, for the clients of the coordination server, and for the command line.
 
+import { escapeControls } from '../../../base/printable.js'
 import { REPLICATED_SERVICES, SESSION_SERVICES } from '../../../base/service-traits.js'
 import { nodesInWords } from '../../core/members.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
@@ -26,6 +27,8 @@ export interface ReplicaExpectations {
   readonly nodeId: number
   /** The nodes that must become voters. Empty if the application chooses them. */
   readonly voters: readonly number[]
+  /** The voters whose absence does not count against readiness. */
+  readonly unawaited?: readonly number[]
   /** False if another process keeps this node's copy on disk. */
   readonly mustStore: boolean
   /** True if this embedded node, server or agent runs without a state directory. */
@@ -92,8 +95,9 @@ function whyNoNodeMayStop(driver: ReplicaDriver<unknown>, expected: ReplicaExpec
   const { isDurable, missingVoters: absent, stalledVoters } = driver.status
   const missingVoters = [...new Set([...absent, ...stalledVoters])]
   if (control === undefined || voters.length - missingVoters.length > majorityOf(voters)) return undefined
-  if (missingVoters.length > 0)
-    return `${nodesInWords(missingVoters)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
+  const awaited = missingVoters.filter(voter => !expected.unawaited?.includes(voter))
+  if (awaited.length > 0)
+    return `${nodesInWords(awaited)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
   const joining = expected.voters.filter(id => !voters.includes(id) && members.some(({ nodeId }) => nodeId === id))
   return joining.length === 0 ? undefined : `${nodesInWords(joining)} must vote before another node may stop`
 }
@@ -120,5 +124,5 @@ export function linesByText(
 ): readonly string[] {
   const services = new Map<string, string[]>()
   for (const [service, text] of texts) services.set(text, [...(services.get(text) ?? []), service])
-  return Array.from(services, ([text, names]) => `${servicesInWords(names, all)}: ${text}`)
+  return Array.from(services, ([text, names]) => `${escapeControls(servicesInWords(names, all))}: ${text}`)
 }

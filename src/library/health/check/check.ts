@@ -4,6 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { TroubledLink } from '../../../runtime/observe/member-report.js'
 import { type ExplainSession, linksTo } from '../explain/session.js'
+import { applicationFindings, uncoveredOf } from './application-findings.js'
 import { type ClusterView, readClusterView, wordFor } from './cluster-view.js'
 import { type Finding, type FindingKind, type HealthResult, healthResult } from './findings.js'
 import { reportFindings } from './report-findings.js'
@@ -33,23 +34,31 @@ export async function checkHealth(
   without?: number | string,
 ): Promise<HealthResult> {
   if (without !== undefined) return checkStop(session, services, without)
-  const [{ view, findings, replicas }, state] = await Promise.all([confirmedLook(session), services.state()])
+  const [{ view, findings, replicas, isWorking }, state] = await Promise.all([confirmedLook(session), services.state()])
   const { listed, members, quorum } = view
+  const names = state.applications?.readings.map(({ name }) => name) ?? []
+  const uncovered = isWorking ? await uncoveredOf(session, services.uncovered, names) : []
   const checked = [
     `${members.length} ${wordFor(members, 'node', 'nodes')}${listed.length === 0 ? ' (there is no nodelist)' : ''}`,
     ...(quorum?.votes ? [`${quorum.votes.total} of ${quorum.votes.expected} votes`] : []),
     'no link is down',
     'the configurations agree',
     ...(replicas.size > 0 ? [`the coordination services ${state.isProbed ? 'are ready' : UNPROBED}`] : []),
+    ...names.map(name => `${name} is ready`),
   ]
   const ofServices = [...serviceFindings(view, state, replicas), ...fencingFindings(view, state)]
-  return healthResult([...findings, ...ofServices], checked.join(', '))
+  return healthResult(
+    [...findings, ...ofServices, ...applicationFindings(view, state.applications)],
+    checked.join(', '),
+    uncovered,
+  )
 }
 
 interface Look {
   readonly view: ClusterView
   readonly findings: readonly Finding[]
   readonly replicas: ReadonlyMap<string, readonly number[]>
+  readonly isWorking: boolean
 }
 
 async function confirmedLook(session: ExplainSession): Promise<Look> {
@@ -69,7 +78,7 @@ async function look(session: ExplainSession): Promise<Look> {
   const isWorking = view.quorum !== undefined && view.forming === undefined && view.silent.length === 0
   const replicas = isWorking ? await replicaNodes(session) : new Map<string, readonly number[]>()
   if (isWorking && replicas.size === 0) findings.push(...(await stoppedServiceFindings(session, view)))
-  return { view, findings, replicas }
+  return { view, findings, replicas, isWorking }
 }
 
 /** A daemon without surveys still shows which of its own links are down. */

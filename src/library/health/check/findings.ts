@@ -2,6 +2,7 @@
 
 import { escapeControls } from '../../../base/printable.js'
 import { sentence } from '../../../runtime/observe/words.js'
+import { type UncoveredReplica, uncoveredLine } from '../../replication/uncovered.js'
 import type { Explained } from '../explain/session.js'
 
 /** The exit codes of a monitoring plugin. The most urgent status comes first: a known fault outranks an unknown. */
@@ -23,6 +24,7 @@ export type FindingKind =
   | 'file'
   | 'encryption'
   | 'services'
+  | 'replicas'
   | 'storage'
   | 'fencing'
 
@@ -41,13 +43,24 @@ export interface HealthResult {
   /** The most urgent finding, or what was checked if there is none. */
   readonly summary: string
   readonly findings: readonly Finding[]
+  /** The replicas of applications that the check could not cover, if there are any. */
+  readonly uncovered?: readonly UncoveredReplica[]
 }
 
 const URGENCY = Object.keys(HEALTH_EXIT_CODES)
 
-export function healthResult(found: readonly Finding[], whyHealthy = ''): HealthResult {
+export function healthResult(
+  found: readonly Finding[],
+  whyHealthy = '',
+  uncovered: readonly UncoveredReplica[] = [],
+): HealthResult {
   const findings = found.toSorted((a, b) => URGENCY.indexOf(a.status) - URGENCY.indexOf(b.status))
-  return { status: findings[0]?.status ?? 'ok', summary: findings[0]?.summary ?? whyHealthy, findings }
+  return {
+    status: findings[0]?.status ?? 'ok',
+    summary: findings[0]?.summary ?? whyHealthy,
+    findings,
+    ...(uncovered.length > 0 && { uncovered }),
+  }
 }
 
 export function explainedHealth(health: HealthResult): Explained {
@@ -56,6 +69,7 @@ export function explainedHealth(health: HealthResult): Explained {
   )
   // Monitoring systems take the text after a vertical bar for performance data.
   const text = (lines.length > 0 ? lines : [`OK: ${health.summary}.`])
+    .concat((health.uncovered ?? []).map(replica => `NOTE: ${uncoveredLine(replica)}.`))
     .map(line => escapeControls(line).replaceAll('|', '/'))
     .join('\n')
   return { json: { health }, text }

@@ -5,7 +5,9 @@ import { REPLICATED_SERVICES } from '../../../base/service-traits.js'
 import { HOST_REPORTS_KEY, parseHostReports } from '../../../base/wire/host-report.js'
 import { FENCING_CHOICE } from '../../../engine/config/amf/fencing-declaration.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import type { UncoveredReplica } from '../../replication/uncovered.js'
 import type { ExplainSession } from '../explain/session.js'
+import type { ApplicationProblems } from './application-findings.js'
 import { type ClusterView, nodesByText, nodesOf, wordFor } from './cluster-view.js'
 import type { Finding } from './findings.js'
 
@@ -20,6 +22,8 @@ export interface StopVerdict {
 export interface ServiceProblems {
   /** Why `corosync-services --ready` would fail on this node, or why a replica is not ready. */
   readonly problems: readonly string[]
+  /** The replicas of `replicate` in the queried process. */
+  readonly applications?: ApplicationProblems
   /** Limits on the stored data that are nearly reached. */
   readonly shortages: readonly string[]
   /** True if a service of this node commits nothing. */
@@ -30,11 +34,13 @@ export interface ServiceProblems {
   readonly lacksFencing?: boolean
 }
 
-/** The checks that the queried node can run on its replicas. Neither method rejects. */
+/** The checks that the queried node can run on its replicas. Only `uncovered` may reject. */
 export interface ServiceChecks {
   state(): Promise<ServiceProblems>
   /** Omits the services that it cannot judge. */
   stopVerdicts(nodeId: number): Promise<readonly StopVerdict[]>
+  /** The replicas of `replicate` that these checks leave out. By default, all. */
+  readonly uncovered?: (() => Promise<readonly UncoveredReplica[]>) | undefined
 }
 
 export const SEE_SERVICES = 'check the server on the nodes that it names: its process, log and disk'

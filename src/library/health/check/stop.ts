@@ -1,13 +1,15 @@
-// `corosync-explain health --without NODE`: whether the other nodes would keep quorum, and the coordination services
-// their majority, if one node stopped now. In: a session and a node. Out: findings about that stop, and no others.
+// `corosync-explain health --without NODE`: whether the other nodes would keep quorum, and all replicated state its
+// majority, if one node stopped now. In: a session and a node. Out: findings about that stop, and no others.
 
 import { CsError } from '../../../base/cs-errors.js'
 import type { MemberReport } from '../../../runtime/observe/member-report.js'
+import { REPLICA_PREFIX } from '../../../runtime/observe/metrics.js'
 import { ringStallText } from '../../../runtime/observe/ring-stall.js'
 import { linesByText } from '../../coordination/replica/service-status.js'
 import type { NodelistEntry } from '../explain/listed-nodes.js'
 import type { PartitionFacts } from '../explain/quorum.js'
 import { ExplainError, type ExplainSession } from '../explain/session.js'
+import { uncoveredOf } from './application-findings.js'
 import { type ClusterView, knownNodes, nodesOf, readClusterView, wordFor } from './cluster-view.js'
 import { doubtOfDevice } from './device-evidence.js'
 import { type Finding, type HealthResult, healthResult } from './findings.js'
@@ -24,7 +26,9 @@ export async function checkStop(
 ): Promise<HealthResult> {
   const began = performance.now()
   const nodeId = findNode(await knownNodes(session), node, session.prefix)
-  const [view, verdicts] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
+  const [view, judged] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
+  const applications = judged.filter(({ service }) => service.startsWith(REPLICA_PREFIX))
+  const verdicts = judged.filter(verdict => !applications.includes(verdict))
   const { quorum, members, silent, stallMs } = view
   const without = `without ${nodesOf(view, [nodeId])}`
   const finding = (status: Finding['status'], kind: Finding['kind'], text: string, remedy: string): Finding => ({
@@ -64,6 +68,14 @@ export async function checkStop(
       finding('critical', 'services', `the coordination services would lack a working majority: ${lost}`, KEEP_RUNNING),
     )
   }
+  for (const { service, majority, reason } of applications) {
+    if (majority === 'lost')
+      findings.push(
+        finding('critical', 'replicas', `${service} would lack a working majority: ${reason}`, KEEP_RUNNING),
+      )
+    else if (majority === 'unknown')
+      findings.push(finding('unknown', 'replicas', `the majority of ${service} is unknown: ${reason}`, KEEP_RUNNING))
+  }
   const unwritable = neededUnwritable(view, others)
   if (replicas.size > 0 && unwritable.length > 0) {
     const text = `the coordination services would need ${nodesOf(view, unwritable)}, where no file can be created`
@@ -90,8 +102,10 @@ export async function checkStop(
     `${nodesOf(view, others)} would ${quorum.provider === '' ? 'continue' : 'keep quorum'}`,
     reliesOnDevice ? ' with the vote of the quorum device' : '',
     verdicts.length > 0 ? ', and the coordination services would keep their majority' : '',
+    ...applications.map(({ service }) => `; ${service} would keep its majority`),
   ]
-  return healthResult(findings, `${without}, ${kept.join('')}`)
+  const names = applications.map(({ service }) => service)
+  return healthResult(findings, `${without}, ${kept.join('')}`, await uncoveredOf(session, services.uncovered, names))
 }
 
 /** The remaining voters with an unwritable folder, unless the others are a majority. A stop causes an election. */

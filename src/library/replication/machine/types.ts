@@ -213,6 +213,8 @@ export interface MajorityControl {
   readonly activity: TransferPhase | 'loading' | 'restoring' | undefined
   /** The ring lacks a majority of the voters. */
   readonly isPartitioned: boolean
+  /** Why the forced recovery of the whole cluster must leave out this replica of an application. */
+  readonly recoveryRefusal: string | undefined
   /** Defined while the state follows the cluster's quorum, and the current ring has it. */
   readonly quorateRing: QuorateRing | undefined
   /** Defined while the state follows a primary component. */
@@ -260,6 +262,8 @@ export interface ReplicationAlgorithm<Result> {
   readonly index: number
   /** The number of commands that are not acknowledged yet. */
   readonly pending: number
+  /** The number of decided entries or messages that wait for the state machine. */
+  readonly lag: number
   /** True if this replica cannot proceed until other replicas have replied. */
   readonly awaitsReplies: boolean
   /** Why no command is committed. */

@@ -53,6 +53,7 @@ import { encodeLogNotice, OtherMembers } from './other-members.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
+import { recoveryRefusal } from './recovery-refusal.js'
 import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
 import { switchObstacle, upgradeState, versionOfMember } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
@@ -283,6 +284,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#machine.index
   }
 
+  get lag(): number {
+    return this.#machine.queued
+  }
+
   get awaitsReplies(): boolean {
     return this.#awaitsReplicas || (!this.#isClosed && this.#others.awaitsReplies(this.members))
   }
@@ -400,6 +405,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { voters } = this
     if (this.primary !== undefined && this.#core.isInPrimary === false) return true
     return voters.filter(voter => this.#ringNodes.includes(voter)).length < majorityOf(voters)
+  }
+
+  get recoveryRefusal(): string | undefined {
+    return recoveryRefusal(this.#core, this.#ringNodes)
   }
 
   get quorateRing(): MajorityControl['quorateRing'] {

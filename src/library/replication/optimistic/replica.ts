@@ -176,6 +176,10 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#history.point.count
   }
 
+  get lag(): number {
+    return this.#inputs.length
+  }
+
   /** Calls back once: when the command has been applied locally, or when it never will be. */
   submit(data: Uint8Array, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
     this.#add(data, resolve, reject)

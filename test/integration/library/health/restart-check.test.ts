@@ -99,7 +99,7 @@ describe('the safe-to-restart check of one coordination service', () => {
   it('fails during a change of the voters', async () => {
     const reason = (settledVoters: number[] | undefined, voters: number[], leaving: number[] = []) => {
       const driver = { algorithm: { control: { status: { settledVoters } } } } as unknown as ReplicaDriver<unknown>
-      return probeVoters(driver, () => ({ lists: { nodes: voters, voters }, leaving }), false)
+      return probeVoters({ driver, listed: () => ({ lists: { nodes: voters, voters }, leaving }) }, false)
     }
     assert.equal(await reason([1, 2, 3], [1, 2, 3]), undefined)
     assert.match(`${await reason(undefined, [1, 2, 3])}`, /not committed/)
