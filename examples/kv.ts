@@ -46,8 +46,8 @@ const replica = await replicate(
     },
   },
   {
-    // An acknowledged write is never lost. Writes need two of the three nodes.
-    quorum: 'majority',
+    // Writes need two of the three nodes. Give the node a `stateDir` instead, to keep the state when all of them stop.
+    memoryOnly: true,
     onChange: (state, members) => console.log(`${state}, replicas on nodes ${members.map(m => m.nodeId).join(' ')}`),
   },
 )

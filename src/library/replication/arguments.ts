@@ -52,6 +52,7 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
       quorumTimeoutMs: checkAmount,
       directory: checkText,
       fsync: checkBoolean,
+      memoryOnly: checkBoolean,
       onDiscarded: checkFunction,
       onChange: checkFunction,
       onEnd: checkFunction,
@@ -61,14 +62,8 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
   )
 }
 
-/** The configured nodes. Rejects unless the quorum is a majority and at least one node is a voter. */
-export async function configuredVoters(cluster: ClusterHandle, hasMajority: boolean): Promise<ConfiguredNodes> {
-  if (!hasMajority) {
-    throw new ClusterError(
-      CsError.INVALID_PARAM,
-      "followConfiguration needs quorum 'majority', and a configuration with a nodelist",
-    )
-  }
+/** The configured nodes. Rejects unless at least one of them is a voter. */
+export async function configuredVoters(cluster: ClusterHandle): Promise<ConfiguredNodes> {
   const configured = await ConfiguredNodes.of(cluster)
   // Rejects if the map cannot be read. A new state would otherwise make every node a voter.
   if (configured.lists === undefined) await configured.source()
@@ -86,11 +81,7 @@ function checkQuorum(name: string, quorum: unknown): void {
 
 /** Returns the number of nodes that must hold the state, or 0 if no quorum is required. */
 export function quorumOf(cluster: ClusterHandle, quorum: number | 'majority' | undefined): number {
-  if (quorum !== 'majority') return quorum ?? 0
-  if (cluster.nodes.length === 0) {
-    throw new ClusterError(CsError.INVALID_PARAM, "quorum 'majority' needs a configuration with a nodelist")
-  }
-  return Math.floor(cluster.nodes.length / 2) + 1
+  return quorum === 'majority' ? Math.floor(cluster.nodes.length / 2) + 1 : (quorum ?? 0)
 }
 
 /** True if the configured nodes are known, and two partitions can never both reach `quorum`. */

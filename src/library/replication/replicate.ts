@@ -11,9 +11,10 @@ import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validati
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
 import { ApplicationMachine } from './application/machine.js'
 import type { Snapshot, StateMachine } from './application/types.js'
-import { checkReplicate, configuredVoters, isMajority, quorumOf } from './arguments.js'
+import { checkReplicate } from './arguments.js'
 import { submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
+import { guaranteesOf } from './guarantees.js'
 import { LastSnapshot } from './last-snapshot.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, ReplicaState } from './machine/types.js'
@@ -21,6 +22,7 @@ import { Registration } from './registry.js'
 import { RestartingDriver } from './restarting-driver.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
+import { WantedVoters } from './wanted-voters.js'
 
 /** A replica with any result type. */
 export type AnyReplica = Pick<Replica<unknown>, keyof Replica<unknown>>
@@ -29,13 +31,14 @@ export type AnyReplica = Pick<Replica<unknown>, keyof Replica<unknown>>
 export interface ReplicaOptions extends DiskOptions {
   /**
    * How many nodes must hold the state for commands to be applied. A side of a partition with fewer nodes is read-only.
-   * 'majority' means more than half of the configured nodes; an acknowledged command then survives the failure of a
-   * minority. Without this option, every side continues on its own.
+   * The default, 'majority', means more than half of the voters; an acknowledged command then survives the failure of
+   * a minority. With 0, every side continues on its own. A configuration without a nodelist needs a number.
    */
   readonly quorum?: number | 'majority'
   /**
-   * With 'majority': the voters follow the configuration, and nodes with `shared_state: no` have no vote. Without this
-   * option, all configured nodes vote on a new state, and only `addVoter` and `removeVoter` change that.
+   * With a majority as quorum: which nodes vote. By default, the voters follow the node list. With true, nodes with
+   * `shared_state: no` have no vote. With false, all listed nodes vote on a new state, and only `addVoter` and
+   * `removeVoter` change that. It must be the same for all replicas of a state.
    */
   readonly followConfiguration?: boolean
   // Figures: replication/driver.ts: QUORUM_TIMEOUT_MS
@@ -56,11 +59,13 @@ export interface ReplicaOptions extends DiskOptions {
  * Runs a replica of your own state machine. All replicas of that name apply the same commands in the same order.
  * Resolves when this one has joined; await its `active()` for the state.
  *
- * With `quorum: 'majority'`, an acknowledged command survives a partition and the failure of a minority. Add
- * `directory` and `fsync` for it to survive the failure of all nodes. Without `quorum`, every side of a partition
- * accepts commands, and all but one side lose theirs when they merge.
+ * By default, a command is acknowledged when a majority has it on disk, so it survives partitions and the failure of all
+ * nodes. The state is in `directory`, or else in the node's `stateDir`; with neither, pass `memoryOnly`. With
+ * `quorum: 0`, every side of a partition accepts commands, and all but one side lose theirs when they merge.
  *
- * @throws `ReplicaFilesError` if the `directory` cannot be used, for example because another replica has it.
+ * The state machine must start with the same state on all nodes. Load initial data with commands, or restore a backup.
+ *
+ * @throws `ReplicaFilesError` if the directory cannot be used, for example because another replica has it.
  * @example
  * ```ts
  * import { connect, replicate } from 'corosync-ts'
@@ -72,7 +77,7 @@ export interface ReplicaOptions extends DiskOptions {
  *   snapshot: () => String(total),
  *   restore: (snapshot: Uint8Array) => (total = decode(snapshot)),
  * }
- * const replica = await replicate(await connect(), 'counter', counter, { quorum: 'majority' })
+ * const replica = await replicate(await connect(), 'counter', counter, { directory: '/var/lib/myapp/counter' })
  * await replica.active()
  * console.log(await replica.submit('5')) // the new total
  * ```
@@ -91,11 +96,10 @@ export async function replicate<Result>(
   })
   await adapted.checkSnapshot()
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
-  const { quorum } = options
-  const hasMajority = isMajority(cluster, quorumOf(cluster, quorum))
-  const configured = options.followConfiguration ? await configuredVoters(cluster, hasMajority) : undefined
-  const openDirectory = (): Promise<ReplicaDirectory | undefined> =>
-    openReplicaDirectory(cluster, name, options, hasMajority)
+  const { quorum, hasMajority, path, fsync } = await guaranteesOf(cluster, name, options)
+  const configured = hasMajority ? await WantedVoters.of(cluster, name, options.followConfiguration) : undefined
+  const openDirectory = async (): Promise<ReplicaDirectory | undefined> =>
+    path === undefined ? undefined : openReplicaDirectory(cluster, name, path, fsync)
   const directory = await openDirectory()
   try {
     const replica = new Replica(
@@ -122,17 +126,22 @@ export class Replica<Result> {
   readonly name: string
   readonly #drivers: RestartingDriver<Result>
   readonly #registration: Registration
+  readonly #wanted: WantedVoters | undefined
 
   /** @internal Created by `replicate`. `reopen` opens the directory again after an outage. */
   constructor(
     cluster: ClusterHandle,
     name: string,
-    setup: AlgorithmOptions<Result> & { readonly machine: ApplicationMachine<Result> },
+    setup: AlgorithmOptions<Result> & {
+      readonly machine: ApplicationMachine<Result>
+      readonly configured: WantedVoters | undefined
+    },
     options: ReplicaOptions,
     reopen?: () => Promise<ReplicaDirectory | undefined>,
   ) {
     const { machine } = setup
-    const voters = setup.configured === undefined ? 'fixed' : 'configuration'
+    const voters = setup.configured?.mode ?? 'fixed'
+    this.#wanted = setup.configured
     let { directory } = setup
     this.name = name
     this.#registration = new Registration(cluster, name)
@@ -143,8 +152,8 @@ export class Replica<Result> {
           create: output => createAlgorithm(cluster, { ...setup, directory }, output),
           quorumTimeoutMs: options.quorumTimeoutMs,
           directory,
-          path: options.directory,
           lastSnapshot: directory && new LastSnapshot(machine, directory, cluster.context.timers),
+          path: directory?.path,
           onDiscarded: lost => options.onDiscarded?.(lost, this),
         }),
       prepare: async () => {
@@ -153,6 +162,7 @@ export class Replica<Result> {
       },
       onChange: (state, members) => {
         this.#registration.changed({ driver: this.#driver, machine, voters }, state === 'closed')
+        this.#wanted?.membersChanged(this.#driver.presence, members)
         options.onChange?.(state, members, this)
       },
       onEnd: error => {
@@ -252,7 +262,8 @@ export class Replica<Result> {
 
   /**
    * With a majority as quorum: resolves when the node is a voter. The node needs a replica first. Changes of voters run
-   * one at a time, and wait for a quorum as commands do. `applied` of an error says whether this one took effect.
+   * one at a time, and wait for a quorum as commands do. `applied` of an error says whether this one took effect. A
+   * change against the node list needs `followConfiguration: false`.
    */
   addVoter(nodeId: number): Promise<void> {
     return this.#setVoter(nodeId, true)
@@ -275,6 +286,7 @@ export class Replica<Result> {
       const reason = "voters require quorum 'majority'"
       throw callError(CsError.NOT_SUPPORTED, `the voters of '${this.name}'`, reason)
     }
+    this.#wanted?.checkChange(nodeId, isVoter)
     return new Promise((resolve, reject) => algorithm.setVoter?.(nodeId, isVoter, resolve, reject))
   }
 

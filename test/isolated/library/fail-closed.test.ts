@@ -64,7 +64,7 @@ describe('a configuration map (cmap) that cannot be read', () => {
     const { cluster, map } = node(t)
     map.beforeKey = fail
     await assert.rejects(serviceVoters(cluster, 'maps'), /EMFILE/)
-    await assert.rejects(configuredVoters(cluster, true), /EMFILE/)
+    await assert.rejects(configuredVoters(cluster), /EMFILE/)
     map.beforeKey = () => {}
     t.mock.timers.tick(1000)
     await turn()

@@ -115,8 +115,8 @@ async function closing(site: Site): Promise<void> {
   const cluster = await connect({ reconnect: true, timeoutMs: 200 })
   const [group, map] = [await cluster.cpg.join('g'), cluster.map('m')]
   const replicaEnds: unknown[] = []
-  const replica = await replicate(cluster, 'r', listMachine(), { onEnd: error => replicaEnds.push(error) })
-  const closedEarly = await replicate(cluster, 'early', listMachine())
+  const replica = await replicate(cluster, 'r', listMachine(), { quorum: 0, onEnd: error => replicaEnds.push(error) })
+  const closedEarly = await replicate(cluster, 'early', listMachine(), { quorum: 0 })
   const streams = [collect<unknown>(group), collect(await map.watch()), collect(await cluster.followLeader('e'))]
   await site.stop('SIGTERM')
   await eventually('the outage', () => !cluster.isConnected)
@@ -153,7 +153,7 @@ async function identity(site: Site): Promise<void> {
     const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
     const ended = new Promise<Error | undefined>(resolve => cluster.once('end', resolve))
     const group = await cluster.cpg.join('g')
-    const replica = await replicate(cluster, 'r', listMachine())
+    const replica = await replicate(cluster, 'r', listMachine(), { quorum: 0 })
     const streams = [group, await cluster.quorum.track(), await cluster.map('m').watch()].map(collect<unknown>)
     await site.stop('SIGKILL')
     await eventually('the outage', () => !cluster.isConnected)
@@ -181,7 +181,7 @@ async function onlyCopy(site: Site): Promise<void> {
   const options = {
     disk: { quorum: 'majority', directory: mkdtempSync('/run/replica-'), fsync: true },
     memory: { quorum: 'majority' },
-    optimistic: {},
+    optimistic: { quorum: 0 },
   } as const
   const replicas = []
   for (const [name, each] of Object.entries(options)) {
@@ -332,7 +332,7 @@ async function oneConnection(): Promise<void> {
   const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
   const files = (): string[] => readdirSync('/dev/shm', { recursive: true, encoding: 'utf8' })
   const intact = await cluster.cpg.join('intact')
-  const replica = await replicate(cluster, 'r', listMachine())
+  const replica = await replicate(cluster, 'r', listMachine(), { quorum: 0 })
   const before = files()
   const group = await cluster.cpg.join('g')
   const [events, intactEvents] = [collect(group), collect(intact)]

@@ -34,7 +34,7 @@ async function peer(): Promise<void> {
   await replicate(cluster, 'witnessed', listMachine(), { quorum: 'majority' })
   const replicas = [
     await replicate(cluster, 'r', listMachine(), { quorum: 'majority' }),
-    await replicate(cluster, 'optimistic', listMachine()),
+    await replicate(cluster, 'optimistic', listMachine(), { quorum: 0 }),
   ]
   await useServices(cluster)
   const reply = async (): Promise<void> => {
@@ -90,7 +90,7 @@ async function restarts(site: Site, kills = 0): Promise<void> {
   const [machine, optimisticMachine] = [listMachine(), listMachine()]
   const states: string[] = []
   const replica = await replicate(cluster, 'r', machine, { quorum: 'majority', onChange: state => states.push(state) })
-  const optimistic = await replicate(cluster, 'optimistic', optimisticMachine)
+  const optimistic = await replicate(cluster, 'optimistic', optimisticMachine, { quorum: 0 })
   const third = await witness(cluster, 'witnessed')
   await Promise.all([useServices(cluster), replica.active(), third.active()])
   await cluster.ready()

@@ -154,7 +154,7 @@ async function live(): Promise<void> {
   const replica = await replicate(cluster, 'objects', store, {
     quorum: 'majority',
     quorumTimeoutMs: QUORUM_TIMEOUT_MS,
-    ...(directory !== undefined && { directory, fsync: true }),
+    ...(directory === undefined ? { memoryOnly: true } : { directory }),
     onChange: (state, members, { blockingReason }) =>
       say(
         `${state}, replicas on ${members.map(({ nodeId }) => nodeId).join(' ')}; ${blockingReason?.text ?? 'no obstacle'}`,

@@ -20,7 +20,11 @@ export class ReplicaSite {
 
   async start(nodeId: number, configured: readonly number[], options: ReplicaOptions = {}): Promise<Replica<number>> {
     const cluster = this.join(nodeId, configured)
-    const joined = replicate(cluster, 'diary', new Diary(), { quorum: 'majority', quorumTimeoutMs: 20, ...options })
+    const joined = replicate(cluster, 'diary', new Diary(), {
+      followConfiguration: false,
+      quorumTimeoutMs: 20,
+      ...options,
+    })
     return settled(this.cpg, joined)
   }
 

@@ -14,7 +14,7 @@ const machine = {
     count = Number(new TextDecoder().decode(state))
   },
 }
-const replica = await replicate(await connect(), 'count', machine, { quorum: 'majority', followConfiguration: true })
+const replica = await replicate(await connect(), 'count', machine, { memoryOnly: true, followConfiguration: true })
 console.log('ready')
 let told = ''
 for (;;) {

@@ -512,16 +512,21 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
   async replica(cluster, argument) {
     const [expected, own] = argument.split(',').map(Number) as [number, number]
     let sum = 0
-    const replica = await replicate(cluster, 'sum', {
-      apply: command => {
-        sum += Number(Buffer.from(command).toString())
-        return sum
+    const replica = await replicate(
+      cluster,
+      'sum',
+      {
+        apply: command => {
+          sum += Number(Buffer.from(command).toString())
+          return sum
+        },
+        snapshot: () => Buffer.from(String(sum)),
+        restore: bytes => {
+          sum = Number(Buffer.from(bytes).toString())
+        },
       },
-      snapshot: () => Buffer.from(String(sum)),
-      restore: bytes => {
-        sum = Number(Buffer.from(bytes).toString())
-      },
-    })
+      { quorum: 0 },
+    )
     await replica.active()
     await replica.submit(Buffer.from(String(own)))
     while (sum !== expected) await new Promise(resolve => setTimeout(resolve, 10))

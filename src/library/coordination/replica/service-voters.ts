@@ -46,7 +46,7 @@ export interface ServiceVoters {
 
 /** Rejects with INVALID_PARAM if the configuration does not allow the service. */
 export async function serviceVoters(cluster: ClusterHandle, service: string): Promise<ServiceVoters> {
-  const configured = await configuredVoters(cluster, true)
+  const configured = await configuredVoters(cluster)
   const setup = await readSetup(cluster)
   if (setup === undefined) {
     checkNodelist(cluster, `the service '${service}' needs`)

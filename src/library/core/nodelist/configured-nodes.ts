@@ -3,6 +3,7 @@
 
 import type { SharedStateSetup } from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../context.js'
+import type { Member } from '../events.js'
 import type { ClusterHandle } from '../handle.js'
 import type { Timer } from '../timers.js'
 import { readMemberIds, SEEN_NODES } from './member-list.js'
@@ -26,8 +27,8 @@ export interface NodeLists {
 
 /** The facts about a changing node list that the configuration map does not have. */
 export interface ChangingList {
-  /** False while these voters may come from an outdated list. */
-  confirmsVoters(voters: readonly number[]): boolean
+  /** False while these voters may come from an outdated list. `replicas` hold the state. */
+  confirmsVoters(voters: readonly number[], replicas?: readonly Member[]): boolean
   /** The voters that are being removed. They may still have the only copy of a state. */
   leavingVoters(): readonly number[]
 }

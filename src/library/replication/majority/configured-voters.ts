@@ -3,15 +3,15 @@
 // its node's configuration, so that two configurations never compete. It does not know where the list comes from or how
 // changes are committed.
 
-import type { NodeLists } from '../../core/nodelist/configured-nodes.js'
+import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nodes.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import type { ReplicaId } from '../consensus/replica-id.js'
+import { keepsState, type ReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, type Term } from '../consensus/term.js'
 
 export class ConfiguredVoters {
   readonly #core: ConsensusCore
   readonly #wanted: () => NodeLists | undefined
-  readonly #isConfirmed: (voters: readonly number[]) => boolean
+  readonly #isConfirmed: ChangingList['confirmsVoters']
   /** The inputs of the last review that found nothing to do. Reviews are skipped until one of them changes. */
   #done: {
     readonly wanted: readonly number[]
@@ -22,7 +22,11 @@ export class ConfiguredVoters {
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
   /** `wanted` must return the same list object until it changes, and undefined or an empty list while it is unknown. */
-  constructor(core: ConsensusCore, wanted: () => NodeLists | undefined, isConfirmed = (_: readonly number[]) => true) {
+  constructor(
+    core: ConsensusCore,
+    wanted: () => NodeLists | undefined,
+    isConfirmed: ChangingList['confirmsVoters'] = () => true,
+  ) {
     this.#core = core
     this.#wanted = wanted
     this.#isConfirmed = isConfirmed
@@ -49,7 +53,7 @@ export class ConfiguredVoters {
       const sick = wanted.filter(node => !voters.includes(node) && core.group.sickDisks.has(node))
       for (const next of stepsTowards(target, voters, [...missing, ...sick])) {
         // rule: voters-follow-confirmed-list
-        if (!this.#isConfirmed(wanted)) return
+        if (!this.#isConfirmed(wanted, holders.filter(keepsState))) return
         const answer = core.changeVoters(next)
         if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
         if (answer === 'proposed' || answer === 'not now') return

@@ -2,7 +2,7 @@
 // and for a restore. The code of directories is loaded on demand, because most clients of a daemon have none.
 
 import { randomInt } from 'node:crypto'
-import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
+import { csErrorOfErrno } from '../../../base/cs-errors.js'
 import { lazyModule } from '../../../base/sys/lazy-module.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
@@ -24,8 +24,9 @@ const SERVICE_WATCHES = new FeatureKey<Set<DiskWatch>>()
 
 export interface DiskOptions {
   /**
-   * The directory in which this replica stores its state, so that the state survives a restart. Requires a majority
-   * quorum. Each replica needs its own directory. Loading it calls `restore`, and then `apply` for later commands.
+   * The directory in which this replica stores its state. Default: a folder in the `stateDir` of an embedded node.
+   * Requires a majority as quorum. Each replica needs its own directory. Loading it calls `restore`, and then `apply`
+   * for later commands.
    *
    * Disk I/O runs on worker threads. It uses your thread pool only on Deno and Bun, with `--permission`, or if no
    * worker can start.
@@ -33,9 +34,15 @@ export interface DiskOptions {
   readonly directory?: string
   /**
    * Acknowledges a command only when a majority of the voters has it on disk, so that it survives the simultaneous
-   * failure of all nodes. Requires `directory`, and must be the same for all replicas of a state.
+   * failure of all nodes. Default: true, unless the state is in memory only. It must be the same for all replicas of a
+   * state, and false if they have a witness.
    */
   readonly fsync?: boolean
+  /**
+   * Stores nothing, even if the node has a `stateDir`, so the state is lost when all nodes stop. Without `directory`,
+   * the default is the `memoryOnly` of the node or the handle.
+   */
+  readonly memoryOnly?: boolean
 }
 
 interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs' | 'onOpeningStalled' | 'mayHaveMoved'> {
@@ -45,21 +52,14 @@ interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs' | 'on
   readonly isUrgent?: boolean
 }
 
-/** Opens the directory that the options name. Resolves with undefined for a memory-only replica. */
-export async function openReplicaDirectory(
+/** Opens the directory of an application's replica. */
+export function openReplicaDirectory(
   cluster: ClusterHandle,
   name: string,
-  { directory, fsync = false }: DiskOptions,
-  isMajority: boolean,
-): Promise<ReplicaDirectory | undefined> {
-  if (directory === undefined && !fsync) return undefined
-  if (directory === undefined) throw new ClusterError(CsError.INVALID_PARAM, 'fsync needs a directory')
-  if (!isMajority)
-    throw new ClusterError(
-      CsError.INVALID_PARAM,
-      "directory needs quorum 'majority', and a configuration with a nodelist",
-    )
-  return openDirectory(cluster, applicationDiskOf(cluster).filesAt(directory), { name, isSynced: fsync })
+  path: string,
+  fsync: boolean,
+): Promise<ReplicaDirectory> {
+  return openDirectory(cluster, applicationDiskOf(cluster).filesAt(path), { name, isSynced: fsync })
 }
 
 /**

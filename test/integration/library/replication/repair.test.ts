@@ -174,7 +174,7 @@ describe('a replica created with replicate()', { timeout: 120_000 }, () => {
     const diaries = [new Diary(), new Diary(), new Diary()]
     const replicas = await Promise.all(
       diaries.map(async (diary, i) =>
-        replicate(await start(i + 1), 'diary', diary, { quorum: 'majority', onEnd: error => errors.push(error) }),
+        replicate(await start(i + 1), 'diary', diary, { memoryOnly: true, onEnd: error => errors.push(error) }),
       ),
     )
     await Promise.all(replicas.map(replica => replica.active()))

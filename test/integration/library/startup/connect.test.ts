@@ -178,16 +178,21 @@ describe('a client of a daemon', { skip }, () => {
 
   it('can run a replicated state machine', async () => {
     let sum = 0
-    const replica = await replicate(cluster, 'sum', {
-      apply: command => {
-        sum += command.length
-        return sum
+    const replica = await replicate(
+      cluster,
+      'sum',
+      {
+        apply: command => {
+          sum += command.length
+          return sum
+        },
+        snapshot: () => Buffer.from(String(sum)),
+        restore: bytes => {
+          sum = Number(Buffer.from(bytes).toString())
+        },
       },
-      snapshot: () => Buffer.from(String(sum)),
-      restore: bytes => {
-        sum = Number(Buffer.from(bytes).toString())
-      },
-    })
+      { quorum: 0 },
+    )
     await replica.active()
     assert.deepEqual(await Promise.all([1, 2, 3].map(n => replica.submit(new Uint8Array(n)))), [1, 3, 6])
     await replica.close()

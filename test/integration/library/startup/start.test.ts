@@ -246,11 +246,11 @@ describe('an embedded node', () => {
       }
     }
     const one = await start({ config: describeNode(1) })
-    const a = await replicate(one, 'sum', machine())
+    const a = await replicate(one, 'sum', machine(), { quorum: 0 })
     assert.equal(await a.submit(Uint8Array.of(5)), 5)
     const two = await start({ config: describeNode(2) })
     await ringOf([one, two])
-    const b = await replicate(two, 'sum', machine())
+    const b = await replicate(two, 'sum', machine(), { quorum: 0 })
     assert.equal(await b.submit(Uint8Array.of(7)), 12)
     assert.equal(await a.submit(Uint8Array.of(1)), 13)
     await Promise.all([one.close(), two.close()])

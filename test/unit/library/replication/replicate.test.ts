@@ -38,7 +38,10 @@ async function replica(
   options: ReplicaOptions = {},
   machine = new Counter(),
 ): Promise<{ replica: Replica<number>; machine: Counter }> {
-  return { machine, replica: await settled(cpg, replicate(node.cluster, 'counter', machine, options)) }
+  return {
+    machine,
+    replica: await settled(cpg, replicate(node.cluster, 'counter', machine, { quorum: 0, ...options })),
+  }
 }
 
 describe('a replica created with replicate()', () => {
@@ -189,12 +192,12 @@ describe('a replica created with replicate()', () => {
     const { cluster } = nodes[0]!
     const name = 'n'.repeat(128)
     const next = new Promise<Replica<number>>((resolve, reject) => {
-      const onEnd = () => replicate(cluster, name, new Counter()).then(resolve, reject)
-      replicate(cluster, name, new Counter(), { onEnd }).then(first => first.close(), reject)
+      const onEnd = () => replicate(cluster, name, new Counter(), { quorum: 0 }).then(resolve, reject)
+      replicate(cluster, name, new Counter(), { quorum: 0, onEnd }).then(first => first.close(), reject)
     })
     const second = await settled(cpg, next)
     assert.equal(await settled(cpg, second.submit('1')), 1)
-    await assert.rejects(settled(cpg, replicate(cluster, name, new Counter())), {
+    await assert.rejects(settled(cpg, replicate(cluster, name, new Counter(), { quorum: 0 })), {
       code: 'CS_ERR_EXIST',
       message: `this process has already joined the group '${name}'`,
     })
@@ -203,7 +206,7 @@ describe('a replica created with replicate()', () => {
   it('has left its group when close() resolves, so that a new replica can start', async () => {
     const { cpg, nodes } = clusters(2)
     const { cluster, node } = nodes[0]!
-    const first = await settled(cpg, replicate(cluster, 'counter', new Counter()))
+    const first = await settled(cpg, replicate(cluster, 'counter', new Counter(), { quorum: 0 }))
     const left = first.close().then(() => node.records.length)
     assert.equal(await settled(cpg, left), 0)
   })
@@ -254,7 +257,7 @@ class SlowCounter {
 describe('a replicated state machine with asynchronous methods', () => {
   const slow = async (cpg: FakeCpg, node: FakeCluster, machine = new SlowCounter()) => ({
     machine,
-    replica: await settled(cpg, replicate(node.cluster, 'counter', machine)),
+    replica: await settled(cpg, replicate(node.cluster, 'counter', machine, { quorum: 0 })),
   })
 
   it('is given one command at a time', async () => {

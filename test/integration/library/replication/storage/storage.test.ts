@@ -545,7 +545,7 @@ describe('replicas with a state directory', () => {
       name: 'ReplicaFilesError',
       message: /^\/dev\/null\/a cannot be used: ENOTDIR/,
     })
-    await assert.rejects(open({ directory: tmpdir() }), /directory needs quorum 'majority'/)
+    await assert.rejects(open({ quorum: 0, directory: tmpdir() }), /directory needs quorum 'majority'/)
     await assert.rejects(open({ quorum: 'majority', fsync: true }), /fsync needs a directory/)
   })
 })

@@ -72,7 +72,7 @@ describe('a command submitted to a replica', () => {
   it('is accepted if it is text or binary data, and rejected otherwise', async () => {
     const { cpg, cluster } = alone()
     const machine = { apply: (command: Uint8Array) => [...command], snapshot: () => '', restore: () => {} }
-    const replica = await settled(cpg, replicate(cluster, 'r', machine))
+    const replica = await settled(cpg, replicate(cluster, 'r', machine, { quorum: 0 }))
     const submit: Loose = value => replica.submit(value as string)
     for (const value of NO_BYTES) await refused('command', () => submit(value))
     for (const [value, bytes] of Object.values(BYTES)) assert.deepEqual(await settled(cpg, submit(value)), bytes)
