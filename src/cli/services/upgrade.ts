@@ -3,8 +3,8 @@
 
 import { checkServerRelease } from '../../library/coordination/lifecycle/finalize.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
-import type { UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
-import { isUpgrade } from '../../library/replication/consensus/feature-rules.js'
+import { isOfService, type UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
+import { isUpgradePending } from '../../library/replication/finalize.js'
 import type { Terminal } from '../tool.js'
 import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'
@@ -15,7 +15,7 @@ export async function finalizeCommand(cluster: ClusterAdministration, terminal: 
   // A server reports no levels during an election, so the first check may have seen nothing.
   const services = await cluster.upgradeStatus()
   if (switched.length === 0) checkServerRelease(services)
-  if (services.length === 0 || services.some(each => isUpgrade(each.featureLevel, each.supportedLevel)))
+  if (services.length === 0 || services.some(isUpgradePending))
     throw servicesFailure('the server does not confirm that the upgrade is finalized; do not roll back, and try again')
   terminal.out(switched.length === 0 ? 'the upgrade is already finalized' : `finalized: ${switched.join(', ')}`)
 }
@@ -30,10 +30,18 @@ export async function showVersions(cluster: ClusterAdministration, terminal: Ter
 
 /** Empty if all services have the level of this release. */
 export function pendingUpgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
-  return services.some(each => isUpgrade(each.featureLevel, each.supportedLevel)) ? upgradeLines(services) : []
+  return services.some(isUpgradePending) ? upgradeLines(services) : []
 }
 
-function upgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
+function upgradeLines(logs: readonly UpgradeStatus[]): readonly string[] {
+  const replicas = logs.filter(each => !isOfService(each))
+  return [
+    ...serviceLines(logs.filter(isOfService)),
+    ...replicas.map(status => `version of ${status.service}: ${levelText(status)}`),
+  ]
+}
+
+function serviceLines(services: readonly UpgradeStatus[]): readonly string[] {
   const [first] = services
   if (first === undefined) return []
   const lines = linesByText(services.map(status => [status.service, levelText(status)]))
@@ -45,7 +53,9 @@ function upgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
   ]
 }
 
-function levelText({ featureLevel, supportedLevel, blockedReason }: UpgradeStatus): string {
-  if (!isUpgrade(featureLevel, supportedLevel)) return `${featureLevel}`
-  return `${featureLevel} of ${supportedLevel}: ${blockedReason ?? 'the switch is in progress'}`
+function levelText(status: UpgradeStatus): string {
+  const { featureLevel, supportedLevel, version = featureLevel, supportedVersion = supportedLevel } = status
+  const { blockedReason } = status
+  if (!isUpgradePending(status)) return `${version}`
+  return `${version} of ${supportedVersion}: ${blockedReason ?? 'the switch is in progress'}`
 }

@@ -1,9 +1,11 @@
-// The feature levels of the coordination services, and finalizing an upgrade (docs/how-to/upgrade.md). In: a cluster
-// handle. Out: results from the coordination server of this host, or from the replicas of this process.
+// The feature levels of the coordination services, the versions of the application's replicas, and finalizing an
+// upgrade (docs/how-to/upgrade.md). In: a cluster handle. Out: results from the coordination server of this host, and
+// from the replicas of this process.
 
-import { finalizeOnServer, finalizeReplicas, type NamedReplica } from '../coordination/lifecycle/finalize.js'
+import { finalizeOnServer } from '../coordination/lifecycle/finalize.js'
 import { SERVER_IS_DOWN } from '../coordination/lifecycle/server-choice.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
+import { linesByText } from '../coordination/replica/service-status.js'
 import {
   askServerStatus,
   type ServerStatus,
@@ -11,6 +13,14 @@ import {
 } from '../coordination/server-connection/server-requests.js'
 import { ClosedError, ConnectionLostError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import {
+  checkFinalize,
+  finalizeRefusal,
+  finalizeReplicas,
+  type NamedReplica,
+  upgradingApplication,
+} from '../replication/finalize.js'
+import { applicationReplicas, stoppedReplicas, whyStopped } from '../replication/registry.js'
 import { holdServices, runningServices, servicesLoaded } from './services.js'
 
 /** How long the coordination server may take to report its status. */
@@ -19,8 +29,12 @@ const REPLY_MS = 2000
 /** Documented in ../cluster/cluster.ts. */
 export async function upgradeStatus(cluster: ClusterHandle): Promise<readonly UpgradeStatus[]> {
   const status = await serverStatus(cluster)
-  if (status !== undefined) return status.upgrade ?? []
-  return (await runningReplicas(cluster)).flatMap(([service, replica]) => {
+  const services = status === undefined ? statusOf(await runningReplicas(cluster)) : (status.upgrade ?? [])
+  return [...services, ...statusOf(versionedReplicas(cluster))]
+}
+
+function statusOf(replicas: readonly NamedReplica[]): readonly UpgradeStatus[] {
+  return replicas.flatMap(([service, replica]) => {
     const state = replica.driver?.algorithm.control?.upgrade
     if (state === undefined) return []
     const { finalizeRefusal: _, ...reported } = state
@@ -31,9 +45,26 @@ export async function upgradeStatus(cluster: ClusterHandle): Promise<readonly Up
 /** Documented in ../cluster/cluster.ts. */
 export async function finalizeUpgrade(cluster: ClusterHandle): Promise<readonly string[]> {
   const status = await serverStatus(cluster)
-  if (status !== undefined) return finalizeOnServer(cluster, status)
+  const own = versionedReplicas(cluster)
+  if (status !== undefined) {
+    await checkFinalize(cluster, own, linesByText)
+    return [...(await finalizeOnServer(cluster, status)), ...(await finalizeReplicas(cluster, own, linesByText))]
+  }
   await holdServices(cluster, await runningServices(cluster))
-  return finalizeReplicas(cluster, await runningReplicas(cluster))
+  const replicas = [...(await runningReplicas(cluster)), ...own]
+  if (replicas.length === 0) throw finalizeRefusal('no coordination service runs on any node')
+  return finalizeReplicas(cluster, replicas, linesByText)
+}
+
+/** The application's replicas whose state machines declare a version. */
+function versionedReplicas(cluster: ClusterHandle): readonly NamedReplica[] {
+  const open = [...applicationReplicas(cluster)]
+    .filter(([, { machine }]) => machine.declaresVersion)
+    .map(([name, { driver }]): NamedReplica => [name, upgradingApplication(() => driver)])
+  const stopped = [...stoppedReplicas(cluster)]
+    .filter(([, { machine }]) => machine.declaresVersion)
+    .map(([name, replica]): NamedReplica => [name, { driver: undefined, blockingReason: whyStopped(replica) }])
+  return [...open, ...stopped]
 }
 
 /** Resolves with undefined if this host has no coordination server. */

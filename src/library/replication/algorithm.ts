@@ -8,8 +8,9 @@ import type { ClusterHandle } from '../core/handle.js'
 import { KeptOutWatch } from '../core/kept-out-watch.js'
 import type { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import { isMajority, quorumOf } from './arguments.js'
-import type { ServiceOptions } from './consensus/context.js'
+import type { MachineVersions, ServiceOptions } from './consensus/context.js'
 import { FEATURE_LEVEL } from './consensus/feature-rules.js'
+import type { LocalClock } from './consensus/node-clocks.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { majorityOf } from './consensus/voters.js'
 import { encodeSnapshot } from './machine/queue.js'
@@ -40,6 +41,8 @@ export interface AlgorithmOptions<Result> {
     | 'hosts'
     | 'mayBeOfOtherCluster'
   >
+  /** Set for an application whose state machine declares a version. */
+  readonly versions?: Pick<MachineVersions, 'supported' | 'held'> | undefined
   readonly directory?: ReplicaDirectory | undefined
   /** How an administrator forces a recovery, for error messages. The default names `forceRecovery()`. */
   readonly recoveryHint?: string
@@ -49,6 +52,21 @@ export interface AlgorithmOptions<Result> {
 
 /** A snapshot that older releases reject: it has no connections, and its format version is the feature level. */
 const REFUSAL = encodeSnapshot(new Uint8Array(Uint32Array.of(0, FEATURE_LEVEL).buffer))
+
+function localClock({ context }: ClusterHandle): LocalClock {
+  const { timers } = context
+  return {
+    now: () => timers.now(),
+    timeOfDay: () => timers.timeOfDay(),
+    outvoted: byMs => {
+      const error = `${Math.round(Math.abs(byMs) / 1000)} s ${byMs > 0 ? 'ahead of' : 'behind'}`
+      context.log(
+        'warning',
+        `The clock of this node is ${error} those of the other replicas. meta.timeMs follows theirs.`,
+      )
+    },
+  }
+}
 
 export function createAlgorithm<Result>(
   cluster: ClusterHandle,
@@ -72,6 +90,7 @@ export function createAlgorithm<Result>(
     // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.
     quorum: options.quorum === 'majority' ? 0 : quorum,
     directory,
+    versions: options.versions && { ...options.versions, release: PACKAGE_VERSION, clock: localClock(cluster) },
     service: service && { ...service, level: FEATURE_LEVEL, version: PACKAGE_VERSION, refusal: REFUSAL },
   })
 }

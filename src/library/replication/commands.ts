@@ -1,10 +1,12 @@
 // Commands and reads as promises. These functions check the limits, and pass the request to the driver's algorithm.
 
 import { CsError } from '../../base/cs-errors.js'
+import { abortable, abortedWriteError } from '../core/abortable.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../core/assembly.js'
 import { WAITING_COMMANDS_MAX } from '../core/command-limit.js'
 import { callError, NoQuorumError, QueueFullError } from '../core/errors.js'
 import type { ReplicaDriver } from './driver.js'
+import type { Withdrawal } from './machine/types.js'
 
 /** Leaves room for the headers of a command. */
 const COMMAND_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES - 1024
@@ -15,6 +17,7 @@ export function submitCommand<Result>(
   command: Uint8Array,
   placed?: () => void,
   commandsMax = WAITING_COMMANDS_MAX,
+  withdrawal?: Withdrawal,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     const { algorithm } = driver
@@ -22,8 +25,24 @@ export function submitCommand<Result>(
       throw new QueueFullError(`${commandsMax} commands`)
     }
     checkCommand(driver, command)
-    algorithm.submit(command, timed(driver, resolve), error => rejectWith(reject, error), placed)
+    algorithm.submit(command, timed(driver, resolve), error => rejectWith(reject, error), placed, withdrawal)
   })
+}
+
+/** `submit` may wait for a driver before it calls its argument, which then submits the command unless it was aborted. */
+export function abortableCommand<Result>(
+  command: Uint8Array,
+  { signal, placed }: { readonly signal: AbortSignal; readonly placed?: (() => void) | undefined },
+  submit: (act: (driver: ReplicaDriver<Result>) => Promise<Result>) => Promise<Result>,
+): Promise<Result> {
+  const withdrawal: Withdrawal = { withdraw: () => true }
+  const act = (driver: ReplicaDriver<Result>): Promise<Result> =>
+    signal.aborted ? Promise.reject(signal.reason) : submitCommand(driver, command, placed, undefined, withdrawal)
+  return abortable(
+    signal,
+    () => submit(act),
+    aborted => abortedWriteError(aborted, !withdrawal.withdraw()),
+  )
 }
 
 /** Like `submitCommand`, without its checks. The command must be small, and the caller must limit pending commands. */

@@ -1,6 +1,5 @@
 // Log messages about events that an algorithm reports. timeouts.ts logs why replicas wait.
 
-import { PACKAGE_VERSION } from '../../base/version.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { keyOf } from '../core/members.js'
 import type { WriteLoss } from './consensus/context.js'
@@ -83,14 +82,10 @@ export function replicaLogMessages(
         `The replicas '${name}' on node ${nodeId} and on this node have diverged: one has committed entries that the other lacks. Only a side with a majority continues.`,
       )
     },
-    refusedOlder: (member, version) => {
+    refusedOlder: (member, why) => {
       if (keyOf(member) === lastRefused) return
       lastRefused = keyOf(member)
-      const process = `Process ${member.pid} on node ${member.nodeId}`
-      const versions = `It runs version ${version}, and this node runs ${PACKAGE_VERSION}.`
-      warn(
-        `${process} is refused by the replicas '${name}', which use features that its release lacks. Upgrade it. ${versions}`,
-      )
+      warn(`Process ${member.pid} on node ${member.nodeId} is refused by the replicas '${name}', ${why}.`)
     },
     leaderTimedOut: ({ nodeId, pid }) =>
       warn(

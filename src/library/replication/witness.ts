@@ -2,10 +2,12 @@
 // its vote are in consensus/election/choice.ts, and docs/reference/library.md explains them for users.
 
 import { randomInt } from 'node:crypto'
+import { PACKAGE_VERSION } from '../../base/version.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { KeptOutWatch } from '../core/kept-out-watch.js'
 import { checkWitness } from './arguments.js'
+import { MACHINE_VERSION_MAX } from './consensus/feature-rules.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
@@ -62,6 +64,7 @@ export class Witness {
               self: { nodeId: cluster.nodeId, pid: process.pid },
               incarnation: FIRST_WITNESS + randomInt(FIRST_WITNESS),
               machine: NO_MACHINE,
+              versions: { supported: MACHINE_VERSION_MAX, release: PACKAGE_VERSION, clock: cluster.context.timers },
               configured: cluster.nodes,
               keptOut: KeptOutWatch.of(cluster),
               output,

@@ -11,7 +11,6 @@ import {
   FEATURE_LEVEL,
   isUpgrade,
   LOWEST_RUNNING_LEVEL,
-  supportsLevel,
   V0_1_LEVEL,
 } from '../../replication/consensus/feature-rules.js'
 
@@ -35,7 +34,7 @@ function heldLevel(configured: unknown, environment: NodeJS.ProcessEnv = process
 function parseHold(name: string, value: unknown): number {
   if (value === undefined) return FEATURE_LEVEL
   const text = String(value).trim()
-  if (/^\d+$/.test(text) && supportsLevel(Number(text), V0_1_LEVEL)) return Number(text)
+  if (/^\d+$/.test(text) && !isUpgrade(Number(text), V0_1_LEVEL)) return Number(text)
   const message = `${name} must be a feature level, such as ${LOWEST_RUNNING_LEVEL}, not '${escapeControls(text)}'`
   throw new ClusterError(CsError.INVALID_PARAM, message)
 }

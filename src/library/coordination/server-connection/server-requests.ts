@@ -20,10 +20,14 @@ import {
 } from '../common/server-frames.js'
 import type { ServiceStatus } from '../replica/service-status.js'
 
-/** The feature level of a coordination service, and the versions of its nodes. */
+/** The feature level of a coordination service or the version of a replicated state, and the releases of its nodes. */
 export interface UpgradeStatus extends Omit<UpgradeState, 'finalizeRefusal'> {
-  /** The name of the service, such as `locks`, `maps` or `queues`. */
+  /** The name of the service, such as `locks`, `maps` or `queues`, or the name given to `replicate`. */
   readonly service: string
+}
+
+export function isOfService({ supportedVersion }: UpgradeStatus): boolean {
+  return supportedVersion === undefined
 }
 
 export interface ServerStatus {
@@ -97,6 +101,6 @@ export async function askServerStatus(
 }
 
 export function refuseOldServer(upgrade: readonly UpgradeStatus[]): void {
-  if (upgrade.some(({ supportedLevel }) => !supportsLevel(supportedLevel, V0_5_LEVEL)))
+  if (upgrade.filter(isOfService).some(({ supportedLevel }) => !supportsLevel(supportedLevel, V0_5_LEVEL)))
     throw oldReleaseError('the coordination server')
 }

@@ -3,15 +3,20 @@
 
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
+import { machineVersionOf } from '../consensus/feature-rules.js'
 import type { EntryMeta, GivenSnapshot, LogMachine, MachineReading, ReplicasChange } from '../machine/types.js'
 import { type CallName, CallWatch, type MachineHost } from './call-watch.js'
 import { chunksInSlices, copySnapshot, isChunks, unversionedChunksError } from './chunks.js'
 import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader, UNVERSIONED } from './snapshot-format.js'
-import type { Snapshot, StateMachine } from './types.js'
+import type { CommandMeta, Snapshot, StateMachine } from './types.js'
+import { UnversionedMeta } from './unversioned-meta.js'
 
 export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnapshot> {
   /** The version of the commands that are applied now. */
   version = 0
+  /** The highest time stamp so far; 0 at version 0. */
+  timeMs = 0
+  readonly declaresVersion: boolean
   /** The state may differ from the last one that was restored. */
   hasChanged = false
   readonly calls: CallWatch
@@ -24,25 +29,45 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
 
   constructor(machine: StateMachine<Result, Snapshot>, host: MachineHost) {
     this.#machine = machine
+    this.declaresVersion = machine.supportedVersion !== undefined
     this.calls = new CallWatch(host)
   }
 
   /** The replicated state of this adapter. */
   get #header(): SnapshotHeader {
-    return { ...this.#restored, version: this.version }
+    return { ...this.#restored, version: this.version, timeMs: this.timeMs }
   }
 
   #restoreHeader(header: SnapshotHeader): void {
     this.#restored = header
+    this.timeMs = header.timeMs
   }
 
-  apply(command: Uint8Array, { nodeId, pid, index, own }: EntryMeta): Result {
+  featureLevelChanged(level: number): void {
+    this.version = machineVersionOf(level)
+    // No snapshot of version 0 has a time, so the time of an earlier state would remain on this replica alone.
+    if (this.version === 0) this.timeMs = 0
+  }
+
+  stamped(timeMs: number): void {
+    // rule: time-never-goes-back
+    this.timeMs = Math.max(this.timeMs, timeMs)
+  }
+
+  #metaOf(entry: EntryMeta): CommandMeta {
+    if (!this.declaresVersion) return new UnversionedMeta(entry)
+    const { nodeId, pid, index, own } = entry
+    const { version } = this
+    return { nodeId, pid, index, own, version, timeMs: version === 0 ? undefined : this.timeMs }
+  }
+
+  apply(command: Uint8Array, entry: EntryMeta): Result {
     const { calls } = this
     const began = calls.now()
     this.hasChanged = true
     let result: Result | undefined
     try {
-      result = this.#machine.apply(command, { nodeId, pid, index, own, version: this.version, timeMs: 0 })
+      result = this.#machine.apply(command, this.#metaOf(entry))
       return result
     } finally {
       if (isPromise(result)) calls.await('apply', result)

@@ -12,10 +12,10 @@ export interface MachineMeta {
 /** The second argument of `apply`: the process that submitted the command, and the command's position and time. */
 export interface CommandMeta extends EntryMeta, MachineMeta {
   /**
-   * Milliseconds since 1970. The time is the same on every replica, and never goes back. It needs `supportedVersion`,
-   * and is 0 while the log is at version 0.
+   * Milliseconds since 1970. The time is the same on every replica, and never goes back. It is undefined while the
+   * log is at version 0. Reading it throws a TypeError if the state machine has no `supportedVersion`.
    */
-  readonly timeMs: number
+  readonly timeMs: number | undefined
 }
 
 /** The argument of `snapshot`. */

@@ -41,11 +41,11 @@ export class CommandParts {
 
   /**
    * Consumes a replica's next entry. Returns the command that it completes, `more` if parts are still to come, or
-   * `void` if earlier parts are missing, in which case no replica applies the command.
+   * `void` if earlier parts are missing, in which case no replica applies the command. `at` skips a time stamp.
    */
-  take(from: ReplicaId, entry: Uint8Array): Uint8Array | 'more' | 'void' {
-    const bytes = entry.subarray(1)
-    const kind = entry[0]
+  take(from: ReplicaId, entry: Uint8Array, at = 0): Uint8Array | 'more' | 'void' {
+    const bytes = entry.subarray(at + 1)
+    const kind = entry[at]
     if (kind === Part.WHOLE || kind === Part.BOOKKEEPING) return bytes
     const replica = replicaNumber(from)
     if (kind === Part.FIRST) this.#unfinished.set(replica, [])

@@ -11,6 +11,7 @@ import type { Kernel } from './kernel/kernel.js'
 import type { ReplacementLoss } from './kernel/losses.js'
 import type { CommittedEntry } from './log.js'
 import type { AnyGroupMessage } from './messages.js'
+import type { LocalClock, NodeClocks } from './node-clocks.js'
 import type { TransferPhase } from './open-term.js'
 import type { PendingCommands } from './pending-commands.js'
 import type { ReplicaQuorum } from './quorum/rules.js'
@@ -76,8 +77,8 @@ export interface ConsensusOutput {
   leaderTimedOut?(replica: ReplicaId): void
   /** A member does not support the feature level of the log, and has been refused. */
   refusedOlder?(replica: ReplicaId): void
-  /** This replica must not join the group's state. It sends no further messages. */
-  halted?(reason: HaltReason): void
+  /** This replica must not join the group's state, and sends no further messages. `level`: the one that it lacks. */
+  halted?(reason: HaltReason, level?: number): void
   /** An invariant is violated, and nothing is stored, committed or sent any more. By default the error is thrown. */
   violated?(error: Error): void
   /** An assertion of the kernel has failed, and the replica continues. By default an error is thrown. */
@@ -95,7 +96,7 @@ export type WriteLoss =
 
 /**
  * Why a replica must not join the group. `diverged`: its committed history differs from the group's. `outdated`: the
- * group uses a higher feature level. `old cluster`: the group has since been restored from a backup. `restored`: this
+ * group uses a higher level or version. `old cluster`: the group has since been restored from a backup. `restored`: this
  * replica was restored from a backup, and the group was not. `other cluster`: this replica has a durable state with
  * writes, and the group's state was created independently of it. `ahead`: it has diverged, and has committed writes
  * that the group lacks. `old member`: the log is below the lowest running level, and a member does not support that.
@@ -219,6 +220,18 @@ export interface ServiceOptions {
   readonly refusal?: Uint8Array | undefined
 }
 
+/** The versions of an application's state machine that a replica can apply. */
+export interface MachineVersions {
+  /** The highest one. A witness applies nothing, and so supports all. */
+  readonly supported: number
+  /** The application's hold: the log rises above this version only when it is finalized. */
+  readonly held?: number | undefined
+  /** The version of this release, which the other members show to operators. */
+  readonly release: string
+  /** For the time stamps of a versioned log. */
+  readonly clock: LocalClock
+}
+
 export interface ConsensusOptions {
   readonly self: ReplicaId
   /** All configured nodes. A new state is created only when all of them are present. */
@@ -236,6 +249,8 @@ export interface ConsensusOptions {
    */
   readonly directoryId?: ReplicaId
   readonly service?: ServiceOptions | undefined
+  /** Without it, the replica of an application supports only version 0. */
+  readonly versions?: MachineVersions | undefined
   /** Returns the nodes whose replicas run, but are excluded from the view because they have not answered. */
   readonly excluded?: () => readonly number[]
   /** Bytes of state per message. */
@@ -263,6 +278,8 @@ export interface ReplicaContext {
   readonly comparison: LogComparison
   readonly lineage: PrimaryLineage
   readonly silentHolders: SilentHolders
+  /** Undefined without `options.versions`. */
+  readonly clocks: NodeClocks | undefined
   /** These three outlast a term, so that a transfer does. */
   readonly sent: SentTransfers
   readonly interrupted: InterruptedTransfer
@@ -289,7 +306,7 @@ export interface ReplicaContext {
   readonly send: (message: AnyGroupMessage) => void
   /** Stops this replica because it has durable storage and the group's state is not durable, or vice versa. */
   readonly refuse: (isStateDurable: boolean) => void
-  readonly halt: (reason: HaltReason) => void
+  readonly halt: (reason: HaltReason, level?: number) => void
   /**
    * True if the ring is known to have the cluster's quorum. Always true if the service does not use `followsQuorum`.
    */

@@ -22,7 +22,7 @@ import { needsElectionForDirectories } from './election/new-directories.js'
 import { PrimaryLineage } from './election/primary-lineage.js'
 import { SilentHolders } from './election/silent-holders.js'
 import { ElectionTimeout, type LeaderWait } from './election-timeout.js'
-import { BASE_LEVEL, hasRule, isUpgrade, supportsLevel } from './feature-rules.js'
+import { hasRule, isUpgrade, isVersioned, supportsLevel } from './feature-rules.js'
 import { ReplicaGroup } from './group.js'
 import { type HandoverState, handoverOf, hearDeparture } from './handover.js'
 import { Journal, type SavedReplica } from './journal.js'
@@ -42,6 +42,7 @@ import {
   type TransferMarker,
   type WireStatus,
 } from './messages.js'
+import { NodeClocks } from './node-clocks.js'
 import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import { hasPendingTakeover } from './quorum/cluster-quorum.js'
@@ -54,11 +55,12 @@ import { ownStatus, reportedLevels } from './status/own-status.js'
 import { AnnouncedRecoveries, announcedRecoveriesOf } from './status/recoveries.js'
 import { remembers, type StatusReport } from './status/report.js'
 import { compareTerms, type Term } from './term.js'
+import { withStamp } from './time-stamps.js'
 import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
 import { EntryCache } from './transfer/recent-entries.js'
 import { SentTransfers } from './transfer/sent-transfers.js'
 import { TransferPace } from './transfer/transfer-pace.js'
-import { hasOldLog, lowestLevelOf } from './upgrade.js'
+import { hasOldLog, lowestLevelOf, supportedLevelOf } from './upgrade.js'
 import { UsedState } from './used-state.js'
 import { isOneStep } from './voters.js'
 
@@ -95,6 +97,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly sent: SentTransfers = new SentTransfers(this)
   readonly interrupted: InterruptedTransfer
   readonly pace = new TransferPace()
+  readonly clocks: NodeClocks | undefined
   nodes: readonly number[] = []
   totemNodes: readonly number[] | undefined
   survivors: readonly number[] | undefined
@@ -130,6 +133,7 @@ export class ConsensusCore implements ReplicaContext {
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
     this.rules = new ReplicaQuorum(options, this.kernel)
+    this.clocks = options.versions && new NodeClocks(this, options.versions.clock)
   }
 
   /**
@@ -138,7 +142,6 @@ export class ConsensusCore implements ReplicaContext {
    */
   resume(saved: SavedReplica): void {
     if (this.kernel.resume(saved)) this.comparison.resume(saved)
-    else this.halt('outdated')
   }
 
   /** This replica has the log of the open term, and appends to it. */
@@ -178,6 +181,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#watchLeader()
     this.#refuseOldMembers()
     this.#term?.tick()
+    if (this.isCertain) this.clocks?.tick(this.#ring!)
     this.sent.tick()
     this.interrupted.tick(this.isCertain && this.#term !== undefined)
     // A log that commits in memory is written in the background.
@@ -380,7 +384,7 @@ export class ConsensusCore implements ReplicaContext {
     return true
   }
 
-  /** Proposes the level of this release in spite of holds, unless that could shut out a replica. */
+  /** Proposes the level that this replica supports in spite of holds, unless that could shut out a replica. */
   finalize(): void {
     if (this.isCertain) this.#term?.changes.finalize()
   }
@@ -456,7 +460,7 @@ export class ConsensusCore implements ReplicaContext {
       term,
       number,
       isRecord: rules.isService && rules.waitsForDisks,
-      data,
+      data: isVersioned(features.level) ? withStamp(data, this.clocks!.timeMs()) : data,
     }
   }
 
@@ -616,7 +620,7 @@ export class ConsensusCore implements ReplicaContext {
       message.counter >= MarkerFlag.REFUSAL
     ) {
       const level = message.counter - MarkerFlag.REFUSAL
-      if (!supportsLevel(this.options.service?.level ?? BASE_LEVEL, level)) this.halt('outdated')
+      if (!supportsLevel(supportedLevelOf(this.options), level)) this.halt('outdated', level)
       return
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
@@ -626,6 +630,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.CHECKSUM) this.#hearChecksum(sender, message)
     else if (message.type === GroupMessage.CONFLICT) this.#hearConflict(sender, message)
     else if (message.type === GroupMessage.RELEASE) this.group.reportedRelease(sender, message)
+    else if (message.type === GroupMessage.CLOCK) this.clocks?.hear(nodeId, message, ring)
     else if (message.type === GroupMessage.DISK) this.group.sickDisks.hear(sender, message.isSick)
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
     else if (message.type === GroupMessage.MARKER || message.type === GroupMessage.CATCH_UP)
@@ -704,7 +709,7 @@ export class ConsensusCore implements ReplicaContext {
     // This report has crossed the marker of its transfer, and would cause a second one.
     const isOutdated = !hasTransfer && sameReplica(sender, this.options.self) && this.#term?.isReceiving
     if (isOutdated && next <= this.#ring!.round && this.isCertain) this.reportStatus()
-    this.#reportRelease()
+    if (this.#mustReportRelease) this.#reportRelease()
     if (remembers(report) && !log.isUnused) this.usedState.reported(log.stateId)
     // Without this rule, if the server of one of two nodes restarts with a new disk, both would wait until the ring
     // changes.
@@ -743,11 +748,12 @@ export class ConsensusCore implements ReplicaContext {
 
   #reportRelease(): void {
     const { options } = this
-    const version = options.service?.version
-    if (!this.#mustReportRelease || version === undefined) return
+    const version = options.service?.version ?? options.versions?.release
+    if (version === undefined) return
     this.#mustReportRelease = false
     const { incarnation } = options.self
     this.send({ type: GroupMessage.RELEASE, incarnation, term: this.#ring!, version, ...reportedLevels(this) })
+    this.clocks?.report(this.#ring!)
   }
 
   /** Starts a new round if no member has the state. */
@@ -814,11 +820,11 @@ export class ConsensusCore implements ReplicaContext {
     this.options.output.unfit(isStateDurable)
   }
 
-  readonly halt = (reason: HaltReason): void => {
+  readonly halt = (reason: HaltReason, level?: number): void => {
     this.#isUnfit = true
     this.#control.length = 0
     if (reason === 'diverged' || reason === 'ahead') this.comparison.hasDiverged = true
-    this.options.output.halted?.(reason)
+    this.options.output.halted?.(reason, level)
   }
 
   reportStatus(request: OwnRequest = {}): void {
@@ -831,6 +837,7 @@ export class ConsensusCore implements ReplicaContext {
     const status = ownStatus(this, ring, inTerm, request)
     const recoveries = this.rules.commitsOnDisk ? announcedRecoveriesOf(status, this.kernel.log) : undefined
     if (recoveries !== undefined) this.send(recoveries)
+    if (this.options.versions !== undefined) this.#reportRelease()
     this.send(status)
   }
 }

@@ -173,13 +173,38 @@ export const RULE_LEVELS = {
 
 export type FeatureRule = keyof typeof RULE_LEVELS
 
+/**
+ * A level has two fields: the feature level in its low byte, and above that the version of an application's state
+ * machine. A service has no version, and an application's feature level is always the base level, so the levels of one
+ * log can be ordered as numbers. Release 0.5.0 takes any version for an unknown feature level, and stops.
+ */
+const VERSION_SHIFT = 8
+export const MACHINE_VERSION_MAX = 0xffff
+
+/** The level of an application's log at this version of its state machine. */
+export function levelWithVersion(version: number): number {
+  return (version << VERSION_SHIFT) | BASE_LEVEL
+}
+
+export function machineVersionOf(level: number): number {
+  return level >>> VERSION_SHIFT
+}
+
+export function featureLevelOf(level: number): number {
+  return level & ((1 << VERSION_SHIFT) - 1)
+}
+
+export function isVersioned(level: number): boolean {
+  return machineVersionOf(level) > 0
+}
+
 export function hasRule(level: number, rule: FeatureRule): boolean {
-  return level >= RULE_LEVELS[rule]
+  return featureLevelOf(level) >= RULE_LEVELS[rule]
 }
 
 /** True if a replica that reports `supported` knows this level. One that predates feature levels reports 0. */
 export function supportsLevel(supported: number, level: number): boolean {
-  return level <= supported
+  return featureLevelOf(level) <= featureLevelOf(supported) && machineVersionOf(level) <= machineVersionOf(supported)
 }
 
 export function isUpgrade(from: number, to: number): boolean {

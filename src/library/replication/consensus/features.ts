@@ -3,7 +3,7 @@
 // rules.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade, isVersioned } from './feature-rules.js'
 import { type Fingerprint, NO_FINGERPRINT, sameFingerprint } from './term.js'
 
 interface LevelStart {
@@ -24,7 +24,7 @@ export function readHistories(fields: FieldReader): readonly Fingerprint[] {
 }
 
 export class LogFeatures {
-  /** The feature level at the end of the log. */
+  /** The level at the end of the log. That of an application includes the version of its state machine. */
   level = BASE_LEVEL
   /** The index from which `level` applies. */
   levelAt = 0
@@ -86,11 +86,15 @@ export class LogFeatures {
   }
 
   /**
-   * From level 5 on, a log records all its levels. The extra bytes also make version 0.1.0 reject the image before it
-   * joins a group. For a higher level alone, its calls would hang without an error.
+   * From level 5 or version 1 on, a log records all its levels. The extra bytes also make release 0.1.0 reject the
+   * image before it joins a group. For a higher level alone, its calls would hang without an error.
    */
+  get #recordsEarlier(): boolean {
+    return hasRule(this.level, 'levelHistory') || isVersioned(this.level)
+  }
+
   writeEarlier(fields: FieldWriter): void {
-    if (!hasRule(this.level, 'levelHistory')) return
+    if (!this.#recordsEarlier) return
     fields.list(this.#earlier, ({ level, at }) => {
       fields.u32(level)
       fields.u53(at)
@@ -98,7 +102,7 @@ export class LogFeatures {
   }
 
   readEarlier(fields: FieldReader): void {
-    if (!hasRule(this.level, 'levelHistory')) return
+    if (!this.#recordsEarlier) return
     this.#earlier = fields.list(LEVEL_START_BYTES, () => ({ level: fields.u32(), at: fields.u53() }))
   }
 

@@ -2,7 +2,7 @@
 // were present when the term opened; a later member learns the holders from the state transfer. It knows nothing of log
 // contents.
 
-import { BASE_LEVEL, supportsLevel } from './feature-rules.js'
+import { BASE_LEVEL, isVersioned, supportsLevel } from './feature-rules.js'
 import type { ReleaseMessage } from './messages.js'
 import {
   addressKey,
@@ -23,6 +23,8 @@ export interface StoredLog {
   readonly directoryId: ReplicaId
   readonly length: number
 }
+
+export type MemberLevels = Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'>
 
 interface StoredLengthMemo {
   readonly stored: readonly StoredLog[]
@@ -153,8 +155,17 @@ export class ReplicaGroup {
   }
 
   /** The levels in the member's report or, if this replica has joined since, in its RELEASE. */
-  levelsOf(member: ReplicaAddress): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> | undefined {
-    return this.reportOf(member) ?? this.releaseOf(member)
+  levelsOf(member: ReplicaAddress): MemberLevels | undefined {
+    const report = this.reportOf(member)
+    return report === undefined ? this.releaseOf(member) : this.levelsIn(report)
+  }
+
+  /** A report has no room for the versions of a state machine, so the RELEASE before it has them. */
+  levelsIn(report: StatusReport): MemberLevels {
+    const release = this.releaseOf(report.replica)
+    // A process may close its replica, and open one with another state machine.
+    const isCurrent = release?.incarnation === report.replica.incarnation
+    return isCurrent && isVersioned(release.supportedLevel) ? release : report
   }
 
   /** The reports of the holders, if all members are holders and have reported. */
@@ -166,10 +177,10 @@ export class ReplicaGroup {
     return reports.length === this.#members.length ? reports : undefined
   }
 
-  /** True if the member is known not to support that feature level. */
+  /** True if the member is known not to support that level. */
   isOutdated(member: ReplicaAddress, level: number): boolean {
     const report = this.reportOf(member)
-    return report !== undefined && !supportsLevel(report.supportedLevel || BASE_LEVEL, level)
+    return report !== undefined && !supportsLevel(this.levelsIn(report).supportedLevel || BASE_LEVEL, level)
   }
 
   departs(member: ReplicaAddress): void {

@@ -3,11 +3,12 @@
 // replaces, so the log ignores one that is outdated when it arrives.
 
 import type { ReplicaContext } from './context.js'
-import { isUpgrade } from './feature-rules.js'
+import { isUpgrade, isVersioned } from './feature-rules.js'
 import { EntryKind } from './log.js'
 import { type EntryMessage, GroupMessage } from './messages.js'
-import { type ReplicaId, sameReplica } from './replica-id.js'
+import { keepsState, type ReplicaId, sameReplica } from './replica-id.js'
 import type { Term } from './term.js'
+import { upgradeFields } from './time-stamps.js'
 import {
   allowedLevelOf,
   blocksFinalize,
@@ -16,6 +17,7 @@ import {
   hasOldLog,
   levelLimits,
   levelOfOldLog,
+  supportedLevelOf,
 } from './upgrade.js'
 
 export class LogChanges {
@@ -107,43 +109,47 @@ export class LogChanges {
     return newcomer?.directoryId
   }
 
-  /** Proposes a higher feature level or the switch to disks. Any holder with the reports of all members may do so. */
+  /** Proposes a higher level or the switch to disks. Any full replica with the reports of all members may do so. */
   upgrade(): void {
     const { group, kernel, options, follows } = this.#context
     const { features, voters, isDurable } = kernel.log
-    if (options.service === undefined || !follows) return
+    if (!follows || !keepsState(options.self)) return
     // rule: old-log-switches-with-majority
     if (hasOldLog(this.#context)) {
       this.#proposeUpgrade(levelOfOldLog(this.#context), [])
       return
     }
+    const mayBecomeDurable = !isDurable && options.service !== undefined
     // This runs for every receipt, and the allowed level depends on the free space, which is slow to compute.
-    if (isDurable && !isUpgrade(features.level, options.service.level)) return
-    if (isDurable && !isUpgrade(features.level, allowedLevelOf(options.service))) return
+    if (!mayBecomeDurable && !isUpgrade(features.level, supportedLevelOf(options))) return
+    if (!mayBecomeDurable && !isUpgrade(features.level, allowedLevelOf(options))) return
     const reports = group.reportsOfAll
     if (reports === undefined) return
     const level = commonLevel(this.#context, voters, reports)
-    this.#proposeUpgrade(level, isDurable ? [] : durableDirectoryIds(level, voters, reports))
+    this.#proposeUpgrade(level, mayBecomeDurable ? durableDirectoryIds(level, voters, reports) : [])
   }
 
-  /** Proposes the level of this release in spite of holds, unless that could shut out a replica. */
+  /** Proposes the level that this replica supports in spite of holds, unless that could shut out a replica. */
   finalize(): void {
     const { options, follows } = this.#context
-    if (options.service === undefined || !follows || hasOldLog(this.#context)) return
+    if (!follows || hasOldLog(this.#context)) return
     // rule: finalize-spares-older-replicas
     if (levelLimits(this.#context).some(blocksFinalize)) return
-    this.#proposeUpgrade(options.service.level, [])
+    this.#proposeUpgrade(supportedLevelOf(options), [])
   }
 
   #proposeUpgrade(level: number, directoryIds: readonly ReplicaId[]): void {
-    const { kernel, securedLength } = this.#context
+    const { clocks, kernel, securedLength } = this.#context
     const { features, membersAt, openedAt, votersMayChange } = kernel.log
     if (!isUpgrade(features.level, level) && directoryIds.length === 0) return
     if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
     const proposal = `${membersAt} ${level} ${directoryIds.length}`
     if (this.#upgraded === proposal) return
     this.#upgraded = proposal
-    this.#propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: directoryIds })
+    // rule: rise-has-time
+    const timeMs = isVersioned(level) ? clocks?.timeMs() : undefined
+    const voters = upgradeFields(level, timeMs)
+    this.#propose({ kind: EntryKind.UPGRADE, number: membersAt, voters, members: directoryIds })
   }
 
   #propose(entry: Pick<EntryMessage, 'kind' | 'number'> & Partial<EntryMessage>): void {

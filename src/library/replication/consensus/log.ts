@@ -5,7 +5,7 @@
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { isBookkeeping } from './command-parts.js'
-import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade, isVersioned } from './feature-rules.js'
 import { LogFeatures } from './features.js'
 import { LoggedMembers, type LoggedMembersChange } from './logged-members.js'
 import { RecentChecksums } from './recent-checksums.js'
@@ -64,7 +64,7 @@ export interface LogEntry {
   readonly number: number
   /** The payload of a COMMAND. */
   readonly data: Uint8Array
-  /** ANNOUNCE: the new list. UPGRADE: the new feature level, as the only element. */
+  /** ANNOUNCE: the new list. UPGRADE: the new level, followed by the time if it has a version. */
   readonly voters: readonly number[]
   /** OPEN, MEMBERS: the replicas in the group. DIRECTORY: one directory. UPGRADE: all, if the state becomes durable. */
   readonly members: readonly ReplicaId[]
@@ -338,7 +338,8 @@ export class ReplicaLog {
   /** Resets this log to the empty log of a new state. */
   begin({ stateId, voters, directoryIds, level = BASE_LEVEL }: LogBeginning): void {
     this.features = new LogFeatures()
-    this.features.raise(level, 1)
+    // The first snapshot precedes the first entry, and a state machine need not know the format of version 0.
+    this.features.raise(level, isVersioned(level) ? 0 : 1)
     this.features.setRoot(stateId)
     this.terms = new TermIndex()
     this.#written = NO_TERM

@@ -27,13 +27,14 @@
 //   RESUME         54  counter u32, previous counter u32
 //   RESUME_REQUEST 55  counter u32, donor 12
 //   RECOVERIES     56  state id 8, histories (8 each)
+//   CLOCK          62  milliseconds since 1970 f64, asks u32
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
 import { DIRECT_RECEIPT_TYPE } from '../../../base/wire/cpg-safety-ipc.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { hasRule } from './feature-rules.js'
+import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { readHistories, writeHistories } from './features.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
@@ -71,6 +72,7 @@ export const GroupMessage = {
   RESUME: 54,
   RESUME_REQUEST: 55,
   RECOVERIES: 56,
+  CLOCK: 62,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -254,7 +256,10 @@ export interface RecoveriesMessage extends Header {
   readonly histories: readonly Fingerprint[]
 }
 
-/** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
+/**
+ * The sender's release. Unlike a status report, it is repeated for members that join an open term. Its levels include
+ * the versions of a state machine, so an application that declares one also sends it before each report.
+ */
 export interface ReleaseMessage extends Header, Pick<StatusFields, 'supportedLevel' | 'heldBack'> {
   readonly type: typeof GroupMessage.RELEASE
   readonly version: string
@@ -266,7 +271,16 @@ export interface DiskMessage extends Header {
   readonly isSick: boolean
 }
 
+/** The sender's wall clock. It follows each RELEASE of an application's replica or witness. */
+export interface ClockMessage extends Header {
+  readonly type: typeof GroupMessage.CLOCK
+  readonly timeMs: number
+  /** The others reply with their clocks. */
+  readonly asks: boolean
+}
+
 export type AnyGroupMessage =
+  | ClockMessage
   | ChecksumMessage
   | ConflictMessage
   | DiskMessage
@@ -314,9 +328,10 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       for (const list of [message.directoryIds, message.holders, message.members]) {
         fields.list(list, replica => writeReplicaId(fields, replica))
       }
-      if (message.level === undefined || !hasRule(message.level, 'reportedLevel')) break
+      if (message.level === undefined || !isUpgrade(BASE_LEVEL, message.level)) break
       fields.u32(message.level)
-      fields.u32(message.mayHaveLost ? 1 : 0)
+      // The version of a state machine changes no rule of elections.
+      fields.u32(message.mayHaveLost && hasRule(message.level, 'reportedLevel') ? 1 : 0)
       break
     case GroupMessage.RELEASE:
       fields.u32(message.supportedLevel)
@@ -325,6 +340,10 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       break
     case GroupMessage.DISK:
       fields.u32(message.isSick ? 1 : 0)
+      break
+    case GroupMessage.CLOCK:
+      fields.u53(message.timeMs)
+      fields.u32(message.asks ? 1 : 0)
       break
     case GroupMessage.LEAVE:
       fields.u32(message.isSure ? 1 : 0)
@@ -472,6 +491,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       return { type, ...header, isSick: fields.u32() !== 0 }
     case GroupMessage.DECODED:
       return { type, ...header, counter: fields.u32(), offset: fields.u53() }
+    case GroupMessage.CLOCK:
+      return { type, ...header, timeMs: fields.u53(), asks: fields.u32() !== 0 }
     case GroupMessage.READY:
       return { type, ...header }
     case GroupMessage.LEAVE:

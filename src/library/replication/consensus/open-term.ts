@@ -121,8 +121,9 @@ export class OpenTerm {
   tick(): void {
     this.#context.pace.tick()
     this.#giving.tick()
-    // No event reports that the volume has room again.
-    if (this.#context.isCertain && hasOldLog(this.#context)) this.changes.upgrade()
+    // No event reports that the volume has room again, or that an excluded replica of an application has exited.
+    const hasNoEvent = hasOldLog(this.#context) || this.#context.options.versions !== undefined
+    if (this.#context.isCertain && hasNoEvent) this.changes.upgrade()
     if (this.follows && this.#context.isCertain) this.reports.tick()
   }
 

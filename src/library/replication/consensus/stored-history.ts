@@ -1,7 +1,7 @@
 // The history in a stored image: a log without its committed entries. Bytes to objects and back.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { FEATURE_LEVEL, isUnreleasedLevel, supportsLevel } from './feature-rules.js'
+import { FEATURE_LEVEL, featureLevelOf, isUnreleasedLevel, supportsLevel } from './feature-rules.js'
 import { type ReadonlyLog, ReplicaLog } from './log.js'
 
 export function encodeHistory(log: ReadonlyLog): Uint8Array {
@@ -20,7 +20,7 @@ export function decodeHistory(history: Uint8Array): ReplicaLog {
   const fields = new FieldReader(history)
   const log = ReplicaLog.read(fields)
   log.readExtension(fields)
-  const { level } = log.features
+  const level = featureLevelOf(log.features.level)
   // A later release may add fields. `resume` refuses its log because of the level.
   if (!fields.isWhole && supportsLevel(FEATURE_LEVEL, level)) throw new RangeError('the stored log is malformed')
   if (isUnreleasedLevel(level)) {

@@ -1,8 +1,8 @@
-// Decides when a log may rise to a higher feature level or become durable. In: the voters, and what the members have
-// reported. Out: the level and the directories that count, or what is missing for them.
+// Decides when a log may rise to a higher feature level or version, or become durable. In: the voters, and what the
+// members have reported. Out: the level and the directories that count, or what is missing for them.
 
-import type { ReplicaContext, ServiceOptions } from './context.js'
-import { BASE_LEVEL, hasRule, isUpgrade, LOWEST_RUNNING_LEVEL } from './feature-rules.js'
+import type { ConsensusOptions, ReplicaContext, ServiceOptions } from './context.js'
+import { BASE_LEVEL, hasRule, isUpgrade, LOWEST_RUNNING_LEVEL, levelWithVersion } from './feature-rules.js'
 import { unheardRivals } from './older/unlabelled-logs.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { hasDirectory, type StatusReport } from './status/report.js'
@@ -14,7 +14,7 @@ import { hasDirectory, type StatusReport } from './status/report.js'
  * - `behind`: a replica runs, but does not follow the log.
  * - `down`: a voter is not in the ring.
  * - `stopped`: a voter has a directory, and no running replica.
- * - `no replica`: a voter has neither, and its daemon is older, reports no level, or has had a server.
+ * - `no replica`: a voter has neither. For a service, its daemon is also older, reports no level, or has had a server.
  */
 export type LevelLimit = { readonly nodeId: number; readonly level: number } & (
   | { readonly cause: 'older'; readonly pid: number }
@@ -34,7 +34,7 @@ export interface SwitchObstacle {
   readonly cause: 'older' | 'held' | 'silent' | 'full'
 }
 
-/** No command is sent below this level. The log of an application has no levels. */
+/** No command is sent below this level. The log of an application runs at any version. */
 export function lowestLevelOf(service: ServiceOptions | undefined): number {
   return Math.min(service?.level ?? BASE_LEVEL, LOWEST_RUNNING_LEVEL)
 }
@@ -44,21 +44,29 @@ export function hasOldLog({ kernel: { log }, options }: Pick<ReplicaContext, 'ke
   return log.point.length > 0 && isUpgrade(log.features.level, lowestLevelOf(options.service))
 }
 
-function heldLevelOf(service: ServiceOptions | undefined): number {
-  return service === undefined ? BASE_LEVEL : Math.min(service.level, service.maxLevel?.() ?? service.level)
+export function supportedLevelOf({ service, versions }: ConsensusOptions): number {
+  return service?.level ?? levelWithVersion(versions?.supported ?? 0)
+}
+
+function heldLevelOf(options: ConsensusOptions): number {
+  const { service, versions } = options
+  const supported = supportedLevelOf(options)
+  const held = versions?.held === undefined ? service?.maxLevel?.() : levelWithVersion(versions.held)
+  return Math.min(supported, held ?? supported)
 }
 
 /** The highest level that this replica supports, and that its hold and its volume allow. */
-export function allowedLevelOf(service: ServiceOptions | undefined): number {
+export function allowedLevelOf(options: ConsensusOptions): number {
+  const { service } = options
   const lowest = lowestLevelOf(service)
   // A switch of level needs a new image, and nothing is committed until that is written.
-  return service?.hasRoomForImage?.() === false ? lowest : Math.max(lowest, heldLevelOf(service))
+  return service?.hasRoomForImage?.() === false ? lowest : Math.max(lowest, heldLevelOf(options))
 }
 
 /** A hold below the lowest running level counts only for a log that is still below that. */
 export function reportedHoldOf(context: Pick<ReplicaContext, 'kernel' | 'options'>): number {
-  const { service } = context.options
-  return Math.min(allowedLevelOf(service), hasOldLog(context) ? heldLevelOf(service) : Number.POSITIVE_INFINITY)
+  const { options } = context
+  return Math.min(allowedLevelOf(options), hasOldLog(context) ? heldLevelOf(options) : Number.POSITIVE_INFINITY)
 }
 
 /** Absent voters are no obstacle, and neither is the full volume of another member. */
@@ -74,7 +82,7 @@ export function switchObstacles(context: ReplicaContext): readonly SwitchObstacl
     // rule: older-member-decides-switch
     if (isUpgrade(supportedLevel, service?.level ?? BASE_LEVEL))
       return [{ member, level: supportedLevel, cause: 'older' }]
-    const level = compareAddresses(member, self) === 0 ? heldLevelOf(service) : supportedLevel - heldBack
+    const level = compareAddresses(member, self) === 0 ? heldLevelOf(options) : supportedLevel - heldBack
     // rule: hold-keeps-old-log
     return isUpgrade(level, lowest) ? [{ member, level, cause: 'held' }] : []
   })
@@ -97,13 +105,16 @@ export function commonLevel(
   reports: readonly StatusReport[],
   isNew = false,
 ): number {
-  const { options, kernel } = context
-  const ofMembers = reports.map(report => {
+  const { group, options, kernel } = context
+  const ofMembers = reports.map(status => {
+    const report = group.levelsIn(status)
     // rule: any-member-holds-level
     const heldBack = report.heldBack
     return (report.supportedLevel || BASE_LEVEL) - heldBack
   })
-  const level = Math.min(allowedLevelOf(options.service), ...ofMembers)
+  const level = Math.min(allowedLevelOf(options), ...ofMembers)
+  // An application may never run on some of its voters.
+  if (isNew && options.service === undefined) return level
   if (isNew) {
     // A voter without a replica counts with the level of its daemon, which a C daemon does not report.
     const ofHosts = withoutMember(context, voters).map(node => options.service?.hosts?.of(node)?.supportedLevel)
@@ -116,13 +127,13 @@ export function commonLevel(
   return Math.max(kernel.log.features.level, Math.min(level, ...absent.map(limit => limit.level)))
 }
 
-/** Everything that keeps the log of an open term below the level of this release. */
+/** Everything that keeps the log of an open term below the level that this replica supports. */
 export function levelLimits(context: ReplicaContext): readonly LevelLimit[] {
   const { group, kernel, options } = context
-  const supported = options.service?.level ?? BASE_LEVEL
+  const supported = supportedLevelOf(options)
   const limits: readonly LevelLimit[] = [
     ...group.members.flatMap(member => limitsOfMember(context, member)),
-    { nodeId: options.self.nodeId, level: allowedLevelOf(options.service), cause: 'held' },
+    { nodeId: options.self.nodeId, level: allowedLevelOf(options), cause: 'held' },
     ...absentVoters(context, kernel.log.voters),
   ]
   return limits.filter(({ level }) => isUpgrade(level, supported))
@@ -149,8 +160,11 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
   // release, 2 would be refused.
   // rule: takeover-keeps-level
   const mayReturn = rules.allowsTakeoverAt(kernel.log.features.level)
-  return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
-    if (options.excluded?.().includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
+  const excluded = options.excluded?.() ?? []
+  // Only the application restarts its replica, so one that is merely busy must not be refused, even without a vote.
+  const awaited = [...voters, ...(mayReturn ? options.voters : []), ...(service === undefined ? excluded : [])]
+  return withoutMember(context, awaited).map((nodeId): LevelLimit => {
+    if (excluded.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
     if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
     // The server of a recorded directory may be older than its daemon, or hold the level.
     // rule: stopped-voter-keeps-level

@@ -17,6 +17,7 @@ import type { Replayed, StoredState } from '../consensus/journal.js'
 import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
+import { STAMP_BYTES, stampOf, timeOfUpgrade } from '../consensus/time-stamps.js'
 import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from '../consensus/transfer/transfer.js'
 import { backlogLimitOf } from '../consensus/transfer/transfer-pace.js'
 import { MachineCalls } from './calls.js'
@@ -374,6 +375,7 @@ export class MachineQueue<Result> {
     if (entry.kind === EntryKind.COMMAND || entry.kind === EntryKind.SYNC) this.#service?.heard?.(entry.from.nodeId)
     if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
     else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
+    else if (entry.kind === EntryKind.UPGRADE) this.#setTime(timeOfUpgrade(entry.voters))
     else if (loggedMembers !== undefined) {
       // Report the recovery before the departures, which may pass locks on to waiters.
       if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.(entry.term)
@@ -389,9 +391,15 @@ export class MachineQueue<Result> {
     for (const fail of this.#readers) fail(error)
   }
 
+  #setTime(timeMs: number | undefined): void {
+    if (timeMs !== undefined) this.#machine.stamped?.(timeMs)
+  }
+
   #apply({ from, number, data }: CommittedEntry['entry']): void {
     const owner = this.#owner
-    const command = this.#parts.take(from, data)
+    const timeMs = stampOf(data)
+    this.#setTime(timeMs)
+    const command = this.#parts.take(from, data, timeMs === undefined ? 0 : STAMP_BYTES)
     if (command === 'void') owner.takeWaiting(number, from)?.reject(new CommandOutdatedError())
     if (typeof command === 'string') return
     const meta = { nodeId: from.nodeId, pid: from.pid, index: ++this.#index, own: sameReplica(from, this.#self) }

@@ -50,8 +50,10 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   /** The majority algorithm uses it instead of `restore`, for a snapshot that arrives or is read in parts. */
   restoreInSteps?(input: SnapshotInput): RestoreSteps
   membersChanged?(change: ReplicasChange): void
-  /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
+  /** The level, with any version, of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
+  /** The next entry has this time stamp, which may be below an earlier one. Only a versioned log has stamps. */
+  stamped?(timeMs: number): void
   /** The state continues, but committed commands may have been lost. Called in log order on all replicas. */
   recovered?(term: Term): void
   /** True for a command that stores no data. It does not make its side of a partition win a merge. */
@@ -129,8 +131,8 @@ export interface ReplicaOutput {
   conflicted?(member: Member): void
   /** The others wait for this member, and it has sent nothing for too long. An election follows. */
   leaderTimedOut?(member: Member): void
-  /** A member does not support the feature level of the state, and has been refused. */
-  refusedOlder?(member: Member, version: string): void
+  /** A member does not support the feature level or version of the state, and has been refused. */
+  refusedOlder?(member: Member, why: string): void
 }
 
 /** The directory of a replica, and those that its log records for the nodes. */
@@ -184,9 +186,13 @@ export interface UpgradeState {
   readonly featureLevel: number
   /** The highest feature level of this release. */
   readonly supportedLevel: number
+  /** Only for a replica of `replicate`, whose feature level is always 1: the version of its log. */
+  readonly version?: number
+  /** The `supportedVersion` of its state machine in this process. */
+  readonly supportedVersion?: number
   /** The voters, and the other nodes with a replica. A node that runs two versions is listed twice. */
   readonly nodes: readonly NodeVersion[]
-  /** Why the state stays below `supportedLevel`. */
+  /** Why the state stays below `supportedLevel` or `supportedVersion`. */
   readonly blockedReason?: string
   /** The part of `blockedReason` that a finalize does not override. */
   readonly finalizeRefusal?: string
@@ -251,6 +257,12 @@ export interface MajorityControl {
   watchStored(): () => boolean | undefined
 }
 
+/** Takes a command back. Whoever has the command sets `withdraw`. */
+export interface Withdrawal {
+  /** Returns true if the command will never be applied. Its callbacks may not be called afterwards. */
+  withdraw(): boolean
+}
+
 /** A replication algorithm: the logic of a replica, without process groups or timers. It reports through callbacks. */
 export interface ReplicationAlgorithm<Result> {
   readonly state: ReplicaState
@@ -275,13 +287,14 @@ export interface ReplicationAlgorithm<Result> {
   quorumChanged?(ringSeq: number, isQuorate: boolean): void
   /**
    * Submits a command. `placed` may be called before the result, once the command's position in the total order is
-   * fixed.
+   * fixed. With a `withdrawal`, the caller may take the command back.
    */
   submit(
     command: Uint8Array,
     resolve: (result: Result) => void,
     reject: (error: unknown) => void,
     placed?: () => void,
+    withdrawal?: Withdrawal,
   ): void
   sync(resolve: () => void, reject: (error: unknown) => void): void
   /** The next message to send, if any. Messages must be sent in the order in which they are taken. */

@@ -52,6 +52,15 @@ export function haltError(reason: HaltReason, hasDirectory = true): ClusterError
   return error
 }
 
+/** The log of an application has a version that the state machine of this replica does not support. */
+export function versionError(version: number, supported: number): ClusterError {
+  const own = supported === 0 ? 'declares no supportedVersion, which counts as 0' : `has supportedVersion ${supported}`
+  const text =
+    `the state has version ${version}, and the state machine of this process ${own}. It is too old, so deploy code ` +
+    `that supports version ${version}. A version cannot be rolled back. The stored state is unchanged`
+  return withCondition(new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${text}`), 'halted')
+}
+
 export function otherQuorumError(): ClusterError {
   const text =
     'the replicas whose quorum is no majority have left, and it cannot take over their state. To keep a state that ' +

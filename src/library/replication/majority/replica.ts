@@ -20,9 +20,16 @@ import { includesMember, sameMember } from '../../core/members.js'
 import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nodes.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
-import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteLoss } from '../consensus/context.js'
+import type {
+  ConsensusOutput,
+  HaltReason,
+  MachineVersions,
+  ServiceOptions,
+  StateReceiver,
+  WriteLoss,
+} from '../consensus/context.js'
 import { ConsensusCore } from '../consensus/core.js'
-import { isUpgrade } from '../consensus/feature-rules.js'
+import { BASE_LEVEL, isUpgrade, isVersioned, machineVersionOf } from '../consensus/feature-rules.js'
 import type { HandoverState } from '../consensus/handover.js'
 import { InvariantError } from '../consensus/invariant.js'
 import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
@@ -44,18 +51,19 @@ import type {
   ReplicaState,
   ReplicationAlgorithm,
   UpgradeState,
+  Withdrawal,
 } from '../machine/types.js'
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
-import { haltError, otherQuorumError } from './halt-errors.js'
+import { haltError, otherQuorumError, versionError } from './halt-errors.js'
 import { encodeLogNotice, OtherMembers } from './other-members.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
 import { recoveryRefusal } from './recovery-refusal.js'
 import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
-import { switchObstacle, upgradeState, versionOfMember } from './upgrade-status.js'
+import { refusalText, switchObstacle, upgradeState } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
@@ -91,6 +99,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly keptOut?: { readonly advice: string | undefined }
   /** Set for a coordination service. */
   readonly service?: ServiceOptions | undefined
+  readonly versions?: MachineVersions | undefined
 }
 
 interface Submission<Result> extends CommandCallbacks<Result> {
@@ -123,7 +132,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #barriers: ReadBarriers
   readonly #others: OtherMembers
   /** Calls that wait for a log. Undefined once there is one, or after the quorum timeout, when calls fail at once. */
-  #early: (() => void)[] | undefined = []
+  #early: Set<() => void> | undefined = new Set()
   /** A replica of 0.5.0 has asked whether there is a log. The reply overtakes all other messages. */
   #owesLogNotice = false
   /** The number of the command in the message that was taken last, or 0. */
@@ -174,6 +183,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       output: this,
       stepBytes: options.stepBytes,
       service,
+      versions: options.versions,
       excluded: () => this.#excluded,
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
@@ -297,7 +307,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get pending(): number {
-    return this.#core.pending.count + (this.#early?.length ?? 0)
+    return this.#core.pending.count + (this.#early?.size ?? 0)
   }
 
   get blockingReason(): ReplicaObstacle | undefined {
@@ -463,20 +473,29 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     resolve: (result: Result) => void,
     reject: (error: unknown) => void,
     placed?: () => void,
+    withdrawal?: Withdrawal,
   ): void {
-    if (this.#early?.push(() => this.submit(data, resolve, reject, placed)) || this.#refuses(reject)) return
+    if (this.#early !== undefined) {
+      const early = this.#early
+      const call = (): void => this.submit(data, resolve, reject, placed, withdrawal)
+      early.add(call)
+      if (withdrawal !== undefined) withdrawal.withdraw = () => early.delete(call)
+      return
+    }
+    if (this.#refuses(reject)) return
     this.#barriers.moveToLog()
     const { partBytes, machine, service } = this.#options
     const storesNoData = service !== undefined && machine.isBookkeeping?.(data)
     const numbers = splitCommand(data, partBytes, storesNoData).map(part => this.#core.submit(part))
     const last = numbers.at(-1)!
     this.#submissions.add(last, { first: numbers[0]!, last, resolve, reject, placed })
+    if (withdrawal !== undefined) withdrawal.withdraw = () => this.#giveUp(numbers[0]!, last)
     this.#options.output.wake()
   }
 
   /** Calls back when this replica has applied all commands that were acknowledged before. */
   sync(resolve: () => void, reject: (error: unknown) => void): void {
-    if (this.#early?.push(() => this.sync(resolve, reject)) || this.#refuses(reject)) return
+    if (this.#early?.add(() => this.sync(resolve, reject)) || this.#refuses(reject)) return
     this.#barriers.moveToLog()
     const number = this.#core.sync()
     const waiting = this.#syncs.get(number)
@@ -498,7 +517,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   /** Calls back when the change of voters is committed. */
   setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
-    if (this.#early?.push(() => this.setVoter(nodeId, isVoter, resolve, reject)) || this.#refuses(reject)) return
+    if (this.#early?.add(() => this.setVoter(nodeId, isVoter, resolve, reject)) || this.#refuses(reject)) return
     this.#voters.add({ nodeId, isVoter, resolve, reject })
     this.#options.output.wake()
   }
@@ -532,13 +551,18 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   #failCalls(reason: string): void {
     for (const [, { first, last, reject }] of this.#submissions.entries()) {
-      let isUnsent = false
-      for (let number = first; number <= last; number++) isUnsent = this.#core.giveUp(number)
-      this.#submissions.delete(last)
-      reject(isUnsent ? this.#noQuorum(reason) : unknownWithoutQuorum(reason))
+      reject(this.#giveUp(first, last) ? this.#noQuorum(reason) : unknownWithoutQuorum(reason))
     }
     this.#rejectSyncs(this.#noQuorum(reason))
     this.#voters.giveUp(this.#noQuorum(reason))
+  }
+
+  /** Returns true if the last part of the command was never sent. */
+  #giveUp(first: number, last: number): boolean {
+    let isUnsent = false
+    for (let number = first; number <= last; number++) isUnsent = this.#core.giveUp(number)
+    this.#submissions.delete(last)
+    return isUnsent
   }
 
   /** Commands do not time out during a state transfer, however long it takes. */
@@ -762,6 +786,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   // Outputs of the consensus core. They reach the state machine in log order.
 
   founded(): void {
+    // A new state has its version from the start, even if the state machine had a higher one before.
+    if (this.#options.service === undefined) this.#machine.setLevel(this.#core.kernel.log.features.level)
     this.#machine.begin()
   }
 
@@ -861,11 +887,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   refusedOlder(replica: ReplicaId): void {
-    this.#options.output.refusedOlder?.(replica, versionOfMember(this.#core, replica))
+    this.#options.output.refusedOlder?.(replica, refusalText(this.#core, replica))
   }
 
-  halted(reason: HaltReason): void {
-    this.#halted = haltError(reason, this.#options.directory !== undefined)
+  halted(reason: HaltReason, level = BASE_LEVEL): void {
+    const { directory, service, versions } = this.#options
+    this.#halted =
+      reason === 'outdated' && service === undefined && isVersioned(level)
+        ? versionError(machineVersionOf(level), versions?.supported ?? 0)
+        : haltError(reason, directory !== undefined)
   }
 
   violated(error: Error): void {

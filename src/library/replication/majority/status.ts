@@ -2,6 +2,7 @@
 
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
+import { featureLevelOf } from '../consensus/feature-rules.js'
 import { awaitsVote } from '../consensus/handover.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { hasDirectory } from '../consensus/status/report.js'
@@ -32,7 +33,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
   return {
     isReady: isHolder && isStored && log.isOpenCommitted && /* rule: ready-with-vote */ !awaitsVote(core, self),
     isDurable,
-    featureLevel: log.features.levelOf(log.committed),
+    featureLevel: featureLevelOf(log.features.levelOf(log.committed)),
     stateId: kernel.remembers ? log.stateId.join('.') : undefined,
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core, directories),

@@ -1,16 +1,24 @@
-// Explains the feature level of a service to operators. In: the consensus core. Out: the version of each node, and what
-// keeps the state below the level of this release. ../consensus/upgrade.ts has the rules.
+// Explains the feature level or version of a log to operators. In: the consensus core. Out: the release of each node,
+// and what keeps the state below the level that this replica supports. ../consensus/upgrade.ts has the rules.
 
+import { PACKAGE_VERSION } from '../../../base/version.js'
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import { BASE_LEVEL, hasRule, isUpgrade, LOWEST_RUNNING_LEVEL } from '../consensus/feature-rules.js'
-import type { ReplicaAddress } from '../consensus/replica-id.js'
+import {
+  featureLevelOf,
+  hasRule,
+  isUpgrade,
+  LOWEST_RUNNING_LEVEL,
+  machineVersionOf,
+} from '../consensus/feature-rules.js'
+import { compareAddresses, keepsState, type ReplicaAddress } from '../consensus/replica-id.js'
 import {
   blocksFinalize,
   hasOldLog,
   type LevelLimit,
   levelLimits,
   type SwitchObstacle,
+  supportedLevelOf,
   switchObstacles,
 } from '../consensus/upgrade.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
@@ -20,12 +28,20 @@ import type { NodeVersion, UpgradeState } from '../machine/types.js'
 const UNREPORTED_VERSION = '0.1.0'
 export const UNKNOWN_VERSION = 'unknown'
 const FINALIZE_HINT = 'finalize the upgrade (corosync-services --finalize-upgrade, or cluster.finalizeUpgrade())'
+const FINALIZE_REPLICA_HINT = 'call finalizeUpgrade() of the replica or of the cluster'
 
 export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
   if (!core.follows) return undefined
   const { log } = core.kernel
-  const supportedLevel = core.options.service?.level ?? BASE_LEVEL
-  const state = { featureLevel: log.features.levelOf(log.committed), supportedLevel, nodes: nodeVersions(core) }
+  const { isService } = core.rules
+  const level = log.features.levelOf(log.committed)
+  const supportedLevel = supportedLevelOf(core.options)
+  const state = {
+    featureLevel: featureLevelOf(level),
+    supportedLevel: featureLevelOf(supportedLevel),
+    ...(!isService && { version: machineVersionOf(level), supportedVersion: machineVersionOf(supportedLevel) }),
+    nodes: nodeVersions(core),
+  }
   const blockedReason = switchObstacle(core)?.text
   if (blockedReason !== undefined) return { ...state, blockedReason, finalizeRefusal: blockedReason }
   const limits = isUpgrade(log.features.level, supportedLevel) ? levelLimits(core) : []
@@ -34,7 +50,10 @@ export function upgradeState(core: ConsensusCore): UpgradeState | undefined {
     [...new Set(list.map(limit => limitText(core, limit)))].join('; ')
   const blocking = limits.filter(blocksFinalize)
   if (blocking.length > 0) return { ...state, blockedReason: describe(limits), finalizeRefusal: describe(blocking) }
-  return { ...state, blockedReason: `${describe(limits)}; to switch, ${FINALIZE_HINT}` }
+  return {
+    ...state,
+    blockedReason: `${describe(limits)}; to switch, ${isService ? FINALIZE_HINT : FINALIZE_REPLICA_HINT}`,
+  }
 }
 
 /** Why the log that this replica follows does not switch to the lowest running level. */
@@ -76,9 +95,29 @@ function obstacleText(core: ConsensusCore, obstacles: readonly SwitchObstacle[])
   }
 }
 
-export function versionOfMember({ group, kernel }: ConsensusCore, member: ReplicaAddress): string {
+function versionOfMember({ group, kernel, rules }: ConsensusCore, member: ReplicaAddress): string {
   const level = group.reportOf(member)?.supportedLevel ?? kernel.log.features.level
-  return group.releaseOf(member)?.version ?? (hasRule(level, 'reportedVersion') ? UNKNOWN_VERSION : UNREPORTED_VERSION)
+  const isUnreported = rules.isService && !hasRule(level, 'reportedVersion')
+  return group.releaseOf(member)?.version ?? (isUnreported ? UNREPORTED_VERSION : UNKNOWN_VERSION)
+}
+
+/** Completes the sentence that a member is refused by the replicas. */
+export function refusalText(core: ConsensusCore, member: ReplicaAddress): string {
+  if (core.rules.isService) {
+    const versions = `It runs version ${versionOfMember(core, member)}, and this node runs ${PACKAGE_VERSION}`
+    return `which use features that its release lacks. Upgrade it. ${versions}`
+  }
+  const version = machineVersionOf(core.kernel.log.features.level)
+  return `whose state has version ${version}. It ${supportText(core, member)}. Upgrade it`
+}
+
+/** Why the member of an application's group is too old. */
+function supportText({ group }: ConsensusCore, member: ReplicaAddress): string {
+  const version = machineVersionOf(group.levelsOf(member)?.supportedLevel ?? 0)
+  if (version > 0) return `has supportedVersion ${version}`
+  const id = group.reportOf(member)?.replica ?? group.holders.find(each => compareAddresses(each, member) === 0)
+  if (id !== undefined && !keepsState(id)) return 'is a witness of release 0.5.0, which cannot follow a version'
+  return 'declares no supportedVersion, or runs release 0.5.0'
 }
 
 /** The versions of the members, and of the daemons on voters without one. */
@@ -95,11 +134,13 @@ function nodeVersions(core: ConsensusCore): readonly NodeVersion[] {
 
 function limitText(core: ConsensusCore, limit: LevelLimit): string {
   const node = `node ${limit.nodeId}`
+  const { isService } = core.rules
   switch (limit.cause) {
     case 'older':
+      if (!isService) return `process ${limit.pid} on ${node} ${supportText(core, limit)}`
       return `process ${limit.pid} on ${node} runs version ${versionOfMember(core, limit)}`
     case 'held':
-      return `${node} holds level ${limit.level}`
+      return `${node} holds ${isService ? `level ${limit.level}` : `version ${machineVersionOf(limit.level)}`}`
     case 'behind':
       return `a replica on ${node} is busy or does not have the state yet`
     case 'down':
@@ -107,6 +148,7 @@ function limitText(core: ConsensusCore, limit: LevelLimit): string {
     case 'stopped':
       return `${node} has a directory, but its replica is not running`
     case 'no replica': {
+      if (!isService) return `${node} is a voter, but runs no replica`
       const host = core.options.service?.hosts?.of(limit.nodeId)
       if (host?.hasStoredState) return `${node} has stored state, but runs no replica`
       return `${node} has no replica, and its version is ${host?.version ?? UNKNOWN_VERSION}`

@@ -19,24 +19,55 @@ export class Submissions<Result> {
   #again: Submission<Result>[] = []
   /** Submissions that have never been sent. */
   readonly #fresh = new Fifo<Submission<Result>>()
+  /** Those of `#fresh` that were taken back. They are skipped when they reach its head. */
+  readonly #withdrawn = new Set<Submission<Result>>()
+  /** The number of the submission that has left `#fresh` last. */
+  #lastTaken = 0
   /** Submissions that were sent and not yet delivered. */
   readonly #inFlight = new Map<number, Submission<Result>>()
 
   get unsent(): number {
-    return this.#again.length + this.#fresh.length
+    return this.#again.length + this.#fresh.length - this.#withdrawn.size
   }
 
   get pending(): number {
     return this.unsent + this.#inFlight.size
   }
 
-  add(data: Uint8Array | undefined, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
-    this.#fresh.push({ seq: ++this.#seq, data, resolve, reject, doubtful: false })
+  add(
+    data: Uint8Array | undefined,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+  ): Submission<Result> {
+    const submission = { seq: ++this.#seq, data, resolve, reject, doubtful: false }
+    this.#fresh.push(submission)
+    return submission
+  }
+
+  /** Removes a submission that waits to be sent. Returns true if no replica has applied it, or ever will. */
+  withdraw(submission: Submission<Result>): boolean {
+    if (submission.seq > this.#lastTaken) {
+      this.#withdrawn.add(submission)
+      // Callers give up in order, so this frees their bytes while nothing is sent.
+      while (this.#withdrawn.delete(this.#fresh.peek()!)) this.#lastTaken = this.#fresh.shift()!.seq
+      return true
+    }
+    const at = this.#again.indexOf(submission)
+    if (at >= 0) this.#again.splice(at, 1)
+    return at >= 0 && !submission.doubtful
+  }
+
+  #takeFresh(): Submission<Result> | undefined {
+    for (let next = this.#fresh.shift(); next !== undefined; next = this.#fresh.shift()) {
+      this.#lastTaken = next.seq
+      if (this.#withdrawn.size === 0 || !this.#withdrawn.delete(next)) return next
+    }
+    return undefined
   }
 
   /** Returns the next submission to send, if any, and marks it as in flight. */
   send(): Submission<Result> | undefined {
-    const next = this.#again.shift() ?? this.#fresh.shift()
+    const next = this.#again.shift() ?? this.#takeFresh()
     if (next !== undefined) this.#inFlight.set(next.seq, next)
     return next
   }
@@ -58,7 +89,7 @@ export class Submissions<Result> {
   takeUnsent(): Submission<Result>[] {
     const unsent = this.#again
     this.#again = []
-    for (let next = this.#fresh.shift(); next !== undefined; next = this.#fresh.shift()) unsent.push(next)
+    for (let next = this.#takeFresh(); next !== undefined; next = this.#takeFresh()) unsent.push(next)
     return unsent
   }
 

@@ -2,7 +2,7 @@
 // what the replica resumes from. Beyond a limit, entries are folded into the image's history as a compaction would do,
 // and the state stays on disk until the state machine reads the files a second time.
 
-import { FEATURE_LEVEL, supportsLevel } from '../consensus/feature-rules.js'
+import { FEATURE_LEVEL, featureLevelOf, supportsLevel } from '../consensus/feature-rules.js'
 import type { Replayed, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { ReplicaLog } from '../consensus/log.js'
 import { decodeHistory, encodeHistory } from '../consensus/stored-history.js'
@@ -45,7 +45,7 @@ export class SavedLog {
     const log = this.#folded
     const entries = this.#entries.splice(0)
     // The replica refuses the log of a later release because of its level.
-    if (!supportsLevel(FEATURE_LEVEL, log.features.level)) return
+    if (!supportsLevel(FEATURE_LEVEL, featureLevelOf(log.features.level))) return
     let committed = 0
     for (const stored of entries) {
       const { fingerprint } = log.point

@@ -58,7 +58,8 @@ function levelOf(
   // The administrator wants this state to run, so a hold that was left from an upgrade must not stop it.
   const ignoresHolds = cause === 'restore' || cause === 'forced recovery'
   if (!isNew && hasOldLog(context)) return levelOfOldLog(context, ignoresHolds)
-  const knowsLevels = input.rules.isService && input.reports.length === group.members.length
+  // The version of an existing log rises only by an UPGRADE entry.
+  const knowsLevels = (input.rules.isService || isNew) && input.reports.length === group.members.length
   const lowest = isNew ? lowestLevelOf(options.service) : kernel.log.features.level
   return Math.max(lowest, knowsLevels ? commonLevel(context, voters, input.reports, isNew) : BASE_LEVEL)
 }

@@ -12,7 +12,7 @@
 // docs/internals/safety.md has the properties that these requests keep. losses.ts names the exceptions.
 
 import type { ReplicaContext, StateReceiver } from '../context.js'
-import { BASE_LEVEL, isUpgrade, supportsLevel, V0_1_LEVEL } from '../feature-rules.js'
+import { isUpgrade, supportsLevel, V0_1_LEVEL } from '../feature-rules.js'
 import { InvariantError } from '../invariant.js'
 import type { LogBound, SavedReplica } from '../journal.js'
 import {
@@ -27,7 +27,7 @@ import type { OpenMessage } from '../messages.js'
 import { keepsState, type ReplicaId, sameReplica } from '../replica-id.js'
 import { decodeHistory } from '../stored-history.js'
 import { areInOrder, compareTerms, NO_TERM, nextTerm, sameFingerprint, type Term } from '../term.js'
-import { hasOldLog } from '../upgrade.js'
+import { hasOldLog, supportedLevelOf } from '../upgrade.js'
 import {
   changesStateId,
   type OpeningFacts,
@@ -120,8 +120,8 @@ export class Kernel {
   // Starting.
 
   /**
-   * Loads the saved log, restores its snapshot, and replays the entries committed since. Returns false if this release
-   * lacks the log's feature level. Throws a RangeError if the data is inconsistent.
+   * Loads the saved log, restores its snapshot, and replays the entries committed since. Halts the replica and returns
+   * false if it lacks the log's level. Throws a RangeError if the data is inconsistent.
    */
   resume(saved: SavedReplica): boolean {
     const { cache, journal, options, rules } = this.#context
@@ -129,7 +129,7 @@ export class Kernel {
     const { promised, image, deferred, entries } = saved
     const log = image === undefined ? new ReplicaLog() : decodeHistory(image.history)
     if (image !== undefined) {
-      if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return false
+      if (this.#haltsAtLevelOf(log)) return false
       if (deferred === undefined) {
         output.levelChanged?.(log.features.levelOf(log.committed))
         output.restore(image.state, log.committed)
@@ -160,6 +160,13 @@ export class Kernel {
       output.committed(each)
     }
     return true
+  }
+
+  #haltsAtLevelOf({ features: { level } }: ReadonlyLog): boolean {
+    // rule: unsupported-level-halts
+    const isOutdated = !supportsLevel(supportedLevelOf(this.#context.options), level)
+    if (isOutdated) this.#context.halt('outdated', level)
+    return isOutdated
   }
 
   /** Stores the whole log again, as after a failure of the disk. */

@@ -5,11 +5,12 @@
 import type { HaltReason, ReplicaContext } from '../context.js'
 import { isDispensable, isOnePrimary, outlasts, outranksTermOf, winsMerge } from '../election/precedence.js'
 import { areUnrelated } from '../election/unrelated.js'
-import { BASE_LEVEL, hasRule, supportsLevel } from '../feature-rules.js'
+import { hasRule, supportsLevel } from '../feature-rules.js'
 import type { ReadonlyLog } from '../log.js'
 import type { ReplicaId } from '../replica-id.js'
 import { reportedLog } from '../status/codec.js'
 import { sameFingerprint } from '../term.js'
+import { supportedLevelOf } from '../upgrade.js'
 import type { ReplacementLoss } from './losses.js'
 
 export interface OfferedLog {
@@ -67,7 +68,7 @@ function lossTo(log: ReadonlyLog, { kernel, rules }: Facts): ReplacementLoss {
 function conflictWith({ log, holders }: OfferedLog, facts: Facts): HaltReason | undefined {
   const { comparison, kernel, options } = facts
   const own = kernel.log
-  if (!supportsLevel(options.service?.level ?? BASE_LEVEL, log.features.level)) return 'outdated'
+  if (!supportsLevel(supportedLevelOf(options), log.features.level)) return 'outdated'
   const byRestore = own.features.restoredAt - log.features.restoredAt
   // Without this rule, the old cluster would overwrite a restored directory, and the restore would be ignored silently.
   // rule: keep-restored-directory

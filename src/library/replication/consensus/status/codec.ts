@@ -8,7 +8,7 @@
 // feature level. Without the optional fields, the root is the last of the directories, as a directory of node 0.
 
 import type { FieldReader, FieldWriter } from '../../../codecs/fields.js'
-import { BASE_LEVEL, hasRule } from '../feature-rules.js'
+import { BASE_LEVEL, featureLevelOf, hasRule } from '../feature-rules.js'
 import type { LogBound } from '../journal.js'
 import type { ReadonlyLog } from '../log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from '../replica-id.js'
@@ -178,7 +178,9 @@ export function reportedLog(log: ReadonlyLog): ReportedLog {
 
 export function writeStatusFields(fields: FieldWriter, status: StatusFields): void {
   const flags = FLAG_NAMES.reduce((bits, name) => (status[name] ? bits | FLAGS[name] : bits), 0)
-  fields.u32(flags | (status.heldBack << HELD_SHIFT) | (status.supportedLevel << LEVEL_SHIFT))
+  fields.u32(
+    flags | (featureLevelOf(status.heldBack) << HELD_SHIFT) | (featureLevelOf(status.supportedLevel) << LEVEL_SHIFT),
+  )
   fields.u32(status.answered)
   fields.fingerprint(status.stateId)
   writePoint(fields, status.point)

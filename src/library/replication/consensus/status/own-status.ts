@@ -1,15 +1,15 @@
 // Builds the STATUS message of this replica. In: its kernel, its directory and its host. Out: the fields of codec.ts.
 
 import type { OwnRequest, ReplicaContext } from '../context.js'
-import { BASE_LEVEL } from '../feature-rules.js'
-import { GroupMessage, type ReleaseMessage, type WireStatus } from '../messages.js'
+import type { MemberLevels } from '../group.js'
+import { GroupMessage, type WireStatus } from '../messages.js'
 import { NO_REPLICA } from '../replica-id.js'
 import type { Term } from '../term.js'
-import { reportedHoldOf } from '../upgrade.js'
+import { reportedHoldOf, supportedLevelOf } from '../upgrade.js'
 import { logFieldsOf } from './codec.js'
 
-export function reportedLevels(context: ReplicaContext): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> {
-  const supportedLevel = context.options.service?.level ?? BASE_LEVEL
+export function reportedLevels(context: ReplicaContext): MemberLevels {
+  const supportedLevel = supportedLevelOf(context.options)
   return { supportedLevel, heldBack: supportedLevel - reportedHoldOf(context) }
 }
 

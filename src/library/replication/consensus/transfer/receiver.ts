@@ -228,7 +228,7 @@ export class TransferReceiver {
 
   #refuse(reason: HaltReason, log: ReadonlyLog, holders: readonly ReplicaId[]): void {
     if (reason === 'diverged' || reason === 'ahead') this.#refuseDiverged(reason, log, holders)
-    else if (reason !== 'other cluster') this.#context.halt(reason)
+    else if (reason !== 'other cluster') this.#context.halt(reason, log.features.level)
     else if (!this.#awaitsVotersAgainst(log)) this.#term.refuseOtherCluster()
   }
 
