@@ -9,12 +9,14 @@ import { ALL_SERVICES } from '../library/coordination/replica/service-status.js'
 import { U32_MAX } from '../library/core/validation/arguments.js'
 import type { BackupInfo } from '../library/operations/backup.js'
 import type { BackupOmissions } from '../library/operations/backup-calls.js'
+import { uncoveredLine } from '../library/replication/uncovered.js'
 import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { withoutPartialFiles } from './interruption.js'
 import { credentialDecisionOf, validCredentialsText } from './restore-credentials.js'
+import { restoredReplicaLines } from './restore-replicas.js'
 import { administer } from './services/administration.js'
 import { STATE_DIR_VARIABLE } from './services/state-directory.js'
 import { chooseTarget, type Target } from './services/target.js'
@@ -64,6 +66,8 @@ export async function backupCommand(
   const {
     bytes,
     services,
+    replicas,
+    uncovered,
     unused = [],
   } = await withoutPartialFiles<WrittenBackup>(() =>
     stateDir === undefined
@@ -71,7 +75,9 @@ export async function backupCommand(
       : backupStopped(path, stateDir, terminal),
   )
   const isWhole = REPLICATED_SERVICES.every(name => services.includes(name) || unused.includes(name))
-  terminal.out(`wrote ${bytes} bytes to ${path}: ${isWhole ? ALL_SERVICES : services.join(', ')}`)
+  const parts = [...(isWhole ? [ALL_SERVICES] : services), ...replicas.map(name => `replica ${JSON.stringify(name)}`)]
+  for (const each of uncovered) terminal.err(`${PROGRAM}: warning: ${uncoveredLine(each)}`)
+  terminal.out(`wrote ${bytes} bytes to ${path}: ${parts.join(', ')}`)
 }
 
 async function backup(
@@ -120,7 +126,11 @@ async function restore(
   const credentialsFile =
     values.get('credentials-file') ?? (secretsDir && join(secretsDir, SECRET_FILES.credentialsFile))
   const request = { ...credentialDecisionOf(values), credentialsFile, mayHaveDaemon: true }
-  const { takenAt, directory, credentials } = await restoreOnHost(path, node, request)
+  const { takenAt, directory, replicas, credentials } = await restoreOnHost(path, node, request)
   const done = `restored the backup of ${takenAt.toISOString()} into ${directory}; now start all voters, this one first`
-  return `${done}\n${validCredentialsText(credentials, credentialsFile !== undefined)}`
+  return [
+    done,
+    ...restoredReplicaLines(replicas),
+    validCredentialsText(credentials, credentialsFile !== undefined),
+  ].join('\n')
 }

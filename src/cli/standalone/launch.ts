@@ -19,6 +19,7 @@ import { type RestoreInfo, restoreOnHost } from '../../library/startup/restore.j
 import { type StartOptions, startNode } from '../../library/startup/start.js'
 import { withoutPartialFiles } from '../interruption.js'
 import { validCredentialsText } from '../restore-credentials.js'
+import { restoredReplicaLines } from '../restore-replicas.js'
 import { Failure } from '../tool.js'
 import type { StandaloneOptions, StandaloneRing } from './options.js'
 
@@ -104,7 +105,7 @@ export async function restoreStandalone(file: string, options: StandaloneOptions
   const request = { ...options.credentialDecision, mayHaveDaemon: false }
   const restored = await withoutPartialFiles(() => restoreOnHost(file, node, request))
   const credentials = validCredentialsText(restored.credentials, node.listen?.address !== undefined)
-  return `${nextStepsText(restored, options.ring)}\n${credentials}`
+  return [nextStepsText(restored, options.ring), ...restoredReplicaLines(restored.replicas), credentials].join('\n')
 }
 
 function nextStepsText({ takenAt, directory, nodes }: RestoreInfo, ring: StandaloneRing): string {

@@ -1,5 +1,5 @@
-// The backup file. In: snapshots of services. Out: one file, which is replaced atomically; and the reverse. It does not
-// know what the snapshots contain. Numbers are little-endian, and `count` is an integer in a 64-bit float.
+// The backup file. In: snapshots of services and replicas. Out: one file, which is replaced atomically; and the
+// reverse. It does not read the snapshots. Numbers are little-endian, and `count` is an integer in a 64-bit float.
 //
 //   'CSBACKUP' | version u32 | file size (count) | index size u32 | index | snapshots | SHA-256 of all else
 //
@@ -16,7 +16,9 @@ import { FieldReader, FieldWriter } from '../codecs/fields.js'
 import { STEP_BYTES } from '../codecs/snapshot-view.js'
 import { dateOf } from '../coordination/common/clock.js'
 import type { SnapshotOrigin, SnapshotSink } from '../coordination/lifecycle/backup-snapshots.js'
+import type { UncoveredReplica } from '../replication/uncovered.js'
 import { BackupError, withFileErrors } from './file-system.js'
+import { replicaOfEntry } from './saved-replicas.js'
 
 const MAGIC = Buffer.from('CSBACKUP')
 const VERSION = 1
@@ -36,7 +38,13 @@ export interface BackupInfo {
   readonly bytes: number
   /** The names of the services in the file. */
   readonly services: readonly string[]
+  /** The names of the replicas of `replicate()` in the file. */
+  readonly replicas: readonly string[]
+  /** The replicas that are known and not in the file, such as those of another process. */
+  readonly uncovered: readonly UncoveredReplica[]
 }
+
+type WrittenFile = Omit<BackupInfo, 'uncovered'>
 
 type IndexEntry = SnapshotOrigin & { readonly bytes: number }
 
@@ -56,7 +64,7 @@ export interface BackupContent {
  * Writes a backup, and resolves when it is on disk. The file is created before `take` is called, so a wrong path fails
  * without taking any snapshots. After any error, an earlier file at `path` is unchanged.
  */
-export function writeBackupFile(path: string, take: TakeSnapshots): Promise<BackupInfo> {
+export function writeBackupFile(path: string, take: TakeSnapshots): Promise<WrittenFile> {
   return withFileErrors(`cannot write the backup ${path}`, async () => {
     const target = await disk.realpath(path).catch(() => path)
     if ((await disk.stat(target).catch(() => undefined))?.isFile === false) {
@@ -82,7 +90,7 @@ export function writeBackupFile(path: string, take: TakeSnapshots): Promise<Back
 }
 
 /** The sizes are known last, so the header follows the snapshots, and the checksum needs a second pass. */
-async function writeContent(file: DiskFile, path: string, take: TakeSnapshots): Promise<BackupInfo> {
+async function writeContent(file: DiskFile, path: string, take: TakeSnapshots): Promise<WrittenFile> {
   const services: IndexEntry[] = []
   let [start, end] = [0, 0]
   const takenAt = await take({
@@ -109,7 +117,13 @@ async function writeContent(file: DiskFile, path: string, take: TakeSnapshots): 
   if (header.length !== start) throw invalid(path, 'was not written: the snapshots are not those that were requested')
   await file.write(header, 0)
   await file.write(await checksumOf(file, path, end), end)
-  return { takenAt: dateOf(takenAt), bytes, services: services.map(({ service }) => service) }
+  const names = services.map(({ service }) => service)
+  return {
+    takenAt: dateOf(takenAt),
+    bytes,
+    services: names.filter(name => replicaOfEntry(name) === undefined),
+    replicas: names.flatMap(name => replicaOfEntry(name) ?? []),
+  }
 }
 
 function encodeHeader(size: number, takenAt: number, services: readonly IndexEntry[]): Uint8Array {

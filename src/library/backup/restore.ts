@@ -1,6 +1,6 @@
 // Restores a backup file into the replica directories of one node, which must not be running. In: the file, and the
-// node's folder. Out: one directory for each service. They are written beside the folder, which one rename replaces,
-// so a restore that fails or is interrupted leaves no partial state.
+// node's folder. Out: one directory for each service and replica. They are written beside the folder, which one rename
+// replaces, so a restore that fails or is interrupted leaves no partial state.
 
 import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
@@ -13,12 +13,14 @@ import type { MapTable } from '../coordination/maps/state.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
 import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/replica/level-hold.js'
 import { FEATURE_LEVEL, supportsLevel, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
-import { restoredImage } from '../replication/majority/restored.js'
+import { restoredApplicationImage, restoredImage } from '../replication/majority/restored.js'
+import { defaultFolderIn } from '../replication/storage/default-folder.js'
 import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
-import { type BackupContent, newerBackup, readBackupFile } from './file.js'
+import { type BackupContent, newerBackup, readBackupFile, type SavedSnapshot } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
-import { RESTORED_SERVICES, type RestoredState, restoredState } from './machines.js'
+import { RESTORED_SERVICES, restoredState } from './machines.js'
+import { isReplicaLevel, readSavedReplica, replicaOfEntry } from './saved-replicas.js'
 
 /** The third argument of `restoreBackup`. */
 export interface RestoreOptions {
@@ -44,13 +46,15 @@ export interface RestoreInfo {
   readonly takenAt: Date
   /** The folder that now holds the state of this node. */
   readonly directory: string
+  /** The replicas of `replicate()` in the backup. A call without `directory` finds its state in that folder. */
+  readonly replicas: readonly { readonly name: string; readonly directory: string }[]
   /** The node list of the cluster that was backed up, if it was ever changed. The restored cluster does not use it. */
   readonly nodes?: readonly { readonly nodeId: number; readonly address: string }[]
   /** The credentials that are valid now. Those of `credentials.json` are included if `listen` names that file. */
   readonly credentials: readonly RestoredCredential[]
 }
 
-type RestoredNode = Pick<RestoreInfo, 'takenAt' | 'directory'>
+type RestoredNode = Pick<RestoreInfo, 'takenAt' | 'directory' | 'replicas'>
 
 /** The node that gets the state. */
 export interface RestoreTarget {
@@ -77,14 +81,24 @@ async function restoreContent(
   // node that took the backup.
   // rule: restore-floor
   const restoredAt = Math.max(clock(), content.takenAt, ...content.snapshots.map(each => each.restoredAt)) + 1
+  const services = content.snapshots.filter(({ service }) => replicaOfEntry(service) === undefined)
+  const replicas = content.snapshots.flatMap(saved => {
+    const name = replicaOfEntry(saved.service)
+    return name === undefined ? [] : { name, saved, directory: defaultFolderIn(directory, name) }
+  })
   await withFileErrors(`cannot restore into ${directory}`, async () => {
     // rule: restore-needs-empty-folder
     await checkEmpty(directory)
-    checkServices(path, content)
-    const level = restoredLevel(path, content, allowedLevel)
+    checkServices(path, services)
+    for (const { name, saved } of replicas) {
+      if (!isReplicaLevel(saved.featureLevel)) throw newerBackup(path, `the replica '${name}' has a later format`)
+    }
+    const level = restoredLevel(path, services, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
       for (const service of RESTORED_SERVICES) {
-        const { state, histories } = await stateOf(service, path, content, restoredAt, visitMaps)
+        const saved = services.find(each => each.service === service)
+        const restored = restoredState(service, saved, restoredAt, content.takenAt, visitMaps)
+        const { state, histories } = await readable(restored, service, path)
         const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
         await writeRestoredDirectory(
           join(folder, serviceFolderName(service)),
@@ -92,15 +106,20 @@ async function restoreContent(
           restoredImage(state, restoredAt, level, histories),
         ).finally(() => state.close())
       }
+      for (const { name, saved } of replicas) {
+        const image = restoredApplicationImage({ ...(await readable(readSavedReplica(saved), name, path)), restoredAt })
+        await writeRestoredDirectory(defaultFolderIn(folder, name), { name, nodeId }, image)
+      }
       await addFiles(folder, restoredAt)
     })
     for (const service of RESTORED_SERVICES)
       await commitRename(join(directory, serviceFolderName(service), IDENTITY_FILE))
+    for (const replica of replicas) await commitRename(join(replica.directory, IDENTITY_FILE))
   })
-  return { takenAt: dateOf(content.takenAt), directory }
+  return { takenAt: dateOf(content.takenAt), directory, replicas: replicas.map(({ saved: _, ...rest }) => rest) }
 }
 
-function checkServices(path: string, { snapshots }: BackupContent): void {
+function checkServices(path: string, snapshots: readonly SavedSnapshot[]): void {
   for (const { service, featureLevel } of snapshots) {
     if (!RESTORED_SERVICES.includes(service)) throw newerBackup(path, `it has the unknown service '${service}'`)
     if (!supportsLevel(FEATURE_LEVEL, featureLevel))
@@ -108,23 +127,16 @@ function checkServices(path: string, { snapshots }: BackupContent): void {
   }
 }
 
-function stateOf(
-  service: string,
-  path: string,
-  { snapshots, takenAt }: BackupContent,
-  restoredAt: number,
-  visitMaps: RestoreTarget['visitMaps'],
-): Promise<RestoredState> {
-  const saved = snapshots.find(each => each.service === service)
-  return restoredState(service, saved, restoredAt, takenAt, visitMaps).catch((error: Error) => {
+function readable<State>(state: Promise<State>, name: string, path: string): Promise<State> {
+  return state.catch((error: Error) => {
     if (error instanceof BackupError) throw error
-    const message = `${path} has a state of '${service}' that this release cannot read: ${error.message}`
+    const message = `${path} has a state of '${name}' that this release cannot read: ${error.message}`
     throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })
   })
 }
 
 /** A restore does not end a hold: the state keeps its level until the first election, which may raise it. */
-function restoredLevel(path: string, { snapshots }: BackupContent, allowedLevel: number): number {
+function restoredLevel(path: string, snapshots: readonly SavedSnapshot[], allowedLevel: number): number {
   const level = Math.max(V0_1_LEVEL, ...snapshots.map(each => each.featureLevel))
   if (supportsLevel(allowedLevel, level)) return level
   const reason = `it has feature level ${level}, and this node holds level ${allowedLevel}`

@@ -12,6 +12,7 @@ import { serviceFolderName } from '../coordination/replica/disk/service-director
 import { loadStoredState } from '../coordination/replica/disk/stored-state.js'
 import { checkText } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
+import { replicaNameOf } from '../replication/storage/default-folder.js'
 import { IDENTITY_FILE, keptNumber, MANIFEST_FILE } from '../replication/storage/file-names.js'
 import { DirectoryFiles, type StorageFiles } from '../replication/storage/files.js'
 import { isLocked } from '../replication/storage/lock.js'
@@ -20,12 +21,14 @@ import { filesKept } from '../replication/storage/set-aside.js'
 import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
+import { entryNameOf, isReplicaLevel, replicaOfEntry, replicaSnapshot } from './saved-replicas.js'
+import { readStoredReplica } from './stored-replica.js'
 
 /** The options of `backupStoppedNode`. */
 export interface StoppedNodeOptions {
   /**
    * The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. A path such as
-   * `FOLDER/maps/kept-1` names a replaced state of one service, which can be read while the node runs.
+   * `FOLDER/maps/kept-1` names a replaced state of one service or replica, which can be read while the node runs.
    */
   readonly stateDir: string
 }
@@ -38,7 +41,7 @@ export interface StoppedNodeBackupInfo extends BackupInfo {
 
 const WARNING =
   'this backup is from one stopped node: it may lack the latest writes, may have some that were never acknowledged, ' +
-  'and its services may end at different moments'
+  'its services may end at different moments, and it lacks any replica of replicate() that has its own directory'
 
 /** Documented in ../startup/lazy-start.ts. */
 export async function backupStoppedNode(path: string, options: StoppedNodeOptions): Promise<StoppedNodeBackupInfo> {
@@ -53,7 +56,7 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   const info = await writeBackupFile(path, async sink => {
     await checkStopped(directories.values())
     sink.start([...directories.keys()])
-    for (const [service, directory] of directories) lastWrites.set(service, await addService(sink, service, directory))
+    for (const [service, directory] of directories) lastWrites.set(service, await addState(sink, service, directory))
     await checkStopped(directories.values())
     return Math.max(...lastWrites.values()) || clock()
   })
@@ -65,7 +68,7 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   if (times.length > 0) parts.push(`last writes: ${times.join(', ')}`)
   if (absent.length > 0)
     parts.push(`the node has no state of these services, so they restore empty: ${absent.join(', ')}`)
-  return { ...info, warning: parts.join('; ') }
+  return { ...info, uncovered: [], warning: parts.join('; ') }
 }
 
 interface KeptState {
@@ -74,10 +77,17 @@ interface KeptState {
   readonly files: StorageFiles
 }
 
-/** Undefined unless the path is the common prefix of kept files in the directory of a service. */
+/** The name in a backup of the service or replica whose directory has this base name. */
+function entryNameIn(folderName: string): string | undefined {
+  const replica = replicaNameOf(folderName)
+  if (replica !== undefined) return entryNameOf(replica)
+  return RESTORED_SERVICES.find(each => serviceFolderName(each) === folderName)
+}
+
+/** Undefined unless the path is the common prefix of kept files in the directory of a service or replica. */
 function keptStateAt(prefix: string): KeptState | undefined {
   const number = keptNumber(`${basename(prefix)}-${MANIFEST_FILE}`)
-  const service = RESTORED_SERVICES.find(each => serviceFolderName(each) === basename(dirname(prefix)))
+  const service = entryNameIn(basename(dirname(prefix)))
   if (number === undefined || service === undefined) return undefined
   return { service, prefix, files: filesKept(new DirectoryFiles(dirname(prefix)), number) }
 }
@@ -85,15 +95,16 @@ function keptStateAt(prefix: string): KeptState | undefined {
 async function backupKeptState(path: string, { service, prefix, files }: KeptState): Promise<StoppedNodeBackupInfo> {
   const info = await writeBackupFile(path, async sink => {
     sink.start([service])
-    return (await addService(sink, service, prefix, files)) || clock()
+    return (await addState(sink, service, prefix, files)) || clock()
   })
+  const what = info.replicas.length > 0 ? `the replica '${info.replicas[0]}'` : `the service '${service}'`
   const warning =
-    `this backup has only a replaced state of the service '${service}', so all other services restore empty; ` +
+    `this backup has only a replaced state of ${what}, so all other services restore empty; ` +
     'it may have writes that were never acknowledged'
-  return { ...info, warning }
+  return { ...info, uncovered: [], warning }
 }
 
-/** The directories that have a state, by service. */
+/** The directories that have a state, by their names in the backup. */
 async function findDirectories(folder: string): Promise<ReadonlyMap<string, string>> {
   const nodes: string[] = []
   for (const name of await disk.readdir(folder)) {
@@ -101,9 +112,11 @@ async function findDirectories(folder: string): Promise<ReadonlyMap<string, stri
   }
   if (nodes.length > 1) throw refused(CsError.INVALID_PARAM, folder, `name one of its folders ${nodes.join(', ')}`)
   const directories = new Map<string, string>()
-  for (const service of RESTORED_SERVICES) {
-    const directory = join(folder, ...nodes, serviceFolderName(service))
-    if (await mayHaveState(directory)) directories.set(service, await disk.realpath(directory))
+  const nodeFolder = join(folder, ...nodes)
+  const ofReplicas = (await disk.readdir(nodeFolder)).filter(name => replicaNameOf(name) !== undefined).sort()
+  for (const name of [...RESTORED_SERVICES.map(serviceFolderName), ...ofReplicas]) {
+    const directory = join(nodeFolder, name)
+    if (await mayHaveState(directory)) directories.set(entryNameIn(name)!, await disk.realpath(directory))
   }
   if (directories.size === 0) throw refused(CsError.NOT_EXIST, folder, 'it has no stored state')
   return directories
@@ -126,19 +139,26 @@ async function checkStopped(directories: Iterable<string>): Promise<void> {
   }
 }
 
-/** Resolves with the time of day of the service's last command, or 0. */
-async function addService(
+/** Resolves with the time of day of a service's last command, or 0. */
+async function addState(
   sink: SnapshotSink,
   service: string,
   directory: string,
   files: StorageFiles = new DirectoryFiles(directory),
 ): Promise<number> {
-  const machine = emptyMachine(service)
-  const { features } = await loadStoredState(files, machine, level =>
-    newerBackup(files.path, `it has feature level ${level}`),
-  ).catch(error => {
+  const newer = (level: number): Error => newerBackup(files.path, `it has feature level ${level}`)
+  const unreadable = (error: Error): never => {
     throw error instanceof BackupError ? error : refused(CsError.MESSAGE_ERROR, directory, error.message)
-  })
+  }
+  const replica = replicaOfEntry(service)
+  if (replica !== undefined) {
+    const snapshot = replicaSnapshot(replica, await readStoredReplica(files).catch(unreadable))
+    if (!isReplicaLevel(snapshot.featureLevel)) throw newer(snapshot.featureLevel)
+    await sink.add(snapshot, pacedChunks(snapshot.state))
+    return 0
+  }
+  const machine = emptyMachine(service)
+  const { features } = await loadStoredState(files, machine, newer).catch(unreadable)
   const view = withHistories(machine.openBackup(), machine.level, features.histories)
   const origin = { service, featureLevel: machine.level, restoredAt: features.restoredAt }
   await sink.add(origin, pacedChunks(view)).finally(() => view.close())

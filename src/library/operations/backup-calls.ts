@@ -22,7 +22,9 @@ import { snapshotDiverged } from '../coordination/lifecycle/diverged-snapshots.j
 import { ClusterError } from '../core/errors.js'
 import type { Timer, Timers } from '../core/timers.js'
 import { checkBoolean } from '../core/validation/arguments.js'
+import type { UncoveredReplica } from '../replication/uncovered.js'
 import { type BackupOptions, configuredServices, replicasNamed } from './backup.js'
+import { NO_REPLICAS, snapshotReplicas } from './backup-replicas.js'
 import { isServiceUnused } from './services.js'
 
 /** A backup that is not read for this long is dropped, because its views retain old data. */
@@ -37,6 +39,8 @@ export interface BackupOmissions {
 interface BackupStart extends BackupOmissions {
   readonly takenAtMicros: number
   readonly snapshots: readonly SnapshotOrigin[]
+  /** Absent in the replies of 0.5.0. */
+  readonly uncovered?: readonly UncoveredReplica[]
 }
 
 interface BackupPart {
@@ -113,8 +117,10 @@ export const BACKUP_CALLS: CallTable = {
       const all = await configuredServices(cluster)
       const names = all.filter(name => credential === undefined || !traitsOf(name).isPrivileged)
       const replicas = await replicasNamed(cluster, names)
-      const snapshots = diverged ? snapshotDiverged(replicas) : await snapshotServices(replicas)
+      const { snapshots: ofApplications, uncovered } = diverged ? NO_REPLICAS : await snapshotReplicas(cluster)
+      const snapshots = [...ofApplications]
       try {
+        snapshots.unshift(...(diverged ? snapshotDiverged(replicas) : await snapshotServices(replicas)))
         ServedBackup.of(session).start(snapshots)
       } catch (error) {
         closeSnapshots(snapshots)
@@ -125,6 +131,7 @@ export const BACKUP_CALLS: CallTable = {
         takenAtMicros: clock(),
         snapshots: snapshots.map(({ state: _, ...origin }) => origin),
         omitted,
+        uncovered,
         unused: omitted.filter(name => isServiceUnused(cluster, name)),
       }
     },
@@ -146,11 +153,11 @@ export async function backupByCalls(
   { diverged }: BackupOptions = {},
 ): Promise<BackupInfo & BackupOmissions> {
   checkBackupPath(path)
-  let omissions: BackupOmissions = { omitted: [] }
+  let omissions: BackupOmissions & Pick<BackupInfo, 'uncovered'> = { omitted: [], uncovered: [] }
   const info = await writeBackupFile(path, async sink => {
     // Older servers refuse the argument.
     const start = await server.call<BackupStart>('backup.start', diverged ? { diverged } : {})
-    omissions = { omitted: start.omitted, unused: start.unused }
+    omissions = { omitted: start.omitted, unused: start.unused, uncovered: start.uncovered ?? [] }
     sink.start(start.snapshots.map(({ service }) => service))
     for (const origin of start.snapshots) await sink.add(origin, readSnapshot(server))
     return start.takenAtMicros

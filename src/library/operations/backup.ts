@@ -1,6 +1,6 @@
-// Backups of the coordination services: `backup` of a cluster. In: a running cluster and a path. Out: one file
-// (../backup/file.ts). This module finds the services and their replicas, which are in this process or in the
-// coordination server.
+// `backup` of a cluster. In: a running cluster and a path. Out: one file (../backup/file.ts). This module finds the
+// services and their replicas, which are in this process or in the coordination server. backup-replicas.ts adds those
+// of applications.
 
 import { CsError } from '../../base/cs-errors.js'
 import { type BackupInfo, writeBackupFile } from '../backup/file.js'
@@ -10,10 +10,12 @@ import {
   closeSnapshots,
   pacedChunks,
   type ServiceSnapshot,
+  type SnapshotSink,
   snapshotServices,
 } from '../coordination/lifecycle/backup-snapshots.js'
 import { snapshotDiverged } from '../coordination/lifecycle/diverged-snapshots.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/lifecycle/service-replica.js'
+import { readHostReports } from '../coordination/replica/disk/host-reports.js'
 import { isServiceConfigured } from '../coordination/replica/service-voters.js'
 import { snapshotsFromServer } from '../coordination/server/server-backup.js'
 import { askServerStatus } from '../coordination/server-connection/server-requests.js'
@@ -21,6 +23,8 @@ import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { checkBoolean } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
+import { uncoveredLine } from '../replication/uncovered.js'
+import { NO_REPLICAS, snapshotReplicas } from './backup-replicas.js'
 import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
 
 export type { BackupInfo }
@@ -42,21 +46,44 @@ export async function takeBackup(
   checkBackupPath(path)
   checkOptions(options, { diverged: checkBoolean }, 'backup', { isStrict: true })
   const isDiverged = options.diverged === true
-  return writeBackupFile(path, async sink => {
-    const { serverSocket } = cluster.context
-    const all = await (isDiverged ? divergedOnServer(serverSocket) : configuredServices(cluster))
-    const asksServer = serverSocket !== undefined && all.length > 0
-    if (asksServer && (await snapshotsFromServer(serverSocket, all, sink, isDiverged))) return clock()
-    const snapshots = isDiverged ? snapshotDiverged(loadedReplicas(cluster)) : await snapshotsOf(cluster, all)
-    const takenAt = clock()
-    try {
-      sink.start(snapshots.map(({ service }) => service))
-      for (const snapshot of snapshots) await sink.add(snapshot, pacedChunks(snapshot.state))
-    } finally {
-      closeSnapshots(snapshots)
-    }
+  let replicas = NO_REPLICAS
+  const info = await writeBackupFile(path, async sink => {
+    if (!isDiverged) replicas = await snapshotReplicas(cluster)
+    const { snapshots } = replicas
+    const takenAt = await addServices(cluster, isDiverged, snapshots.length > 0, {
+      start: names => sink.start([...names, ...snapshots.map(({ service }) => service)]),
+      add: sink.add,
+    })
+    for (const snapshot of snapshots) await sink.add(snapshot, pacedChunks(snapshot.state))
     return takenAt
-  })
+  }).finally(() => closeSnapshots(replicas.snapshots))
+  const { uncovered } = replicas
+  for (const each of uncovered) cluster.context.log('warning', `In the backup ${path}, ${uncoveredLine(each)}.`)
+  return { ...info, uncovered }
+}
+
+/** Resolves with the time of the snapshots. */
+async function addServices(
+  cluster: ClusterHandle,
+  isDiverged: boolean,
+  hasReplicas: boolean,
+  sink: SnapshotSink,
+): Promise<number> {
+  const { serverSocket } = cluster.context
+  const all = await (isDiverged ? divergedOnServer(serverSocket) : configuredServices(cluster))
+  const asksServer = serverSocket !== undefined && all.length > 0
+  if (asksServer && (await snapshotsFromServer(serverSocket, all, sink, isDiverged))) return clock()
+  const snapshots = isDiverged
+    ? snapshotDiverged(loadedReplicas(cluster))
+    : await snapshotsOf(cluster, all, hasReplicas)
+  const takenAt = clock()
+  try {
+    sink.start(snapshots.map(({ service }) => service))
+    for (const snapshot of snapshots) await sink.add(snapshot, pacedChunks(snapshot.state))
+  } finally {
+    closeSnapshots(snapshots)
+  }
+  return takenAt
 }
 
 async function divergedOnServer(socket: string | undefined): Promise<readonly string[]> {
@@ -71,22 +98,30 @@ export async function configuredServices(cluster: ClusterHandle): Promise<readon
   return all
 }
 
-async function snapshotsOf(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
+async function snapshotsOf(
+  cluster: ClusterHandle,
+  all: readonly string[],
+  hasReplicas: boolean,
+): Promise<readonly ServiceSnapshot[]> {
   if (cluster.engine !== 'daemon') return snapshotServices(await replicasNamed(cluster, all))
-  return snapshotsOfUsed(cluster, all)
+  const running = await runningServices(cluster)
+  if (running.length > 0) return snapshotsOfUsed(cluster, all, running)
+  // The services of a stopped server must not be restored as empty.
+  if (hasReplicas && ![...(await readHostReports(cluster)).values()].some(host => host.hasStoredState)) return []
+  const reason = 'no coordination server is running, and no client holds a replica of a service'
+  throw new ClusterError(CsError.NOT_EXIST, `there is no state to back up: ${reason}`)
 }
 
 /**
  * Without a coordination server, clients of a daemon hold replicas only of the services that they use. Unused services
  * could not start, so the backup covers only those that are running.
  */
-async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
-  let wanted = await runningServices(cluster)
-  if (wanted.length === 0) {
-    const reason = 'no coordination server is running, and no client holds a replica'
-    throw new ClusterError(CsError.NOT_EXIST, `there is no state to back up: ${reason}`)
-  }
-  for (;;) {
+async function snapshotsOfUsed(
+  cluster: ClusterHandle,
+  all: readonly string[],
+  running: readonly string[],
+): Promise<readonly ServiceSnapshot[]> {
+  for (let wanted = running; ; ) {
     const replicas = await replicasNamed(cluster, wanted)
     const snapshots = await snapshotServices(replicas)
     // A service may have started meanwhile. Servers with directories hold all services, but may still be loading some.

@@ -447,6 +447,8 @@ export class ReplicaLog {
     const index = this.#point.length + 1
     const isRaised = isUpgrade(this.features.level, level)
     this.features.raise(level, index)
+    // A restored log has no voters yet.
+    if (directoryIds.length === 0) return isRaised
     if (this.#isDurable || !this.#voters.every(voter => directoryIds.some(({ nodeId }) => nodeId === voter)))
       return isRaised
     this.#isDurable = true

@@ -243,6 +243,8 @@ export interface MajorityControl {
   snapshot(done: (state: SnapshotView) => void, failed: (error: unknown) => void): void
   /** The state machine has applied everything that is committed. */
   readonly isApplied: boolean
+  /** The level and the members of the log at the index at which `snapshot` would read the state now. */
+  readonly committedLog: { readonly level: number; readonly members: readonly ReplicaId[] }
   /** Announces that this replica is closing. */
   depart(): void
   /** True once no other member still waits for this replica's departure announcement. */

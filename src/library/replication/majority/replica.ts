@@ -509,6 +509,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return { length: point.length, committed }
   }
 
+  get committedLog(): MajorityControl['committedLog'] {
+    const { features, committed, committedMembers } = this.#core.kernel.log
+    return { level: features.levelOf(committed), members: committedMembers }
+  }
+
   read(resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#state !== 'active' || this.#group.barriers === undefined) this.sync(resolve, reject)
     else this.#barriers.add({ resolve, reject })

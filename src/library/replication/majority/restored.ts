@@ -22,6 +22,14 @@ export interface LogExcerpt {
   readonly entries: readonly { readonly level: number; readonly entry: LogEntry }[]
 }
 
+export interface ReplicaBackup {
+  readonly excerpt: LogExcerpt
+  /** The snapshot as in an image, with its count of commands. */
+  readonly state: SnapshotView
+  /** The cluster id: when the state was last restored, or 0. */
+  readonly restoredAt: number
+}
+
 /** `restoredAt` is the new cluster id: a positive integer above that of the cluster that was backed up. */
 function restoredLog(restoredAt: number, level: number): ReplicaLog {
   const stateId = addToFingerprint(NO_FINGERPRINT, [restoredAt >>> 0, Math.floor(restoredAt / 2 ** 32), 1])
@@ -49,10 +57,10 @@ export function restoredImage(
 }
 
 /**
- * The image of an application. `state` is that of an earlier image, with its count of commands. Only the application
- * can apply the entries, so they are committed at the first election, which also reports that the old members have left.
+ * The image of an application, with the new cluster id. Only the application can apply the entries, so they are
+ * committed at the first election, which also reports that the old members have left.
  */
-export function restoredApplicationImage(state: SnapshotView, excerpt: LogExcerpt, restoredAt: number): RestoredImage {
+export function restoredApplicationImage({ excerpt, state, restoredAt }: ReplicaBackup): RestoredImage {
   const log = restoredLog(restoredAt, excerpt.level)
   const setMembers = (members: readonly ReplicaId[]): void => {
     const rest = { term: NO_TERM, from: NO_REPLICA, data: new Uint8Array(), voters: [] }
@@ -65,6 +73,8 @@ export function restoredApplicationImage(state: SnapshotView, excerpt: LogExcerp
   // Terms, voters and directories belong to the old cluster.
   for (const { level, entry } of entries) {
     const { kind } = entry
+    // An UPGRADE has the time of the commands that were in flight.
+    if (kind === EntryKind.UPGRADE) log.append({ ...entry, term: NO_TERM, number: log.membersAt, members: [] })
     log.features.raise(level, log.point.length + 1)
     if (kind === EntryKind.OPEN || kind === EntryKind.MEMBERS) setMembers(entry.members)
     else if (kind === EntryKind.COMMAND || kind === EntryKind.SYNC) log.append({ ...entry, term: NO_TERM })
