@@ -24,7 +24,7 @@ export class Counter {
   stateBytes = STATE_BYTES
   installs = 0
   openViews = 0
-  /** Called by the state machine of an application for each snapshot. */
+  /** Called for each snapshot. */
   onSnapshot: (() => void) | undefined
   readonly snapshot = (): Uint8Array => assert.fail('a whole snapshot')
   readonly restore = (): void => assert.fail('a whole snapshot')
@@ -34,6 +34,7 @@ export class Counter {
   }
 
   openSnapshot(): SnapshotView {
+    this.onSnapshot?.()
     this.openViews++
     const bytes = Buffer.alloc(this.stateBytes)
     bytes.writeUInt32LE(this.count)
@@ -46,21 +47,6 @@ export class Counter {
       this.count = new FieldReader(bytes).u32()
       this.installs++
     }
-  }
-}
-
-/** The state machine of an application has no steps. */
-class WholeCounter extends Counter {
-  override readonly snapshot = (): Uint8Array => {
-    this.onSnapshot?.()
-    const bytes = Buffer.alloc(this.stateBytes)
-    bytes.writeUInt32LE(this.count)
-    return bytes
-  }
-
-  override readonly restore = (bytes?: Uint8Array): void => {
-    this.count = new FieldReader(bytes!).u32()
-    this.installs++
   }
 }
 
@@ -103,7 +89,7 @@ export class Ring {
     const self = { nodeId, pid: incarnation }
     const options = { name: 'state', self: { ...self, incarnation }, isSynced: true, inlineBytes: 0 }
     const isService = this.witnessNode === undefined && !this.isApplication
-    const machine = isService ? new Counter() : new WholeCounter()
+    const machine = new Counter()
     const runSteps = (step: () => boolean): void => {
       process.step = step
     }

@@ -1,15 +1,19 @@
 // Passes the chunks of a snapshot from and to the application in time slices, so that its event loop stays free. In:
 // the result of `snapshot`, or the chunks for `restore`. Out: a copy of the former, and an async iterable of the latter.
 
+import type { Timer } from '../../core/timers.js'
 import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
 import { MAX_SNAPSHOT_BYTES } from '../consensus/transfer/transfer.js'
-import type { CallWatch } from './call-watch.js'
+import type { CallWatch, MachineHost } from './call-watch.js'
 import { SnapshotChunks } from './snapshot-format.js'
 
 /** Commands may wait for the last chunk, so a slice is long enough to progress beside a busy application. */
 const SLICE_MS = 10
 /** Ends a slice on a clock that does not advance, such as a test's. */
 const SLICE_CHUNKS_MAX = 4096
+
+/** A released snapshot fails after one to two of these times without a chunk. */
+export const STALL_MS = 60_000
 
 type Chunks = Iterable<unknown> | AsyncIterable<unknown>
 
@@ -76,6 +80,27 @@ async function copyChunks(given: Chunks, watch: CallWatch, onChunk: () => void):
     onChunk()
   }
   return copy
+}
+
+/**
+ * Fails a snapshot that hangs after `release()`. Commands do not wait for it, so nothing else would notice that the log
+ * is never compacted, or that a receiver waits. `chunks` counts its progress.
+ */
+export function unlessStalled<Copy>(
+  copy: Promise<Copy>,
+  released: Promise<void>,
+  timers: MachineHost['timers'],
+  chunks: () => number,
+): Promise<Copy> {
+  return new Promise((resolve, reject) => {
+    let timer: Timer | undefined
+    const watch = (before: number): void => {
+      const stalled = (): void => reject(new Error(`it has made no progress for ${STALL_MS / 1000} s`))
+      timer = timers.after(STALL_MS, () => (chunks() === before ? stalled() : watch(chunks()))).unref()
+    }
+    released.then(() => watch(chunks()))
+    Promise.all([copy.then(resolve, reject), released]).then(() => timer?.cancel())
+  })
 }
 
 /** The `chunks` of `restore`. The time between two chunks is that of the application. */

@@ -6,7 +6,7 @@ import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
 import { machineVersionOf } from '../consensus/feature-rules.js'
 import type { EntryMeta, GivenSnapshot, LogMachine, MachineReading, ReplicasChange } from '../machine/types.js'
 import { type CallName, CallWatch, type MachineHost } from './call-watch.js'
-import { chunksInSlices, copySnapshot, isChunks, unversionedChunksError } from './chunks.js'
+import { chunksInSlices, copySnapshot, isChunks, unlessStalled, unversionedChunksError } from './chunks.js'
 import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader, UNVERSIONED } from './snapshot-format.js'
 import type { CommandMeta, Snapshot, StateMachine } from './types.js'
 import { UnversionedMeta } from './unversioned-meta.js'
@@ -21,6 +21,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   hasChanged = false
   readonly calls: CallWatch
   readonly #machine: StateMachine<Result, Snapshot>
+  readonly #timers: MachineHost['timers']
   /** The header of the last restored snapshot. */
   #restored = UNVERSIONED
   /** `snapshot` returns chunks even at version 0, so it can store no state of that version. */
@@ -31,6 +32,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     this.#machine = machine
     this.declaresVersion = machine.supportedVersion !== undefined
     this.calls = new CallWatch(host)
+    this.#timers = host.timers
   }
 
   /** The replicated state of this adapter. */
@@ -106,13 +108,15 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     const released = new Promise<void>(resolve => {
       release = resolve
     })
+    let chunks = 0
     const onChunk = (): void => {
+      chunks++
       if (this.#isClosed) throw new Error('the replica is closed')
       calls.progressed(released)
     }
-    const taken = (chunks: SnapshotChunks): Value | PromiseLike<Value> => {
+    const taken = (copy: SnapshotChunks): Value | PromiseLike<Value> => {
       calls.snapshotTaken(began)
-      return use(chunks)
+      return use(copy)
     }
     const failed = (cause: unknown): never => {
       throw this.#isClosed ? cause : calls.snapshotFailed(cause)
@@ -126,7 +130,8 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     if (!(copy instanceof Promise)) return taken(copy)
     copy.then(release, release)
     calls.await('snapshot', released)
-    return Object.assign(copy.then(taken, failed), { released })
+    const watched = unlessStalled(copy, released, this.#timers, () => chunks)
+    return Object.assign(watched.then(taken, failed), { released })
   }
 
   openSnapshot(): MachineReading<SnapshotView> {

@@ -139,12 +139,15 @@ export class LogChanges {
   }
 
   #proposeUpgrade(level: number, directoryIds: readonly ReplicaId[]): void {
-    const { clocks, kernel, securedLength } = this.#context
+    const { clocks, kernel, options, securedLength } = this.#context
     const { features, membersAt, openedAt, votersMayChange } = kernel.log
     if (!isUpgrade(features.level, level) && directoryIds.length === 0) return
     if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
     const proposal = `${membersAt} ${level} ${directoryIds.length}`
     if (this.#upgraded === proposal) return
+    const isHeld = isUpgrade(features.level, level) && options.output.mayRiseFrom?.(features.level) === false
+    // rule: rise-needs-working-snapshot
+    if (isHeld) return
     this.#upgraded = proposal
     // rule: rise-has-time
     const timeMs = isVersioned(level) ? clocks?.timeMs() : undefined

@@ -395,7 +395,7 @@ export class OpenTerm {
       this.#giving.offerMissed()
     }
     this.#giving.resume(this.follows)
-    if (isLeader) this.#giving.offerSnapshot()
+    if (this.follows) this.#giving.offerSnapshot()
     this.changes.upgrade()
   }
 

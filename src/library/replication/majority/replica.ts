@@ -62,6 +62,7 @@ import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
 import { recoveryRefusal } from './recovery-refusal.js'
+import { SnapshotTrial } from './snapshot-trial.js'
 import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
 import { refusalText, switchObstacle, upgradeState } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
@@ -126,6 +127,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #primaryVoters: PrimaryVoters | undefined
   readonly #quorumFollower: QuorumFollower | undefined
   readonly #machine: MachineQueue<Result>
+  readonly #trial: SnapshotTrial | undefined
 
   readonly #submissions = new SequenceMap<Submission<Result>>()
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
@@ -215,6 +217,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       service !== undefined,
       options.stepBytes,
     )
+    if (service === undefined && directory !== undefined)
+      this.#trial = new SnapshotTrial(this.#machine, () => this.hostsChanged())
     const { output } = options
     let stall: Error | undefined
     directory?.attach(this.#core, {
@@ -390,12 +394,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get upgrade(): UpgradeState | undefined {
-    return upgradeState(this.#core)
+    const state = upgradeState(this.#core)
+    const reason = this.#trial?.error && `the replica on node ${this.#self.nodeId}: ${this.#trial.error.message}`
+    if (state === undefined || reason === undefined || state.version === state.supportedVersion) return state
+    return { ...state, blockedReason: reason, finalizeRefusal: reason }
   }
 
   finalize(): void {
     this.#core.finalize()
-    this.#options.output.wake()
+    this.#review()
   }
 
   get handover(): HandoverState {
@@ -770,6 +777,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#group.confirmationsTimedOut()
     this.#core.tick()
     this.#machine.tick()
+    this.#trial?.tick()
     this.#watchStall()
     this.#review()
   }
@@ -826,6 +834,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     // rule: failed-snapshot-closes-no-replica
     if (this.#options.service === undefined) done(new FailedSnapshot(error as Error))
     else this.#options.output.failed(error)
+  }
+
+  mayRiseFrom(level: number): boolean {
+    return this.#trial?.allows(level) ?? true
   }
 
   get isApplied(): boolean {

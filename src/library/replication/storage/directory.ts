@@ -4,7 +4,7 @@
 // the layout.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
+import { FailedSnapshot, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
 import { InvariantError } from '../consensus/invariant.js'
@@ -371,7 +371,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#queue.push(turn)
     this.#write()
     return ({ history, state }) => {
-      const view = viewOf(state)
+      const view = 'read' in state ? state : viewOf(state)
       if (this.#isClosed) return view.close()
       this.#noteLast(turn, 'writing')
       this.#snapshotBytes = view.byteLength
@@ -567,7 +567,8 @@ export class ReplicaDirectory implements ReplicaStorage {
       if (this.#isObsolete(turn) || !this.#views.has(turn)) return
       if (turn.log !== this.#goodLog) return this.#fail(error as Error)
       // The log is unchanged, so all data is still on disk without this image.
-      if (!this.#isSealed) this.#listener?.diskTroubled(error as Error)
+      // A disk error fails readiness, and a `snapshot` that throws on all nodes must not take the service down.
+      if (!this.#isSealed && !(image.state instanceof FailedSnapshot)) this.#listener?.diskTroubled(error as Error)
       this.#isRecovering = true
       this.#isRenewing = false
       this.#loggedBytes = 0

@@ -113,6 +113,7 @@ async function openDirectory(
     return ReplicaDirectory.open(space ?? files, {
       ...options,
       inlineBytes: INLINE_BYTES,
+      timers: cluster.context.timers,
       self,
       log,
       isCancelled,
