@@ -360,6 +360,9 @@ export class Cluster extends ClusterHandle {
    * was acknowledged before the call, and is consistent across services. After an error, an existing file is unchanged.
    * Use `restoreBackup` to restore it.
    *
+   * The file also has the majority replicas of `replicate` that are open on this handle, each as of a moment of its
+   * own. `uncovered` of the result names all other replicas.
+   *
    * @throws `BackupError` if the file cannot be written.
    * @throws The same errors as a read if there is no majority.
    * @example

@@ -73,7 +73,8 @@ export async function joinClusterLazily(options: JoinClusterOptions): Promise<Cl
 
 /**
  * Restores a file of `cluster.backup()` for the node that `startNode(options)` will start. One voter is enough; the
- * others must start without a state. Invalid options are rejected as by `startNode`.
+ * others must start without a state. The replicas of `replicate` go to their default folders. Invalid options are
+ * rejected as by `startNode`.
  *
  * @throws `BackupError` if the node already has a state; if the file is truncated, damaged or from a newer release; or
  *   if it has added credentials, and `decision` does not say which to revoke. Nothing is changed then.

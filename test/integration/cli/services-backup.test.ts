@@ -1,20 +1,31 @@
-// `corosync-services backup` and `restore` beside a daemon without a coordination server. With servers, they run in
-// test/interop/operations.test.ts.
+// `corosync-services backup` and `restore` through an embedded node, and beside a daemon without a coordination server.
+// With servers, they run in test/interop/operations.test.ts.
 
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { servicesTool } from '../../../src/cli/services.js'
 import { backupCommand } from '../../../src/cli/services-backup.js'
-import { connect, startNode } from '../../../src/index.js'
+import { connect, replicate, startNode } from '../../../src/index.js'
+import { makeSecrets } from '../../support/access/secrets.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { newStateFolder } from '../../support/library/loopback.js'
 import { freePort } from '../../support/processes/free-port.js'
 import { unless } from '../../support/requirements.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-backup-${process.pid}-`
+
+function counter() {
+  let count = 0
+  return {
+    apply: () => ++count,
+    snapshot: () => `${count}`,
+    restore: (bytes: Uint8Array) => (count = Number(`${Buffer.from(bytes)}`)),
+  }
+}
 
 describe('the backup and restore commands of corosync-services', () => {
   const cases: readonly [command: 'backup' | 'restore', args: readonly string[], error: RegExp][] = [
@@ -34,6 +45,34 @@ describe('the backup and restore commands of corosync-services', () => {
   }
 })
 
+describe('corosync-services backup over the network', () => {
+  it("has the majority replicas of the node's process, and warns of the others", async t => {
+    const folder = newStateFolder('corosync-backup-')
+    const [secrets, port, path] = [makeSecrets(join(folder, 'secrets')), await freePort(), join(folder, 'backup')]
+    const config = { nodeId: 1, clusterName: 'shop', nodes: [{ nodeId: 1, address: '127.0.0.1' }], port }
+    const options = { config, engine: 'dgram', encryption: { keyFile: secrets.ringKeyFile }, log: () => {} } as const
+    const address = `127.0.0.1:${port}`
+    let node = await startNode({ ...options, memoryOnly: true, listen: { ...secrets.listen, address } })
+    t.after(() => node.close().finally(() => rmSync(folder, { recursive: true })))
+    await (await replicate(node, 'seats', counter())).submit('')
+    await replicate(node, 'cursors', counter(), { quorum: 0 })
+    const lines: string[] = []
+    const terminal = { out: (line: string) => lines.push(line), err: (line: string) => lines.push(line) }
+    await backupCommand('backup', [path], '', terminal, { servers: [address], credentialFile: secrets.admin.file })
+    assert.match(
+      lines.join('\n'),
+      /warning: the replica 'cursors' is not covered.*\nwrote \d+ bytes .*, replica "seats"$/,
+    )
+    await node.close()
+
+    const stateDir = join(folder, 'restored')
+    await backupCommand('restore', [path, '--cluster-name=shop', '--node-id=1', '--state-dir', stateDir], '', terminal)
+    assert.ok(lines.at(-1)!.includes(`The replica 'seats' is in ${join(stateDir, 'services-shop-1/replica-seats')}`))
+    node = await startNode({ ...options, stateDir })
+    assert.equal(await (await replicate(node, 'seats', counter())).submit(''), 2)
+  })
+})
+
 describe('corosync-services without a coordination server', { skip: unless('binding') }, () => {
   let daemon: SingleDaemon
   before(async () => {
@@ -48,6 +87,19 @@ describe('corosync-services without a coordination server', { skip: unless('bind
     assert.equal(code, 1)
     assert.match(stderr, /there is no state to back up/)
     assert.equal(existsSync(path), false)
+  })
+
+  it("names a client's replica, which that client can back up although no service runs", async t => {
+    const path = join(daemon.folder, 'replica.backup')
+    const client = await connect({ prefix: PREFIX, memoryOnly: true })
+    t.after(() => client.close())
+    await (await replicate(client, 'seats', counter())).submit('')
+    const { services, replicas } = await client.backup(path)
+    assert.deepEqual({ services, replicas }, { services: [], replicas: ['seats'] })
+    await client.map('orders').set('4711', 1)
+    const { code, stderr } = await daemon.run(SERVICES, 'backup', path)
+    assert.equal(code, 0, stderr)
+    assert.match(stderr, /warning: the replica 'seats' is not covered, because this process does not hold its state/)
   })
 
   it('backs up the state that connected clients replicate, and restores it for a daemon or an embedded node', async t => {
