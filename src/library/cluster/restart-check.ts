@@ -1,7 +1,7 @@
 // Decides whether a node may be restarted, for `health.checkRestart`, `corosync-services --ready` and the status page.
 // It accepts only evidence that it has gathered itself. In: a cluster handle. Out: the reasons against a restart.
 
-import { listReplicas } from '../coordination/lifecycle/application-replicas.js'
+import { listReplicas, whyHungWithoutState } from '../coordination/lifecycle/application-replicas.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { spaceOf } from '../coordination/replica/disk/service-space.js'
 import { replicaStatus, type ServiceStatus } from '../coordination/replica/service-status.js'
@@ -27,7 +27,7 @@ interface CheckedReplica {
 const NO_LIST = (): ListedVoters => ({ lists: undefined, leaving: [] })
 
 export async function findRestartProblems(cluster: ClusterHandle, mayWrite: boolean): Promise<readonly string[]> {
-  const ofApplications = findVoterProblems(() => checkedApplications(cluster), mayWrite)
+  const ofApplications = findVoterProblems(async () => checkedApplications(cluster), mayWrite)
   return (
     await Promise.all([findStartProblems(cluster), findServiceProblems(cluster, mayWrite), ofApplications])
   ).flat()
@@ -50,12 +50,10 @@ export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): 
       reason: `writes would be refused for lack of space on ${nodesInWords(space.fullVoters)}`,
     }
   }
-  const judgeAll = async (replicas: Promise<readonly CheckedReplica[]>): Promise<readonly StopVerdict[]> =>
-    Promise.all((await replicas).map(judge))
   const ofServices = serverStopVerdicts(cluster.context.serverSocket, nodeId).then(
-    served => served ?? judgeAll(checkedServices(cluster)),
+    async served => served ?? Promise.all((await checkedServices(cluster)).map(judge)),
   )
-  return (await Promise.all([ofServices, judgeAll(checkedApplications(cluster))])).flat()
+  return (await Promise.all([ofServices, ...checkedApplications(cluster).map(judge)])).flat()
 }
 
 async function checkedServices(cluster: ClusterHandle): Promise<readonly CheckedReplica[]> {
@@ -72,14 +70,19 @@ async function checkedServices(cluster: ClusterHandle): Promise<readonly Checked
   }))
 }
 
-/** The restart of a replica that has stopped takes nothing away, and is its cure. So is that of a hanging `restore`. */
-async function checkedApplications(cluster: ClusterHandle): Promise<readonly CheckedReplica[]> {
-  return (await listReplicas(cluster)).flatMap(({ name, hasMajority, open, expected, fault }) => {
-    if (!hasMajority || open === undefined) return []
-    const { driver } = open
-    const hungNode = fault === undefined ? undefined : cluster.nodeId
-    if (hungNode !== undefined && driver.algorithm.state === 'waiting') return []
-    return { name, status: replicaStatus(name, driver, expected), probed: { driver, listed: NO_LIST, hungNode } }
+/** The restart of a replica that has stopped takes nothing away, and is its cure. */
+function checkedApplications(cluster: ClusterHandle): readonly CheckedReplica[] {
+  return listReplicas(cluster).flatMap(({ name, hasMajority, open, expected, fault }) => {
+    if (!hasMajority || open === undefined || whyHungWithoutState(open) !== undefined) return []
+    const { driver, registration } = open
+    const isHung = fault !== undefined
+    // This fails only while the node closes, and the probe then fails too.
+    const hungNodes = (): Promise<readonly number[]> => registration.hangNotice.nodes().catch(() => [])
+    return {
+      name,
+      status: replicaStatus(name, driver, expected),
+      probed: { driver, listed: NO_LIST, isHung, hungNodes },
+    }
   })
 }
 

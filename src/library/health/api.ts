@@ -70,7 +70,7 @@ export interface HealthSource {
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
   /** The part of `replicas` that belongs to applications in this process. */
-  applications?(): Promise<readonly ReplicaReading[]>
+  applications?(): readonly ReplicaReading[]
   /** The reasons against a restart, from the files of this node and the voters of its services. */
   restartProblems?(mayWrite: boolean): Promise<readonly string[]>
   /** Whether each service of this node would keep its majority if that node stopped. */
@@ -178,8 +178,8 @@ export class Health {
   }
 
   /** @internal */
-  async applicationReplicas(): Promise<readonly ReplicaReading[]> {
-    return (await this.#source.applications?.()) ?? []
+  applicationReplicas(): readonly ReplicaReading[] {
+    return this.#source.applications?.() ?? []
   }
 
   /** @internal */

@@ -6,6 +6,7 @@ import { EXPLAIN_FORMING } from '../../runtime/observe/keys.js'
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { Usage } from '../../runtime/observe/usage.js'
+import { whyHungWithoutState } from '../coordination/lifecycle/application-replicas.js'
 import { loadedReplicas } from '../coordination/lifecycle/service-replica.js'
 import { listenerSourceOf } from '../coordination/server/listener-reading.js'
 import { FeatureKey } from '../core/context.js'
@@ -14,6 +15,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { ConfiguredNodes } from '../core/nodelist/configured-nodes.js'
 import type { Strictness } from '../core/validation/ignored-input.js'
 import { settledWithin } from '../core/validation/wait-options.js'
+import { applicationReplicas } from '../replication/registry.js'
 import { type UncoveredReplica, uncoveredReplicas } from '../replication/uncovered.js'
 import type { HealthSource } from './api.js'
 import type { StopVerdict } from './check/service-findings.js'
@@ -93,15 +95,19 @@ export class ClusterHealthSource implements HealthSource {
   async replicas(): Promise<readonly ReplicaReading[]> {
     const served = await serverReadings(this.#cluster.context.serverSocket)
     await this.servicesLoaded()
-    return [...(served ?? (await serviceReadings(this.#cluster))), ...(await this.applications())]
+    return [...(served ?? (await serviceReadings(this.#cluster))), ...this.applications()]
   }
 
-  applications(): Promise<readonly ReplicaReading[]> {
+  applications(): readonly ReplicaReading[] {
     return applicationReadings(this.#cluster)
   }
 
-  uncovered(): Promise<readonly UncoveredReplica[]> {
-    return uncoveredReplicas(this.#cluster)
+  async uncovered(): Promise<readonly UncoveredReplica[]> {
+    const hung = [...applicationReplicas(this.#cluster)].flatMap(([name, replica]) => {
+      const reason = whyHungWithoutState(replica)
+      return reason === undefined ? [] : { name, reason }
+    })
+    return [...hung, ...(await uncoveredReplicas(this.#cluster))]
   }
 
   async availability(): Promise<AvailabilityReading | undefined> {

@@ -76,8 +76,8 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
 }
 
 /** The replicas of `replicate` in this process, including those that have failed. */
-export async function applicationReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
-  const readings = (await listReplicas(cluster)).map(({ name, open, expected, fault }): ReplicaReading => {
+export function applicationReadings(cluster: ClusterHandle): readonly ReplicaReading[] {
+  const readings = listReplicas(cluster).map(({ name, open, expected, fault }): ReplicaReading => {
     const faulty = fault !== undefined && { notReadyReason: fault, isBlocked: true }
     if (open === undefined) return { name, isDurable: false, ...faulty }
     return { ...readingOf(name, open.driver, expected), ...faulty, application: applicationOf(open, cluster.members) }

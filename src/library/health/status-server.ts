@@ -270,12 +270,8 @@ export class StatusServer {
 
   async #readUsage(): Promise<object> {
     const { health } = this.#options
-    const [reading, restartProblems, applications] = await Promise.all([
-      health.usage(),
-      this.#restart.reasons(),
-      health.applicationReplicas(),
-    ])
-    const replicas = applications.map(({ name, notReadyReason, isDurable, lag, application }) => ({
+    const [reading, restartProblems] = await Promise.all([health.usage(), this.#restart.reasons()])
+    const replicas = health.applicationReplicas().map(({ name, notReadyReason, isDurable, lag, application }) => ({
       name: name.slice(REPLICA_PREFIX.length),
       isReady: notReadyReason === undefined,
       problem: application?.difference ?? notReadyReason ?? application?.snapshotError,

@@ -26,8 +26,10 @@ export interface ProbedReplica {
   readonly driver: ReplicaDriver<unknown>
   /** Called again after the wait. */
   readonly listed: () => ListedVoters
-  /** This node, if the replica's state machine hangs. Its log still grows, but it serves nothing. */
-  readonly hungNode?: number | undefined
+  /** True if its state machine hangs. */
+  readonly isHung?: boolean
+  /** The nodes whose state machines hang. They still confirm writes, but serve nothing. Never rejects. */
+  readonly hungNodes?: () => Promise<readonly number[]>
 }
 
 /** Never rejects. */
@@ -39,9 +41,13 @@ export async function probeVoters(replica: ProbedReplica, mayWrite: boolean): Pr
   if (control === undefined) return undefined
   const change = pendingChange(control, listed())
   if (change !== undefined || !mayWrite) return change
+  // A restart is the cure. If every replica hangs, each must be allowed to be the first.
+  const hung = (!replica.isHung && (await replica.hungNodes?.())) || []
   return probe(replica, control, confirmed => {
-    const silent = neededVoters(algorithm.voters ?? [], confirmed)
+    const serving = confirmed.filter(node => /* rule: restart-discounts-hung-replica */ !hung.includes(node))
+    const silent = neededVoters(algorithm.voters ?? [], serving)
     if (silent.length === 0) return pendingChange(control, listed())
+    if (silent.every(node => hung.includes(node))) return hangsOn(silent)
     const cause = 'a process is frozen, or a disk hangs'
     return `${nodesInWords(silent)} did not confirm a write within ${VOTER_PROBE_MS} ms: ${cause}`
   })
@@ -49,21 +55,27 @@ export async function probeVoters(replica: ProbedReplica, mayWrite: boolean): Pr
 
 /** Whether the voters that confirm a new entry could go on without this node. Never rejects. */
 export async function probeStop(replica: ProbedReplica, nodeId: number): Promise<Omit<StopVerdict, 'service'>> {
-  const { driver, listed, hungNode } = replica
+  const { driver, listed } = replica
   const { algorithm } = driver
   const { control } = algorithm
   if (control === undefined) return { majority: 'unknown', reason: 'the replica has no voters' }
+  const allHung = (await replica.hungNodes?.()) ?? []
+  const hung = allHung.includes(nodeId) ? [] : allHung
   let lack: string | undefined
   const reason = await probe(replica, control, confirmed => {
     const voters = algorithm.voters ?? []
     const others = new Set(confirmed.filter(other => /* rule: stop-discounts-node */ other !== nodeId))
-    if (hungNode !== undefined) others.delete(hungNode)
+    // rule: stop-discounts-hung-replica
+    for (const node of hung) others.delete(node)
     const [count, needed] = [countVoters(voters, others), majorityOf(voters)]
     // Under the cluster's quorum, the voters that remain in the ring take over, however few they are.
     const remaining = control.quorateRing?.nodes.filter(other => other !== nodeId && voters.includes(other)) ?? []
     const canTakeOver = remaining.length > 0 && remaining.every(other => others.has(other))
     const unconfirmed = [...new Set(voters)].filter(voter => voter !== nodeId && !others.has(voter))
-    const cause = unconfirmed.length === 0 ? '' : `, because ${nodesInWords(unconfirmed)} did not confirm a write`
+    const why = unconfirmed.every(node => hung.includes(node))
+      ? hangsOn(unconfirmed)
+      : `${nodesInWords(unconfirmed)} did not confirm a write`
+    const cause = unconfirmed.length === 0 ? '' : `, because ${why}`
     lack =
       count >= needed || canTakeOver ? undefined : `${count} of ${new Set(voters).size} voters would remain${cause}`
     // A node without a replica takes nothing away, whatever the voters become.
@@ -73,9 +85,13 @@ export async function probeStop(replica: ProbedReplica, nodeId: number): Promise
   return { majority: lack !== undefined || control.isPartitioned ? 'lost' : 'unknown', reason }
 }
 
+function hangsOn(nodeIds: readonly number[]): string {
+  return `the state machine hangs on ${nodesInWords(nodeIds)}`
+}
+
 /** Commits an entry, and waits until `whyTooFew` accepts the nodes that have confirmed it. */
 async function probe(
-  { driver, hungNode }: ProbedReplica,
+  { driver, isHung }: ProbedReplica,
   control: MajorityControl,
   whyTooFew: (confirmed: readonly number[]) => string | undefined,
 ): Promise<string | undefined> {
@@ -92,7 +108,7 @@ async function probe(
   )
   const whyUnconfirmed = (): string | undefined => {
     // A state machine that hangs never reaches the entry.
-    if (hungNode !== undefined && control.logProgress.committed > before) entry ??= { length: before + 1 }
+    if (isHung && control.logProgress.committed > before) entry ??= { length: before + 1 }
     if (entry === undefined) return `a majority has not confirmed a write within ${VOTER_PROBE_MS} ms`
     if (entry instanceof Error) return entry.message
     return whyTooFew(control.nodesReaching(/* rule: probe-needs-new-entry */ entry.length))

@@ -158,9 +158,16 @@ export class MembershipDriver {
     }
     this.gossip.ringChanged(this.#now, cluster.members)
     const configured = await ConfiguredNodes.of(cluster)
+    let leaving: { readonly list: NodeList; readonly nodeIds: readonly number[] } | undefined
     configured.changing = {
       confirmsVoters: voters => this.#writer?.storing === undefined && this.gossip.confirmsVoters(this.#now, voters),
       leavingVoters: () => leavingVoters(this.gossip.list),
+      leavingNodes: () => {
+        const { list } = this.gossip
+        if (leaving?.list !== list)
+          leaving = { list, nodeIds: list.nodes.filter(({ isLeaving }) => isLeaving).map(({ nodeId }) => nodeId) }
+        return leaving.nodeIds
+      },
     }
     this.#tick()
   }

@@ -6,13 +6,13 @@ import type { ClusterHandle } from '../core/handle.js'
 import { syncReplica } from '../replication/commands.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../replication/driver.js'
-import { applicationReplicas } from '../replication/registry.js'
+import { applicationReplicas, followedVoters } from '../replication/registry.js'
 import type { FollowingReplica } from './list-editor.js'
 
 /** The replicas whose voters follow the node list. */
 export function followingReplicas(cluster: ClusterHandle): readonly FollowingReplica[] {
   const services = [...loadedReplicas(cluster)].filter(([, replica]) => replica.status !== undefined)
-  const others = [...applicationReplicas(cluster).values()].filter(({ voters }) => voters !== 'fixed')
+  const others = [...applicationReplicas(cluster).values()].filter(replica => followedVoters(replica) !== undefined)
   return [
     ...services.map(([name, { driver }]) => following(name, driver)),
     ...others.map(({ driver }) => following(driver.name, driver)),
@@ -34,7 +34,7 @@ export function replicaThatNeeds(
     const { voters = [], members } = replica.driver.algorithm
     const running = members.map(member => member.nodeId)
     const rest = new Set(staying.filter(id => id !== nodeId && running.includes(id)))
-    const isFixed = replica.voters === 'fixed'
+    const isFixed = followedVoters(replica) === undefined
     // If the voters follow the list, the removal of a node that runs no replica only helps.
     if (!voters.includes(nodeId) || !(isFixed || running.includes(nodeId))) continue
     const remaining = isFixed ? voters : voters.filter(voter => voter !== nodeId)

@@ -57,7 +57,7 @@ export async function completeStatus(cluster: ClusterHandle): Promise<readonly S
 export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
   checkOptions(options, WAIT_CHECKS, 'ready', cluster.context)
   const findMissing = async (): Promise<string | undefined> =>
-    whatIsMissing([...(await completeStatus(cluster)), ...(await applicationStatus(cluster))])
+    whatIsMissing([...(await completeStatus(cluster)), ...applicationStatus(cluster)])
   return untilReady(findMissing, options, cluster.context.timers)
 }
 

@@ -5,12 +5,13 @@ import { ClosedError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ApplicationMachine } from './application/machine.js'
 import type { ReplicaDriver } from './driver.js'
+import { type GroupNotice, hangNotice } from './group-notice.js'
+import type { WantedVoters } from './wanted-voters.js'
 
 export interface ApplicationReplica {
   readonly driver: ReplicaDriver<unknown>
   readonly machine: ApplicationMachine<unknown>
-  /** The voters follow all listed nodes, those without `shared_state: no`, or only `addVoter` and `removeVoter`. */
-  readonly voters: 'nodes' | 'configuration' | 'fixed'
+  readonly wanted: WantedVoters | undefined
   readonly registration: Registration
 }
 
@@ -35,6 +36,11 @@ export function stoppedReplicas(cluster: ClusterHandle): Map<string, StoppedRepl
   return cluster.context.feature(STOPPED, () => new Map())
 }
 
+/** The voters that the node list asks for. Undefined while they do not follow it, as beside the previous release. */
+export function followedVoters({ wanted, driver }: ApplicationReplica): readonly number[] | undefined {
+  return wanted?.followedBy(driver.algorithm.established)
+}
+
 export function whyStopped({ error }: StoppedReplica): string {
   return error === undefined ? 'it is restarting after an outage' : `it has stopped: ${error.message}`
 }
@@ -53,8 +59,7 @@ export function whyUnfit(replica: ApplicationReplica): string | undefined {
 export class Registration {
   /** The nodes on which this replica has seen another one. */
   readonly nodes = new Set<number>()
-  /** When it first became active. */
-  activeAt: number | undefined
+  readonly hangNotice: GroupNotice
   readonly #cluster: ClusterHandle
   readonly #name: string
   #replica: ApplicationReplica | undefined
@@ -66,13 +71,14 @@ export class Registration {
   constructor(cluster: ClusterHandle, name: string) {
     this.#cluster = cluster
     this.#name = name
+    this.hangNotice = hangNotice(cluster, name)
   }
 
   /** `isClosed` is false during an outage, although the driver is closed then. */
   changed(replica: Omit<ApplicationReplica, 'registration'>, isClosed: boolean): void {
-    const { driver } = replica
+    const { driver, machine } = replica
+    machine.calls.hangNotice = this.hangNotice
     for (const { nodeId } of driver.algorithm.members) this.nodes.add(nodeId)
-    if (driver.algorithm.state === 'active') this.activeAt ??= driver.timers.now()
     this.#replica = { ...replica, registration: this }
     if (isClosed) {
       // `ended` follows only when the replica has left its groups.

@@ -140,7 +140,6 @@ export class Replica<Result> {
     reopen?: () => Promise<ReplicaDirectory | undefined>,
   ) {
     const { machine } = setup
-    const voters = setup.configured?.mode ?? 'fixed'
     this.#wanted = setup.configured
     let { directory } = setup
     this.name = name
@@ -161,7 +160,7 @@ export class Replica<Result> {
         directory = await reopen?.()
       },
       onChange: (state, members) => {
-        this.#registration.changed({ driver: this.#driver, machine, voters }, state === 'closed')
+        this.#registration.changed({ driver: this.#driver, machine, wanted: this.#wanted }, state === 'closed')
         this.#wanted?.membersChanged(this.#driver.presence, members)
         options.onChange?.(state, members, this)
       },

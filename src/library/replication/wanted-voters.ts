@@ -17,7 +17,7 @@ const MODES = ['nodes', 'configuration', 'fixed'] as const
 const ASK_MS = 2000
 
 /** The voters follow all listed nodes, those without `shared_state: no`, or only `addVoter` and `removeVoter`. */
-export type VoterMode = (typeof MODES)[number]
+type VoterMode = (typeof MODES)[number]
 
 export class WantedVoters implements ChangingList {
   readonly mode: VoterMode
@@ -26,6 +26,7 @@ export class WantedVoters implements ChangingList {
   readonly #name: string
   readonly #configured: ConfiguredNodes | undefined
   #allNodes: NodeLists | undefined
+  #leaving: readonly number[] | undefined
   #presence: ReplicaPresence | undefined
   #members: readonly Member[] = []
   readonly #modes = new Map<string, VoterMode | undefined>()
@@ -50,7 +51,12 @@ export class WantedVoters implements ChangingList {
   get lists(): NodeLists | undefined {
     const lists = this.#configured?.lists
     if (lists === undefined || this.mode === 'configuration') return lists
-    if (this.#allNodes?.nodes !== lists.nodes) this.#allNodes = { ...lists, voters: lists.nodes }
+    // A node stays listed until no replica counts it as a voter.
+    const leaving = this.#configured!.changing?.leavingNodes?.()
+    if (this.#allNodes?.nodes !== lists.nodes || this.#leaving !== leaving) {
+      this.#allNodes = { ...lists, voters: lists.nodes.filter(node => !leaving?.includes(node)) }
+      this.#leaving = leaving
+    }
     return this.#allNodes
   }
 
@@ -59,7 +65,11 @@ export class WantedVoters implements ChangingList {
     if (this.mode === 'fixed') return
     const { nodes, voters } = this.lists ?? { nodes: this.#cluster.nodes, voters: this.#cluster.nodes }
     if (voters.includes(nodeId) === isVoter) return
-    const fact = !nodes.includes(nodeId) ? 'is not listed' : isVoter ? 'has shared_state: no' : 'is listed'
+    const fact = !nodes.includes(nodeId)
+      ? 'is not listed'
+      : isVoter
+        ? 'has shared_state: no, or is being removed'
+        : 'is listed'
     const message =
       `the voters of '${this.#name}' follow the node list, in which node ${nodeId} ${fact}: change that list, or ` +
       'pass followConfiguration: false to every replica'
@@ -105,11 +115,22 @@ export class WantedVoters implements ChangingList {
     return changing?.confirmsVoters(lists!.voters) ?? true
   }
 
-  #agreesWith(replicas: readonly Member[]): boolean {
+  /** The voters that these holders will choose. Undefined while their voters are fixed, by choice or by disagreement. */
+  followedBy(replicas: readonly Member[]): readonly number[] | undefined {
+    if (this.mode === 'fixed' || this.#dissenters(replicas).flat().length > 0) return undefined
+    return this.lists?.voters ?? []
+  }
+
+  #dissenters(replicas: readonly Member[]): [differing: Member[], silent: Member[]] {
     const others = replicas.filter(({ nodeId, pid }) => nodeId !== this.#cluster.nodeId || pid !== process.pid)
     const differing = others.filter(member => (this.#modes.get(keyOf(member)) ?? this.mode) !== this.mode)
     // 0.5.0 announces nothing, and its voters are fixed by default.
     const silent = this.mode === 'nodes' ? others.filter(member => !this.#modes.has(keyOf(member))) : []
+    return [differing, silent]
+  }
+
+  #agreesWith(replicas: readonly Member[]): boolean {
+    const [differing, silent] = this.#dissenters(replicas)
     if (differing.length > 0) this.#warn(differing, 'another value of followConfiguration. Give all the same')
     if (silent.length > 0) this.#ask(silent)
     else this.#missing = undefined

@@ -17,3 +17,17 @@ export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integratio
   ],
   'names each file': [['another key is accepted', skip('restart-needs-running-key')]],
 })
+
+export const APPLICATION_MUTATIONS: readonly TestedMutation[] = caughtIn(
+  'integration/library/health/application-replicas',
+  {
+    'may restart only while the others are healthy': [
+      ['a hung replica permits a restart', set('restart-discounts-hung-replica', 'true')],
+      ['a hung replica permits a stop', skip('stop-discounts-hung-replica')],
+    ],
+    'if no present one has the state': [['an empty replica is recovered', skip('cluster-recovery-needs-state')]],
+    'if a voter in the ring does not run it': [
+      ['a stopped application is overruled', skip('cluster-recovery-needs-present-voters')],
+    ],
+  },
+)

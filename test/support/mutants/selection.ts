@@ -15,7 +15,7 @@ import { PRIMARY_MUTATIONS } from './primary-rules.js'
 import { QUORUM_MUTATIONS } from './quorum-rules.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
 import { REPEAT_MUTATIONS } from './repeat-rules.js'
-import { RESTART_MUTATIONS } from './restart-rules.js'
+import { APPLICATION_MUTATIONS, RESTART_MUTATIONS } from './restart-rules.js'
 import { RETIRED_HOST_MUTATIONS } from './retired-host-rules.js'
 import { ROLE_MUTATIONS } from './role-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
@@ -38,6 +38,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...SICK_NODE_MUTATIONS,
   ...RETIRED_HOST_MUTATIONS,
   ...RESTART_MUTATIONS,
+  ...APPLICATION_MUTATIONS,
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,
   ...QUORUM_MUTATIONS,

@@ -4,10 +4,10 @@
 import { escapeControls } from '../../../base/printable.js'
 import { REPLICA_PREFIX } from '../../../runtime/observe/metrics.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { ConfiguredNodes } from '../../core/nodelist/configured-nodes.js'
 import {
   type ApplicationReplica,
   applicationReplicas,
+  followedVoters,
   stoppedReplicas,
   whyHung,
   whyStopped,
@@ -19,12 +19,6 @@ import {
   type ServiceStatus,
   unavailableStatus,
 } from '../replica/service-status.js'
-
-/**
- * How long a replica waits for its vote before it is ready without one. By default the voters do not change while a
- * replica runs the previous release, or has fixed voters.
- */
-export const VOTE_WAIT_MS = 10_000
 
 export interface ListedReplica {
   /** With a prefix, which keeps it apart from the names of services. */
@@ -38,23 +32,16 @@ export interface ListedReplica {
 }
 
 /** The replicas that the application has opened in this process, and not closed. */
-export async function listReplicas(cluster: ClusterHandle): Promise<readonly ListedReplica[]> {
+export function listReplicas(cluster: ClusterHandle): readonly ListedReplica[] {
   const { nodeId } = cluster
   const open = applicationReplicas(cluster)
-  const isConfigured = [...open.values()].some(({ voters }) => voters === 'configuration')
-  const configured = (isConfigured && (await ConfiguredNodes.of(cluster)).lists?.voters) || []
-  const expectedVoters = ({ voters, registration, driver }: ApplicationReplica): readonly number[] => {
-    if (voters === 'configuration') return configured
-    const now = driver.timers.now()
-    return voters === 'nodes' && now - (registration.activeAt ?? now) < VOTE_WAIT_MS ? [nodeId] : []
-  }
   const stopped = [...stoppedReplicas(cluster)].filter(([name]) => !open.has(name))
   return [
     ...Array.from(open, ([name, replica]) => ({
       name: replicaLabel(name),
       hasMajority: replica.driver.algorithm.control !== undefined,
       open: replica,
-      expected: { nodeId, voters: expectedVoters(replica), mustStore: true },
+      expected: { nodeId, voters: followedVoters(replica) ?? [], mustStore: true },
       fault: whyHung(replica),
     })),
     ...stopped.map(([name, replica]) => ({
@@ -75,14 +62,19 @@ export function replicaLabel(name: string): string {
  * The status for `ready()`. It does not wait for a voter that has never run the replica: an application on three of
  * five nodes would never start.
  */
-export async function applicationStatus(cluster: ClusterHandle): Promise<readonly ServiceStatus[]> {
-  return (await listReplicas(cluster))
+export function applicationStatus(cluster: ClusterHandle): readonly ServiceStatus[] {
+  return listReplicas(cluster)
     .filter(({ hasMajority }) => hasMajority)
     .map(({ name, open, expected, fault }) =>
       open === undefined || fault !== undefined
         ? unavailableStatus(name, fault ?? '')
         : replicaStatus(name, open.driver, { ...expected, unawaited: votersNeverSeen(open) }),
     )
+}
+
+/** Such a replica takes no part in the stop checks: it cannot probe, and its restart takes nothing away. */
+export function whyHungWithoutState(replica: ApplicationReplica): string | undefined {
+  return replica.driver.algorithm.state === 'waiting' ? whyHung(replica) : undefined
 }
 
 export function votersNeverSeen({ driver, registration }: ApplicationReplica): readonly number[] {

@@ -1,36 +1,17 @@
 // Tells the other nodes that a service has halted on this one, for `node list`. A process is a member of the group
 // `halted corosync-ts SERVICE` for as long as that lasts. In: halts and recoveries. Out: the services of each node.
 
-import type { Group } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { settledWithin } from '../../core/validation/wait-options.js'
+import { GroupNotice } from '../../replication/group-notice.js'
 
 const GROUP_PREFIX = 'halted corosync-ts '
 /** The groups cannot be read while a ring forms, and the list of nodes is needed most if that never ends. */
 const READ_MS = 2000
 
-export class HaltNotice {
-  readonly #cluster: ClusterHandle
-  readonly #name: string
-  #group: Promise<Group | undefined> | undefined
-  #left: Promise<unknown> = Promise.resolve()
-
-  constructor(cluster: ClusterHandle, service: string) {
-    this.#cluster = cluster
-    this.#name = `${GROUP_PREFIX}${service}`
-  }
-
-  publish(): void {
-    // A daemon has no `node list`.
-    if (this.#cluster.engine === 'daemon') return
-    // It fails only while the node closes.
-    this.#group ??= this.#left.then(() => this.#cluster.cpg.join(this.#name, { onEvent() {} })).catch(() => undefined)
-  }
-
-  withdraw(): void {
-    if (this.#group !== undefined) this.#left = this.#group.then(group => group?.leave()).catch(() => {})
-    this.#group = undefined
-  }
+/** Undefined beside a daemon, which has no `node list`. */
+export function haltNotice(cluster: ClusterHandle, service: string): GroupNotice | undefined {
+  return cluster.engine === 'daemon' ? undefined : new GroupNotice(cluster, `${GROUP_PREFIX}${service}`)
 }
 
 /** The names of the services that are known to have halted, in order, by node id. */

@@ -14,6 +14,7 @@ import type { Restarter } from '../../core/reconnect/restarter.js'
 import type { Timers } from '../../core/timers.js'
 import { BASE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
+import type { GroupNotice } from '../../replication/group-notice.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isAheadError, isDivergedError, isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { Lease, type LeaseHolder } from '../common/lease.js'
@@ -39,7 +40,7 @@ import type { SessionTable } from '../state/sessions.js'
 import { type Owner, SESSION_NODE_ID, type Ticket } from '../state/tickets.js'
 import { BackendLifecycle, isRefusal } from './backend-lifecycle.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
-import { HaltNotice } from './halt-notice.js'
+import { haltNotice } from './halt-notice.js'
 import type { ServerChoiceOptions } from './server-choice.js'
 import { connectToServer } from './server-choice.js'
 import { StateCopy } from './state-copy.js'
@@ -90,7 +91,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   readonly #listener: StateListener
   protected readonly lifecycle: BackendLifecycle<ServiceBackend<Result>>
   readonly #losses: StateLossReporter
-  readonly #haltNotice: HaltNotice
+  readonly #haltNotice: GroupNotice | undefined
   #copy: StateCopy<Machine, Result> | undefined
   #self: Owner
   #isActive = false
@@ -113,7 +114,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#create = create
     this.#listener = listener
     this.#losses = new StateLossReporter(cluster, service, this.clients)
-    this.#haltNotice = new HaltNotice(cluster, service)
+    this.#haltNotice = haltNotice(cluster, service)
     this.lifecycle = new BackendLifecycle(cluster, {
       start: () => this.#start(),
       started: () => this.#losses.compare(this.identity),
@@ -497,7 +498,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#setActive(isActive, this.cluster.context.reconnector?.cause?.message ?? reason, keeps)
     if (state !== 'active') return
     this.lifecycle.failure = undefined
-    this.#haltNotice.withdraw()
+    this.#haltNotice?.withdraw()
     this.#losses.compare(this.identity)
   }
 
@@ -517,7 +518,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       this.cluster.context.alert('error', message)
       if (isAheadError(error) && !traitsOf(this.#service).isTransient) this.#losses.report(message, true)
     }
-    if (isRefusal(error)) this.#haltNotice.publish()
+    if (isRefusal(error)) this.#haltNotice?.publish()
     if (isDivergedError(error)) this.#halt ??= { error, machine: this.#unstoredMachine }
     this.#connected = undefined
     this.clients.replica = undefined

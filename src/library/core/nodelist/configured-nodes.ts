@@ -31,6 +31,8 @@ export interface ChangingList {
   confirmsVoters(voters: readonly number[], replicas?: readonly Member[]): boolean
   /** The voters that are being removed. They may still have the only copy of a state. */
   leavingVoters(): readonly number[]
+  /** All nodes that are being removed. The same array until the list changes. */
+  leavingNodes?(): readonly number[]
 }
 
 export class ConfiguredNodes {

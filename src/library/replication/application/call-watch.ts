@@ -23,6 +23,8 @@ export class CallWatch {
   readonly snapshotTimes = new IntervalHistogram()
   /** Why the last `snapshot` has failed; undefined once one succeeds. */
   snapshotError: Error | undefined
+  /** Published while a call hangs. */
+  hangNotice: { publish(): void; withdraw(): void } | undefined
   readonly #host: MachineHost
   #call: { readonly name: CallName; readonly promise: PromiseLike<unknown>; since: number; hangs: boolean } | undefined
   #timer: Timer | undefined
@@ -67,7 +69,9 @@ export class CallWatch {
     const end = (): void => {
       if (this.#call === call) this.#call = undefined
       if (name === 'apply') this.applyTimes.add(this.now() - call.since)
-      if (call.hangs) this.#host.log('notice', `continues: its ${name}() has returned`)
+      if (!call.hangs) return
+      this.hangNotice?.withdraw()
+      this.#host.log('notice', `continues: its ${name}() has returned`)
     }
     promise.then(end, end)
     // One timer serves all calls, because a timer for each would slow down an asynchronous `apply`.
@@ -84,6 +88,7 @@ export class CallWatch {
 
   close(): void {
     this.#timer?.cancel()
+    this.hangNotice?.withdraw()
     this.#call = undefined
   }
 
@@ -96,8 +101,11 @@ export class CallWatch {
     const { hang, pending } = this
     if (pending === undefined) return
     if (hang === undefined) this.#checkAfter(Math.ceil(HANG_MS - pending.ms))
-    else if (!this.#call!.hangs) this.#host.log('error', hang)
-    this.#call!.hangs ||= hang !== undefined
+    else if (!this.#call!.hangs) {
+      this.#call!.hangs = true
+      this.#host.log('error', hang)
+      this.hangNotice?.publish()
+    }
   }
 
   /** Logs a failure unless it repeats the last one. Returns it as an error that names `snapshot`. */
