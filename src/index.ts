@@ -152,7 +152,13 @@ export type {
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'
 export type { Discarded, ReplicaState, ReplicasChange } from './library/replication/machine/types.js'
-export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
+export {
+  type AnyReplica,
+  type Replica,
+  type ReplicaOptions,
+  replicate,
+  type SubmitOptions,
+} from './library/replication/replicate.js'
 export type { UncoveredReplica } from './library/replication/uncovered.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
 export { connect } from './library/startup/connect.js'

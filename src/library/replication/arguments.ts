@@ -12,9 +12,11 @@ import {
   checkText,
   wrongArgument,
 } from '../core/validation/arguments.js'
+import { CALL_CHECKS } from '../core/validation/call-options.js'
 import { checkOptions } from '../core/validation/options.js'
 import type { StateMachine } from './application/types.js'
-import type { ReplicaOptions } from './replicate.js'
+import { checkHoldVersion } from './application/versions.js'
+import type { ReplicaOptions, SubmitOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'
 
 function checkGroup(cluster: unknown, name: unknown): asserts cluster is ClusterHandle {
@@ -52,6 +54,7 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
       quorumTimeoutMs: checkAmount,
       directory: checkText,
       fsync: checkBoolean,
+      holdVersion: checkHoldVersion,
       memoryOnly: checkBoolean,
       onDiscarded: checkFunction,
       onChange: checkFunction,
@@ -72,6 +75,13 @@ export async function configuredVoters(cluster: ClusterHandle): Promise<Configur
     CsError.INVALID_PARAM,
     'no node can hold a replica: all nodes of the configuration have shared_state: no',
   )
+}
+
+const SUBMIT_CHECKS = { ...CALL_CHECKS, placed: checkFunction }
+
+/** An unknown option is always an error: the caller may rely on it, for example as a time limit. */
+export function checkSubmitOptions(options: SubmitOptions): void {
+  checkOptions(options, SUBMIT_CHECKS, 'submit', { isStrict: true })
 }
 
 function checkQuorum(name: string, quorum: unknown): void {

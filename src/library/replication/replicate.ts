@@ -8,12 +8,15 @@ import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validation/arguments.js'
+import type { CallOptions } from '../core/validation/call-options.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
 import { ApplicationMachine } from './application/machine.js'
 import type { Snapshot, StateMachine } from './application/types.js'
-import { checkReplicate } from './arguments.js'
-import { submitCommand } from './commands.js'
+import { declaredVersions } from './application/versions.js'
+import { checkReplicate, checkSubmitOptions } from './arguments.js'
+import { abortableCommand, submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
+import { finalizeReplicas, upgradingApplication } from './finalize.js'
 import { guaranteesOf } from './guarantees.js'
 import { LastSnapshot } from './last-snapshot.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
@@ -41,6 +44,11 @@ export interface ReplicaOptions extends DiskOptions {
    * `removeVoter` change that. It must be the same for all replicas of a state.
    */
   readonly followConfiguration?: boolean
+  /**
+   * While this replica runs, the log does not rise above this version until `finalizeUpgrade` is called. Until then you
+   * can roll back to code that supports only that version. It needs the state machine's `supportedVersion`.
+   */
+  readonly holdVersion?: number
   // Figures: replication/driver.ts: QUORUM_TIMEOUT_MS
   /** How long commands wait for a missing quorum (default: 10 seconds). After that, `submit` rejects immediately. */
   readonly quorumTimeoutMs?: number
@@ -53,6 +61,15 @@ export interface ReplicaOptions extends DiskOptions {
   readonly onChange?: (state: ReplicaState, members: readonly Member[], replica: AnyReplica) => void
   /** The replica has closed. `error` is the reason, unless the application called `close`. */
   readonly onEnd?: (error: Error | undefined, replica: AnyReplica) => void
+}
+
+/** The options of `submit`. */
+export interface SubmitOptions extends CallOptions {
+  /**
+   * May be called before the result, when the command is ordered before everything that any node submits from then on.
+   * Only the loss of this node can undo that.
+   */
+  readonly placed?: (() => void) | undefined
 }
 
 /**
@@ -97,6 +114,7 @@ export async function replicate<Result>(
   await adapted.checkSnapshot()
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   const { quorum, hasMajority, path, fsync } = await guaranteesOf(cluster, name, options)
+  const versions = declaredVersions(machine, options, hasMajority)
   const configured = hasMajority ? await WantedVoters.of(cluster, name, options.followConfiguration) : undefined
   const openDirectory = async (): Promise<ReplicaDirectory | undefined> =>
     path === undefined ? undefined : openReplicaDirectory(cluster, name, path, fsync)
@@ -105,7 +123,7 @@ export async function replicate<Result>(
     const replica = new Replica(
       cluster,
       name,
-      { machine: adapted, quorum, configured, directory },
+      { machine: adapted, versions, quorum, configured, directory },
       options,
       openDirectory,
     )
@@ -125,6 +143,8 @@ export class Replica<Result> {
   /** The name that all replicas of this state share. */
   readonly name: string
   readonly #drivers: RestartingDriver<Result>
+  readonly #machine: ApplicationMachine<Result>
+  readonly #cluster: ClusterHandle
   readonly #registration: Registration
   readonly #wanted: WantedVoters | undefined
 
@@ -143,6 +163,8 @@ export class Replica<Result> {
     this.#wanted = setup.configured
     let { directory } = setup
     this.name = name
+    this.#machine = machine
+    this.#cluster = cluster
     this.#registration = new Registration(cluster, name)
     this.#drivers = new RestartingDriver(cluster, {
       create: callbacks =>
@@ -196,6 +218,11 @@ export class Replica<Result> {
     return this.#driver.algorithm.index
   }
 
+  /** The version of the log, as far as this replica has applied it. See `supportedVersion` of the state machine. */
+  get version(): number {
+    return this.#machine.version
+  }
+
   /**
    * Why this replica cannot write to its directory; undefined while it can. Other replicas continue without waiting for
    * it.
@@ -227,18 +254,23 @@ export class Replica<Result> {
    * or rejects with the error that it threw. With a majority as quorum, the command is then committed. The errors below
    * say in `applied` whether the command took effect.
    *
-   * `placed` may be called earlier, when the command is ordered before everything that any node submits from then on.
-   * Only the loss of this node can undo that.
+   * A function as the second argument is the option `placed`.
    *
    * @throws `NoQuorumError` if too few nodes are present.
    * @throws `CommandOutdatedError` if the command was in flight when this node was partitioned.
-   * @throws `ResultUnknownError` if the result was lost in a membership change or a loss of quorum.
+   * @throws `ResultUnknownError` if the result was lost in a membership change or a loss of quorum, or if `signal`
+   * aborted after the command was sent.
    * @throws `QueueFullError` if too many commands are pending.
    * @throws `ClosedError` if this replica closes first.
    */
-  submit(command: Bytes, placed?: () => void): Promise<Result> {
+  submit(command: Bytes, options?: SubmitOptions | (() => void)): Promise<Result> {
     try {
       const bytes = argumentBytes('command', command)
+      const isPlaced = typeof options === 'function'
+      if (!isPlaced && options !== undefined && options !== null) checkSubmitOptions(options)
+      const placed = isPlaced ? options : (options?.placed ?? undefined)
+      const signal = isPlaced ? undefined : options?.signal
+      if (signal) return abortableCommand(bytes, { signal, placed }, act => this.#drivers.write(act, bytes.length))
       return this.#drivers.write(driver => submitCommand(driver, bytes, placed), bytes.length)
     } catch (error) {
       return Promise.reject(error)
@@ -248,6 +280,22 @@ export class Replica<Result> {
   /** Resolves when this replica has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void> {
     return this.#drivers.sync()
+  }
+
+  /**
+   * Raises the log to this state machine's `supportedVersion`, in spite of holds and of voters that have never run a
+   * replica. No replica can return to older code afterwards. Resolves when this replica has that version. Rejects with
+   * CS_ERR_TRY_AGAIN, and changes nothing, if a replica runs older code, or a voter is down or has stopped its replica.
+   */
+  async finalizeUpgrade(): Promise<void> {
+    if (!this.#machine.declaresVersion) {
+      const reason = 'its state machine has no supportedVersion'
+      throw callError(CsError.NOT_SUPPORTED, `finalizing the upgrade of '${this.name}'`, reason)
+    }
+    if (this.state === 'closed') throw this.#driver.closeError('no')
+    const replica = upgradingApplication(() => this.#driver)
+    await finalizeReplicas(this.#cluster, [[this.name, replica]], reasons => reasons.map(([, reason]) => reason))
+    await this.sync()
   }
 
   /**
