@@ -360,6 +360,8 @@ export class ReplicaDriver<Result> implements Leaver {
     this.#close(this.closeError())
     // Leave the presence group first, because the owner may join again as soon as it is notified.
     await this.presence.leave().catch(() => {})
+    // An application's next replica needs the directory too.
+    if (this.#options.lastSnapshot !== undefined) await this.#options.directory?.close().catch(() => {})
     this.#options.onEnd(this.#failure)
   }
 

@@ -55,7 +55,7 @@ export function replicaLogMessages(
       warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is not a replica. The replicas ignore it.`),
     optimistic: ({ nodeId, pid }) =>
       warn(
-        `Process ${pid} on node ${nodeId} runs a replica '${name}' whose quorum is no majority, and cannot share a state with this one. Give all replicas the same quorum.`,
+        `Process ${pid} on node ${nodeId} runs a replica '${name}' whose quorum is no majority, and cannot share a state with this one. Give all replicas the same quorum: either the default, or quorum: 0.`,
       ),
     tooLarge: bytes =>
       warn(

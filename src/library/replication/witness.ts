@@ -10,6 +10,7 @@ import { checkWitness } from './arguments.js'
 import { MACHINE_VERSION_MAX } from './consensus/feature-rules.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { ReplicaDriver } from './driver.js'
+import { checkDefaultFolder } from './guarantees.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { ReplicaState } from './machine/types.js'
 import { MajorityReplica } from './majority/replica.js'
@@ -28,7 +29,7 @@ const NO_MACHINE = { apply: () => undefined, snapshot: () => new Uint8Array(), r
 
 /**
  * Runs a voter that holds no state, so that a state with two replicas survives the failure of either. The replicas of
- * that name must have a majority as quorum, and no `fsync`. Resolves when the join is delivered.
+ * that name must have a majority as quorum, and `fsync: false` or `memoryOnly`. Resolves when the join is delivered.
  *
  * @example
  * ```ts
@@ -41,6 +42,7 @@ const NO_MACHINE = { apply: () => undefined, snapshot: () => new Uint8Array(), r
 export async function witness(cluster: ClusterHandle, name: string, options: WitnessOptions = {}): Promise<Witness> {
   checkWitness(cluster, name, options)
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
+  await checkDefaultFolder(cluster, name, 'a witness')
   const joined = new Witness(cluster, name, options)
   await joined.join()
   return joined

@@ -11,6 +11,10 @@ import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader, UNVERSIONED }
 import type { CommandMeta, Snapshot, StateMachine } from './types.js'
 import { UnversionedMeta } from './unversioned-meta.js'
 
+const OTHER_INITIAL_STATE =
+  'replaces its initial state by a different one, with which the replicas have started. The initial state must be ' +
+  'equal on all nodes. To start with data, submit it as commands, or use restoreBackup'
+
 export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnapshot> {
   /** The version of the commands that are applied now. */
   version = 0
@@ -21,18 +25,20 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   hasChanged = false
   readonly calls: CallWatch
   readonly #machine: StateMachine<Result, Snapshot>
-  readonly #timers: MachineHost['timers']
+  readonly #host: MachineHost
   /** The header of the last restored snapshot. */
   #restored = UNVERSIONED
   /** `snapshot` returns chunks even at version 0, so it can store no state of that version. */
   #needsVersion = false
+  /** No snapshot has been restored yet. */
+  #isInitial = true
   #isClosed = false
 
   constructor(machine: StateMachine<Result, Snapshot>, host: MachineHost) {
     this.#machine = machine
     this.declaresVersion = machine.supportedVersion !== undefined
     this.calls = new CallWatch(host)
-    this.#timers = host.timers
+    this.#host = host
   }
 
   /** The replicated state of this adapter. */
@@ -130,7 +136,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     if (!(copy instanceof Promise)) return taken(copy)
     copy.then(release, release)
     calls.await('snapshot', released)
-    const watched = unlessStalled(copy, released, this.#timers, () => chunks)
+    const watched = unlessStalled(copy, released, this.#host.timers, () => chunks)
     return Object.assign(watched.then(taken, failed), { released })
   }
 
@@ -145,16 +151,33 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     return 'then' in view ? view.then(bytesOf) : bytesOf(view)
   }
 
-  restore(snapshot: Uint8Array): unknown {
+  restore(snapshot: Uint8Array, index?: number): unknown {
     // The first version needs an image of version 0 on every replica, so all would stop to commit at the rise. This
     // stops the deployment at its first node instead.
     // rule: unversioned-state-needs-whole-snapshot
     if (this.version === 0 && this.#needsVersion) throw unversionedChunksError()
     const { header, state, chunks } = decodeSnapshot(snapshot, this.version)
     this.#restoreHeader(header)
+    const wasInitial = this.#isInitial && !this.hasChanged
+    this.#isInitial = false
     this.hasChanged = false
     const meta = { version: header.version, chunks: chunksInSlices(chunks, this.calls) }
-    return this.#observe('restore', this.#machine.restore(state, meta))
+    const restore = (): unknown =>
+      this.#isClosed ? undefined : this.#observe('restore', this.#machine.restore(state, meta))
+    const comparing = index === 0 && wasInitial ? this.#compareInitial(state) : undefined
+    return isPromise(comparing) ? comparing.then(restore, restore) : restore()
+  }
+
+  /** Reports a preloaded state that the initial state of another replica replaces. */
+  #compareInitial(state: Uint8Array): unknown {
+    // That function may have changed the other state before the first command.
+    if (this.#machine.membersChanged !== undefined) return undefined
+    try {
+      return this.readSnapshot(own => own.equals(state) || this.#host.log('warning', OTHER_INITIAL_STATE))
+    } catch {
+      // The failure is logged, and the replica needs no snapshot to join.
+      return undefined
+    }
   }
 
   membersChanged(change: ReplicasChange): unknown {

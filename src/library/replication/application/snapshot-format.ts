@@ -41,6 +41,15 @@ export class SnapshotChunks {
     return this.#blocks
   }
 
+  equals(state: Uint8Array): boolean {
+    let at = 0
+    for (const block of this.blocks) {
+      if (Buffer.compare(block, state.subarray(at, at + block.length)) !== 0) return false
+      at += block.length
+    }
+    return at === state.length
+  }
+
   encode({ version, timeMs, tally }: SnapshotHeader): SnapshotView {
     if (version === 0) return viewOf(...this.blocks)
     const fields = new FieldWriter()

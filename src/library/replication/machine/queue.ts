@@ -266,7 +266,7 @@ export class MachineQueue<Result> {
 
   *#decode(input: SnapshotInput): RestoreSteps {
     const { index, parts } = yield* input.one(fields => ({ index: fields.u53(), parts: CommandParts.read(fields) }))
-    const install = yield* this.#machine.restoreInSteps?.(input) ?? this.#collect(input)
+    const install = yield* this.#machine.restoreInSteps?.(input) ?? this.#collect(input, index)
     return () => {
       this.#index = index
       this.#parts = parts
@@ -276,9 +276,9 @@ export class MachineQueue<Result> {
   }
 
   /** The decoder of a state machine that needs its snapshot in one piece. */
-  *#collect(input: SnapshotInput): RestoreSteps {
+  *#collect(input: SnapshotInput, index: number): RestoreSteps {
     const snapshot = yield* input.copy(input.remainingBytes)
-    return () => this.#machine.restore(snapshot)
+    return () => this.#machine.restore(snapshot, index)
   }
 
   restore(state: Uint8Array): void {
@@ -288,7 +288,7 @@ export class MachineQueue<Result> {
       const index = fields.u53()
       const parts = CommandParts.read(fields)
       this.#calls.call(
-        () => this.#machine.restore(fields.rest()),
+        () => this.#machine.restore(fields.rest(), index),
         () => {
           this.#index = index
           this.#parts = parts

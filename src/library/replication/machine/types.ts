@@ -46,7 +46,8 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   snapshot(): Snapshot
   /** The majority algorithm uses it instead of `snapshot`. */
   openSnapshot?(): MachineReading<SnapshotView>
-  restore(snapshot: Uint8Array): void
+  /** `index`: the number of commands in the history of the snapshot, if it is known. */
+  restore(snapshot: Uint8Array, index?: number): void
   /** The majority algorithm uses it instead of `restore`, for a snapshot that arrives or is read in parts. */
   restoreInSteps?(input: SnapshotInput): RestoreSteps
   membersChanged?(change: ReplicasChange): void

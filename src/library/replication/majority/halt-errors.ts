@@ -61,13 +61,6 @@ export function versionError(version: number, supported: number): ClusterError {
   return withCondition(new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${text}`), 'halted')
 }
 
-export function otherQuorumError(): ClusterError {
-  const text =
-    'the replicas whose quorum is no majority have left, and it cannot take over their state. To keep a state that ' +
-    'one of them still has, use their quorum. To start with an empty state, restart this process'
-  return withCondition(new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${text}`), 'halted')
-}
-
 export function isOtherClusterError(error: Error): boolean {
   return reasons.get(error) === 'other cluster'
 }

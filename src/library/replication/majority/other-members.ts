@@ -20,9 +20,16 @@ const SILENT_TIMEOUTS_MAX = 20
 const PRESENT = 96
 /** The type of the STATUS message of version 1, which optimistic replicas send whenever a process joins their group. */
 const OPTIMISTIC_REPLY = 3
+/** The offset of its flag for a sender that holds a state. */
+const HELD_AT = 24
+/** Only an optimistic replica with a state sends these types: COMMAND, MARKER, READY and SYNC. */
+const OF_OPTIMISTIC_HOLDER = [1, 4, 6, 8]
 
-/** `for core`: an ordinary message. `optimistic`: its sender has just been recognised. */
-export type Heard = 'for core' | 'optimistic' | 'asks for log' | 'other'
+/**
+ * `for core`: an ordinary message. `optimistic`: its sender has just been recognised. `other state`: it holds a
+ * state, and this replica has none.
+ */
+export type Heard = 'for core' | 'optimistic' | 'other state' | 'asks for log' | 'other'
 
 export class OtherMembers {
   /** Set once this replica has a log, or has seen one start. */
@@ -43,21 +50,23 @@ export class OtherMembers {
     this.#output = output
   }
 
-  /** Returns true if the last optimistic replica has left with the only state, which an empty one must not replace. */
-  membershipChanged(everyone: readonly Member[], left: readonly Member[]): boolean {
-    const hadState = !this.hasLog && left.some(member => this.#isOptimistic(member))
+  membershipChanged(everyone: readonly Member[], left: readonly Member[]): void {
     this.#everyone = everyone
     this.#timeouts = 0
     for (const member of left) {
       for (const set of [this.#majority, this.#optimistic, this.#reported]) set.delete(keyOf(member))
     }
-    return hadState && this.#optimistic.size === 0
   }
 
   hear(from: Member, bytes: Uint8Array): Heard {
     const type = bytes[3]!
     if (versionOf(bytes) !== 2) {
       const isReply = versionOf(bytes) === 1 && type === OPTIMISTIC_REPLY
+      const holds = isReply
+        ? bytes[HELD_AT] === 1
+        : this.#optimistic.has(keyOf(from)) && OF_OPTIMISTIC_HOLDER.includes(type)
+      // rule: optimistic-state-stops-empty-replica
+      if (holds && !this.hasLog && !this.#majority.has(keyOf(from))) return 'other state'
       if (!isReply || this.#optimistic.has(keyOf(from))) return 'other'
       this.#optimistic.add(keyOf(from))
       if (!this.#isOptimistic(from)) return 'other'
@@ -86,9 +95,7 @@ export class OtherMembers {
     const members = this.#everyone.filter(member => this.#optimistic.has(keyOf(member)))
     const nodes = [...new Set(members.map(({ nodeId }) => nodeId))]
     const cause = `replicas whose quorum is no majority run on ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`
-    const remedy =
-      'give this replica the same quorum, or stop them, which discards their state, and then restart this one'
-    return { kind: 'answers', nodes, text: `${cause}: ${remedy}` }
+    return { kind: 'answers', nodes, text: `${cause}: stop them, or give this replica the same, such as quorum: 0` }
   }
 
   /** `view` has the replicas of the current view. */

@@ -2,19 +2,11 @@
 // connects the consensus core (../consensus/core.ts) to the application's state machine (../machine/queue.ts). In:
 // events of a group with safe delivery, and commands. Out: messages to send, and results. It knows no groups or clocks.
 
-import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
 import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
 import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { FailedSnapshot, type SnapshotView } from '../../codecs/snapshot-view.js'
-import {
-  ClusterError,
-  CommandOutdatedError,
-  NoQuorumError,
-  ResultUnknownError,
-  unknownWithoutQuorum,
-  withCondition,
-} from '../../core/errors.js'
+import { CommandOutdatedError, NoQuorumError, ResultUnknownError, unknownWithoutQuorum } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
 import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nodes.js'
@@ -56,7 +48,8 @@ import type {
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
-import { haltError, otherQuorumError, versionError } from './halt-errors.js'
+import { haltError, versionError } from './halt-errors.js'
+import { besideOptimisticError, durabilityError } from './other-guarantees.js'
 import { encodeLogNotice, OtherMembers } from './other-members.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
@@ -659,9 +652,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     left: readonly MemberChange[] = [],
     joined: readonly MemberChange[] = [],
   ): void {
-    const isStateGone = this.#others.membershipChanged(everyone, left)
-    if (isStateGone && !this.#isClosed) this.#options.output.failed(otherQuorumError())
-    else this.#countMembers(left, joined)
+    this.#others.membershipChanged(everyone, left)
+    this.#countMembers(left, joined)
   }
 
   #countMembers(left: readonly MemberChange[] = [], joined: readonly MemberChange[] = []): void {
@@ -708,6 +700,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isClosed) return
     const heard = this.#others.hear(from, bytes)
     if (heard === 'for core') this.#deliver(from, bytes)
+    else if (heard === 'other state') this.#options.output.failed(besideOptimisticError(!keepsState(this.#self)))
     else if (heard === 'optimistic' && this.#others.hasLog) this.#countMembers()
     else if (heard === 'asks for log' && this.#others.hasLog) {
       this.#owesLogNotice = true
@@ -863,12 +856,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   unfit(isStateDurable: boolean): void {
-    const text = !keepsState(this.#self)
-      ? 'the state of this group is durable: a witness has no disk, and cannot vote'
-      : isStateDurable
-        ? 'the state of this group is durable: this replica needs a directory and fsync'
-        : 'the state of this group is not durable: this replica must not use fsync'
-    this.#options.output.failed(withCondition(new ClusterError(CsError.BAD_OPERATION, text), 'halted'))
+    const error = durabilityError(isStateDurable, !keepsState(this.#self), this.#core.kernel.hasDurableWrites)
+    this.#options.output.failed(error)
   }
 
   restore(state: Uint8Array): void {

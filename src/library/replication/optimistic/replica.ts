@@ -19,6 +19,7 @@ import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember, sameMemberList } from '../../core/members.js'
 import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
+import { versionOf } from '../consensus/messages.js'
 import { SnapshotBackoff } from '../consensus/transfer/failed-donors.js'
 import { DEFAULT_CHUNK_BYTES, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer/transfer.js'
 import { MachineCalls } from '../machine/calls.js'
@@ -31,6 +32,7 @@ import type {
   ReplicaState,
   ReplicationAlgorithm,
 } from '../machine/types.js'
+import { besideMajorityError } from '../majority/other-guarantees.js'
 import { sameState, winningStatus } from './election.js'
 import { IncomingState } from './incoming-state.js'
 import {
@@ -109,6 +111,8 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   // State that is local to this replica.
   /** Members that joined after this replica and have sent nothing, and therefore hold no state. */
   readonly #silent = new Set<string>()
+  /** Members that have sent a message of the majority algorithm. */
+  readonly #majority = new Set<string>()
   #held = false
   #ownTerm = 0
   readonly #history = new History()
@@ -247,6 +251,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#spoken.clear()
     // A member that was only partitioned returns as the same process, so keep it in the set of silent members.
     for (const member of left) if (member.reason !== 'nodedown') this.#silent.delete(keyOf(member))
+    for (const member of left) this.#majority.delete(keyOf(member))
     if (this.#phase !== 'joining') {
       for (const member of joined) if (member.reason === 'join') this.#silent.add(keyOf(member))
     }
@@ -281,6 +286,11 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     if (this.#phase !== 'electing' || this.#calls.isBusy) return []
     const missing = this.#members.filter(member => !sameMember(member, this.#self) && !this.#spoken.has(keyOf(member)))
+    // rule: majority-stops-empty-optimistic-replica
+    if (!this.#held && missing.some(member => this.#majority.has(keyOf(member)))) {
+      this.#options.output.failed(besideMajorityError())
+      return []
+    }
     const silent = missing.filter(member => this.#silent.has(keyOf(member)) || !includesMember(replicas, member))
     const lowest = without(this.#side, silent)[0]
     if ((silent.length > 0 || this.#wasMisheard()) && lowest !== undefined && sameMember(lowest, this.#self)) {
@@ -308,6 +318,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#phase === 'joining') return
     if (!includesMember(this.#everyone, from)) return
     const message = decodeOptimisticMessage(bytes)
+    if (message === undefined && versionOf(bytes) === 2) this.#majority.add(keyOf(from))
     if (message === undefined) return
     this.#hear(from)
     switch (message.type) {
@@ -527,7 +538,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
         const history = History.decode(opened.history)
         const lost = this.#held ? this.#history.missingFrom(history.points) : undefined
         if (lost !== undefined && lost.count > 0) output.discarded(lost)
-        const restored: unknown = machine.restore(opened.state)
+        const restored: unknown = machine.restore(opened.state, history.points[0]?.count)
         return isPromise(restored) ? restored.then(() => history) : history
       },
       history => {

@@ -58,24 +58,16 @@ const states = (replicas: readonly SimReplica[]) => replicas.map(({ core }) => c
 
 for (const isAgreed of [false, true]) {
   describe(`majority replicas beside an optimistic one, with ${isAgreed ? 'agreed' : 'safe'} delivery`, () => {
-    it('create no second state, name it, do not stop it, and fail when it leaves with its state', () => {
+    it('create no second state, name its quorum, and do not stop it', () => {
       const stage = new Stage(isAgreed)
       const optimistic = stage.start(3, 'optimistic')
       stage.pass(1)
       const replicas = NODES.map(id => stage.start(id, 'majority'))
-      stage.pass(40)
-      assert.deepEqual(states(replicas), ['electing', 'electing', 'electing'])
-      assert.deepEqual(replicas[0]!.optimistic, [3])
-      const refused = replicas[0]!.submit('refused')
-      replicas[0]!.core.quorumTimedOut!()
-      assert.match(`${refused.error}`, /replicas whose quorum is no majority run on node 3: give this replica the same/)
-      const [own, early] = [optimistic.submit('own'), replicas[1]!.submit('early')]
+      stage.pass(3)
+      for (const { failure } of replicas) assert.match(`${failure}`, /pass their quorum, such as quorum: 0/)
+      const own = optimistic.submit('own')
       stage.pass(1)
-      assert.deepEqual([own.state, early.state, replicas[1]!.core.pending], ['applied', 'pending', 1])
-
-      optimistic.kill()
-      stage.pass(5)
-      for (const { failure } of replicas) assert.match(`${failure}`, /quorum is no majority have left/)
+      assert.equal(own.state, 'applied')
     })
 
     it('keep their log, and transfer it to a new replica', () => {
@@ -90,7 +82,8 @@ for (const isAgreed of [false, true]) {
       replicas[2]!.submit('b')
       stage.pass(1)
       assert.deepEqual([states(replicas), replicas[2]!.list], [ACTIVE, ['a', 'b']])
-      assert.deepEqual([optimistic.core.state, replicas[0]!.optimistic], ['electing', [1]])
+      assert.deepEqual(replicas[0]!.optimistic, [1])
+      assert.match(`${optimistic.failure}`, /pass quorum: 'majority'/)
     })
   })
 }

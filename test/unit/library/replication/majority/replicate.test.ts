@@ -64,7 +64,8 @@ describe("a replica with quorum 'majority'", () => {
       if (early.length < 2) early.push(next.submit('b').catch(String))
       await quiesce(cpg)
     }
-    for (const error of await settled(cpg, Promise.all(early))) assert.match(`${error}`, /cannot take over their state/)
+    for (const error of await settled(cpg, Promise.all(early)))
+      assert.match(`${error}`, /pass their quorum, such as quorum: 0/)
   })
 
   async function keepsWhatWasAnswered(agreed: readonly number[]): Promise<void> {
