@@ -8,7 +8,9 @@ import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, type ReplicaOptions, replicate } from '../../../src/index.js'
 import { ClientListener } from '../../../src/library/access/listener.js'
 import { makeSecrets } from '../../support/access/secrets.js'
-import { changingCluster, KEY } from '../../support/library/changing-cluster.js'
+import { addressed, changingCluster, KEY } from '../../support/library/changing-cluster.js'
+import { eventually } from '../../support/processes/eventually.js'
+import { freePort } from '../../support/processes/free-port.js'
 import { unless } from '../../support/requirements.js'
 import { runTool } from '../../support/tools/run-tool.js'
 
@@ -52,6 +54,29 @@ describe("an application's replicas on real nodes", { skip: unless('loopback net
     await seats[2]!.close()
     assert.match((await services('--ready', '--timeout', '0')).stderr, /replica:seats: node 3 must store/)
     assert.equal((await health('--without', '2')).exit, '2')
+  })
+
+  it('are healthy after a restart, although no built-in service is in use', async t => {
+    const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY } })
+    for (const run of ['first', 'second']) {
+      const node = await site.start(1, addressed(1))
+      await open([node], 'seats')
+      assert.match((await node.health.explain('health')).text, /^OK: .*replica:seats is ready/, run)
+      await node.close()
+    }
+  })
+
+  it('are listed for the status page, with their problems', async t => {
+    const address = `127.0.0.1:${await freePort()}`
+    const site = await changingCluster(t, { engine: 'dgram', encryption: { key: KEY }, status: { address } })
+    const node = await site.start(1, addressed(1))
+    await open([node], 'seats')
+    const membersChanged = () => assert.fail('no rooms')
+    const rooms = await replicate(node, 'rooms', { ...machine(), membersChanged })
+    await eventually('the failure', () => rooms.state === 'closed')
+    const { replicas } = (await (await fetch(`http://${address}/usage.json`)).json()) as { replicas: object[] }
+    assert.match(JSON.stringify(replicas[0]), /"name":"rooms","isReady":false,"problem":"it has stopped: .*no rooms/)
+    assert.deepEqual(replicas[1], { name: 'seats', isReady: true, isDurable: true, index: 1, lag: 0, voters: [1] })
   })
 
   it('refuse the removal of a node that they need, and lose the voter in another', async t => {

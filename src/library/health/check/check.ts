@@ -46,7 +46,10 @@ export async function checkHealth(
     ...(replicas.size > 0 ? [`the coordination services ${state.isProbed ? 'are ready' : UNPROBED}`] : []),
     ...names.map(name => `${name} is ready`),
   ]
-  const ofServices = [...serviceFindings(view, state, replicas), ...fencingFindings(view, state)]
+  // An embedded node does not list the groups of the services that no application has used.
+  const areStopped = isWorking && replicas.size === 0 && (!state.isProbed || state.isBlocked)
+  const stopped = areStopped ? await stoppedServiceFindings(session, view) : []
+  const ofServices = [...stopped, ...serviceFindings(view, state, replicas), ...fencingFindings(view, state)]
   return healthResult(
     [...findings, ...ofServices, ...applicationFindings(view, state.applications)],
     checked.join(', '),
@@ -77,7 +80,6 @@ async function look(session: ExplainSession): Promise<Look> {
   // The group service does not answer while a ring forms.
   const isWorking = view.quorum !== undefined && view.forming === undefined && view.silent.length === 0
   const replicas = isWorking ? await replicaNodes(session) : new Map<string, readonly number[]>()
-  if (isWorking && replicas.size === 0) findings.push(...(await stoppedServiceFindings(session, view)))
   return { view, findings, replicas, isWorking }
 }
 
