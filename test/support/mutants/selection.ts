@@ -19,6 +19,7 @@ import { APPLICATION_MUTATIONS, RESTART_MUTATIONS } from './restart-rules.js'
 import { RETIRED_HOST_MUTATIONS } from './retired-host-rules.js'
 import { ROLE_MUTATIONS } from './role-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
+import { SNAPSHOT_MUTATIONS } from './snapshot-rules.js'
 import { UNORDERED_MUTATIONS } from './unordered-rules.js'
 
 export type CampaignMutation = TestedMutation | BrokenRule
@@ -42,6 +43,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,
   ...QUORUM_MUTATIONS,
+  ...SNAPSHOT_MUTATIONS,
 ]
 
 /**

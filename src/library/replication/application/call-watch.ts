@@ -4,7 +4,7 @@
 import { IntervalHistogram } from '../../../runtime/observe/interval-histogram.js'
 import type { Timer, Timers } from '../../core/timers.js'
 
-/** A call that keeps commands waiting for this long counts as hanging. It is the default timeout of a missing quorum. */
+/** A call that keeps commands waiting for this long counts as hanging. They wait as long for a missing quorum. */
 export const HANG_MS = 10_000
 
 export type CallName = 'apply' | 'snapshot' | 'restore' | 'membersChanged'

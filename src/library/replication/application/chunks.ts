@@ -1,5 +1,5 @@
 // Passes the chunks of a snapshot from and to the application in time slices, so that its event loop stays free. In:
-// the result of `snapshot`, or the chunks for `restore`. Out: a copy of the former, and an async iterable of the latter.
+// the result of `snapshot`, or the chunks for `restore`. Out: a copy of that result, or an async iterable.
 
 import type { Timer } from '../../core/timers.js'
 import { argumentBytes, isPromise } from '../../core/validation/arguments.js'

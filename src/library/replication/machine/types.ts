@@ -61,7 +61,7 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   isBookkeeping?(command: Uint8Array): boolean
 }
 
-/** The result of a call that reads the state. Commands wait for a promise, or only for its `released` if it has that. */
+/** The result of a call that reads the state. Commands wait for a promise, or only for its `released`, if any. */
 export type MachineReading<Value> = Value | (PromiseLike<Value> & { readonly released?: PromiseLike<unknown> })
 
 /** The allowed return types of `snapshot`. */

@@ -1,0 +1,24 @@
+// The rules of the snapshots of applications, each broken, and the test that then fails.
+// `npm run campaign mutations` runs them.
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip } from './edits.js'
+
+export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('unit/library/replication/application/snapshots', {
+    'cannot be in chunks at version 0': [['chunks lose their boundaries', force('chunks-need-version', false)]],
+    'is not restored at version 0 by code': [
+      ['code that needs a version takes an older state', force('unversioned-state-needs-whole-snapshot', false)],
+    ],
+  }),
+  ...caughtIn('integration/library/replication/snapshots', {
+    'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],
+    'of all replicas under load': [['a close leaves the last commands in the log', skip('close-waits-for-commits')]],
+    'stores no command that follows': [['entries follow the last image', skip('no-entry-after-last-image')]],
+    'on the donor is replaced': [
+      ['only the lowest holder offers', set('next-holder-replaces-failed-donor', 'holders.find(keepsState)')],
+      ['a failed snapshot closes its replica', force('failed-snapshot-closes-no-replica', false)],
+    ],
+    'at the old version delays the rise': [['a version rises untried', force('rise-needs-working-snapshot', false)]],
+  }),
+]
