@@ -18,6 +18,7 @@ import {
   levelLimits,
   levelOfOldLog,
   supportedLevelOf,
+  unblockedLevel,
 } from './upgrade.js'
 
 export class LogChanges {
@@ -124,7 +125,11 @@ export class LogChanges {
     if (!mayBecomeDurable && !isUpgrade(features.level, supportedLevelOf(options))) return
     if (!mayBecomeDurable && !isUpgrade(features.level, allowedLevelOf(options))) return
     const reports = group.reportsOfAll
-    if (reports === undefined) return
+    if (reports === undefined) {
+      // After a rolling restart only a witness may have all reports. An application's RELEASE has all that counts.
+      if (options.versions !== undefined) this.#proposeUpgrade(unblockedLevel(this.#context), [])
+      return
+    }
     const level = commonLevel(this.#context, voters, reports)
     this.#proposeUpgrade(level, mayBecomeDurable ? durableDirectoryIds(level, voters, reports) : [])
   }

@@ -139,6 +139,11 @@ export function levelLimits(context: ReplicaContext): readonly LevelLimit[] {
   return limits.filter(({ level }) => isUpgrade(level, supported))
 }
 
+/** The highest level that none of those limits blocks. */
+export function unblockedLevel(context: ReplicaContext): number {
+  return Math.min(supportedLevelOf(context.options), ...levelLimits(context).map(({ level }) => level))
+}
+
 /** A finalize overrides holds and hosts that only vote, but never shuts out a replica that may be older. */
 export function blocksFinalize({ cause }: LevelLimit): boolean {
   return cause !== 'held' && cause !== 'no replica'

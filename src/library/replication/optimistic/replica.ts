@@ -31,6 +31,7 @@ import type {
   ReplicaOutput,
   ReplicaState,
   ReplicationAlgorithm,
+  Withdrawal,
 } from '../machine/types.js'
 import { besideMajorityError } from '../majority/other-guarantees.js'
 import { sameState, winningStatus } from './election.js'
@@ -185,8 +186,14 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   /** Calls back once: when the command has been applied locally, or when it never will be. */
-  submit(data: Uint8Array, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
-    this.#add(data, resolve, reject)
+  submit(
+    data: Uint8Array,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+    _placed?: () => void,
+    withdrawal?: Withdrawal,
+  ): void {
+    this.#add(data, resolve, reject, withdrawal)
   }
 
   /** Calls back when this replica has applied all commands that were acknowledged before the call. */
@@ -194,12 +201,18 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#add(undefined, resolve, reject)
   }
 
-  #add(data: Uint8Array | undefined, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
+  #add(
+    data: Uint8Array | undefined,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+    withdrawal?: Withdrawal,
+  ): void {
     if (this.#closedBy !== undefined) {
       reject(this.#closedBy)
       return
     }
-    this.#submissions.add(data, resolve, reject)
+    const submission = this.#submissions.add(data, resolve, reject)
+    if (withdrawal !== undefined) withdrawal.withdraw = () => this.#submissions.withdraw(submission)
     this.#review()
   }
 
