@@ -158,15 +158,15 @@ export class MembershipDriver {
     }
     this.gossip.ringChanged(this.#now, cluster.members)
     const configured = await ConfiguredNodes.of(cluster)
-    let leaving: { readonly list: NodeList; readonly nodeIds: readonly number[] } | undefined
+    let staying: { readonly list: NodeList; readonly nodeIds: readonly number[] } | undefined
     configured.changing = {
       confirmsVoters: voters => this.#writer?.storing === undefined && this.gossip.confirmsVoters(this.#now, voters),
       leavingVoters: () => leavingVoters(this.gossip.list),
-      leavingNodes: () => {
+      stayingNodes: () => {
         const { list } = this.gossip
-        if (leaving?.list !== list)
-          leaving = { list, nodeIds: list.nodes.filter(({ isLeaving }) => isLeaving).map(({ nodeId }) => nodeId) }
-        return leaving.nodeIds
+        if (staying?.list !== list)
+          staying = { list, nodeIds: list.nodes.filter(({ isLeaving }) => !isLeaving).map(({ nodeId }) => nodeId) }
+        return staying.nodeIds
       },
     }
     this.#tick()

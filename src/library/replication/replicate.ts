@@ -22,7 +22,7 @@ import { LastSnapshot } from './last-snapshot.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, ReplicaState } from './machine/types.js'
 import { Registration } from './registry.js'
-import { RestartingDriver } from './restarting-driver.js'
+import { predecessorLeft, RestartingDriver } from './restarting-driver.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
 import { WantedVoters } from './wanted-voters.js'
@@ -109,10 +109,12 @@ export async function replicate<Result>(
   const adapted = new ApplicationMachine(machine, {
     timers: cluster.context.timers,
     nextTurn,
-    log: (level, text) => cluster.context.log(level, `The replica '${name}' ${text}.`),
+    log: (level, text) =>
+      cluster.context[level === 'notice' ? 'log' : 'alert'](level, `The replica '${name}' ${text}.`),
   })
   await adapted.checkSnapshot()
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
+  await predecessorLeft(cluster, name)
   const { quorum, hasMajority, path, fsync } = await guaranteesOf(cluster, name, options)
   const versions = declaredVersions(machine, options, hasMajority)
   const configured = hasMajority ? await WantedVoters.of(cluster, name, options.followConfiguration) : undefined

@@ -3,6 +3,7 @@
 // function that creates a driver. Out: the current driver, and callbacks that hide the change.
 
 import { invokeCallback } from '../core/callbacks.js'
+import { FeatureKey } from '../core/context.js'
 import { ClosedError, withFate } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -17,6 +18,20 @@ export interface RestartingDriverOptions<Result> extends DriverCallbacks {
   create(callbacks: DriverCallbacks): ReplicaDriver<Result>
   /** Runs before each further `create`, when the previous driver has closed its directory. */
   prepare?(): Promise<void>
+}
+
+/** The drivers that have closed, and may still have their groups or their directory. */
+const CLOSING = new FeatureKey<Map<string, ReplicaDriver<unknown>>>()
+
+function closingDrivers(cluster: ClusterHandle): Map<string, ReplicaDriver<unknown>> {
+  return cluster.context.feature(CLOSING, () => new Map())
+}
+
+/** Calls reject before their replica has left, and the application may open it again at once. */
+export async function predecessorLeft(cluster: ClusterHandle, name: string): Promise<void> {
+  const driver = closingDrivers(cluster).get(name)
+  await driver?.close().catch(() => {})
+  await driver?.presence.leave().catch(() => {})
 }
 
 export class RestartingDriver<Result> {
@@ -136,6 +151,8 @@ export class RestartingDriver<Result> {
     const driver: ReplicaDriver<Result> = this.#options.create({
       onChange: (state, members) => this.#changed(driver, state, members),
       onEnd: error => {
+        const closing = closingDrivers(this.#cluster)
+        if (closing.get(driver.name) === driver) closing.delete(driver.name)
         if (driver === this.current && !this.#restarter?.isRestarting && !this.#end) this.#options.onEnd(error)
       },
     })
@@ -144,7 +161,10 @@ export class RestartingDriver<Result> {
 
   #changed(driver: ReplicaDriver<Result>, state: ReplicaState, members: readonly Member[]): void {
     if (this.#end !== undefined || driver === this.#retired) return
-    if (state === 'closed') this.#wake()
+    if (state === 'closed') {
+      closingDrivers(this.#cluster).set(driver.name, driver)
+      this.#wake()
+    }
     if (state === 'closed' && !driver.isRefusing && this.#interrupted(driver.closeError(), true)) {
       this.#previous ??= { stateId: driver.status.stateId, index: driver.algorithm.index }
       this.#options.onChange('joining', [])

@@ -26,7 +26,6 @@ export class WantedVoters implements ChangingList {
   readonly #name: string
   readonly #configured: ConfiguredNodes | undefined
   #allNodes: NodeLists | undefined
-  #leaving: readonly number[] | undefined
   #presence: ReplicaPresence | undefined
   #members: readonly Member[] = []
   readonly #modes = new Map<string, VoterMode | undefined>()
@@ -52,11 +51,9 @@ export class WantedVoters implements ChangingList {
     const lists = this.#configured?.lists
     if (lists === undefined || this.mode === 'configuration') return lists
     // A node stays listed until no replica counts it as a voter.
-    const leaving = this.#configured!.changing?.leavingNodes?.()
-    if (this.#allNodes?.nodes !== lists.nodes || this.#leaving !== leaving) {
-      this.#allNodes = { ...lists, voters: lists.nodes.filter(node => !leaving?.includes(node)) }
-      this.#leaving = leaving
-    }
+    const voters = this.#configured!.changing?.stayingNodes?.() ?? lists.nodes
+    if (this.#allNodes?.nodes !== lists.nodes || this.#allNodes.voters !== voters)
+      this.#allNodes = { ...lists, voters, ignoresSharedState: true }
     return this.#allNodes
   }
 

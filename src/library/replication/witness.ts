@@ -14,7 +14,7 @@ import { checkDefaultFolder } from './guarantees.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { ReplicaState } from './machine/types.js'
 import { MajorityReplica } from './majority/replica.js'
-import { RestartingDriver } from './restarting-driver.js'
+import { predecessorLeft, RestartingDriver } from './restarting-driver.js'
 
 /** The callbacks of `witness`. */
 export interface WitnessOptions {
@@ -42,6 +42,7 @@ const NO_MACHINE = { apply: () => undefined, snapshot: () => new Uint8Array(), r
 export async function witness(cluster: ClusterHandle, name: string, options: WitnessOptions = {}): Promise<Witness> {
   checkWitness(cluster, name, options)
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
+  await predecessorLeft(cluster, name)
   await checkDefaultFolder(cluster, name, 'a witness')
   const joined = new Witness(cluster, name, options)
   await joined.join()

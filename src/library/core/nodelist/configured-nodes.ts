@@ -23,6 +23,8 @@ export interface NodeLists {
   readonly voters: readonly number[]
   /** Set if some ids are guesses (member-list.ts). A voter that is not in the lists may then still be configured. */
   readonly isPartial?: true
+  /** Set if all nodes vote, as they do by default on the state of an application. */
+  readonly ignoresSharedState?: true
 }
 
 /** The facts about a changing node list that the configuration map does not have. */
@@ -31,8 +33,8 @@ export interface ChangingList {
   confirmsVoters(voters: readonly number[], replicas?: readonly Member[]): boolean
   /** The voters that are being removed. They may still have the only copy of a state. */
   leavingVoters(): readonly number[]
-  /** All nodes that are being removed. The same array until the list changes. */
-  leavingNodes?(): readonly number[]
+  /** The listed nodes that are not being removed. The map follows later. The same array until the list changes. */
+  stayingNodes?(): readonly number[]
 }
 
 export class ConfiguredNodes {

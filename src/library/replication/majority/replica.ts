@@ -313,6 +313,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (optimistic !== undefined || blockingReason === undefined) return optimistic ?? switchObstacle(this.#core)
     const { configuration, recoveryHint } = this.#options
     const { certainty, kernel, rules } = this.#core
+    const lists = configuration?.()
     return toBlockingReason(blockingReason, {
       recoveryHint,
       loneNodeAdvice: this.#options.loneNodeAdvice,
@@ -322,7 +323,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       keptOut: this.#options.keptOut?.advice,
       replicas: this.#replicas.map(({ nodeId }) => nodeId),
       excluded: this.#excluded,
-      isConfigurable: this.isBlank && configuration?.() !== undefined && this.primary === undefined,
+      isConfigurable: this.isBlank && lists !== undefined && !lists.ignoresSharedState && this.primary === undefined,
       isRestored: kernel.log.features.restoredAt > 0 && kernel.log.voters.length === 0,
       hasPrimary: this.primary !== undefined,
       hasMovedDisk: this.primary?.hasMovedDisk,

@@ -11,6 +11,7 @@ import { fakeCluster, settled } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
 import { Diary } from '../../../support/replication/diary.js'
 import { DiaryNodes } from '../../../support/replication/diary-nodes.js'
+import { unless } from '../../../support/requirements.js'
 
 describe('a replica in a test cluster', () => {
   it('acknowledges no command in a minority', async t => {
@@ -73,7 +74,7 @@ describe('a replica in a test cluster', () => {
   }
 })
 
-describe('a replica on an embedded node', () => {
+describe('a replica on an embedded node', { skip: unless('loopback network') }, () => {
   it('needs a directory or memoryOnly if the node has no stateDir', async t => {
     const site = await changingCluster(t, { engine: 'dgram' })
     const { stateDir, ...options } = site.describe(1, addressed(1))
@@ -96,6 +97,17 @@ describe('a replica on an embedded node', () => {
     await using inMemory = await startNode({ ...site.describe(1, addressed(1)), memoryOnly: true })
     await assert.rejects(replicate(inMemory, 'a', new Diary()), /has a state in .*replica-a, which memoryOnly would/)
     assert.equal(await (await replicate(inMemory, 'b', new Diary())).submit('a'), 1)
+  })
+
+  it('can be opened with the matching option as soon as it has been refused', async t => {
+    const site = await changingCluster(t, { engine: 'dgram' })
+    const [one, two] = await site.found(1, 2)
+    await (await replicate(one, 'a', new Diary(), { quorum: 0 })).submit('a')
+    await assert.rejects(
+      replicate(two, 'a', new Diary()).then(replica => replica.active()),
+      /quorum: 0/,
+    )
+    assert.equal(await (await replicate(two, 'a', new Diary(), { quorum: 0 })).submit('b'), 2)
   })
 
   it('can be opened again from onEnd', async t => {
