@@ -44,7 +44,7 @@ const { startNode, replicate } = (await loadRelease(build)).library
 const nodes = [1, 2, 3].map(id => ({ nodeId: id, address: `127.0.0.${id}` }))
 const cluster = await startNode({
   config: { nodeId: Number(nodeId), nodes, port: Number(port), clusterName: 'seats', token: 3000 },
-  stateDir: join(folder, 'node'),
+  stateDir: folder,
   engine: 'dgram',
   log: ({ level, message }) => console.error(`${level}: ${message}`),
 })
