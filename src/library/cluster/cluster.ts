@@ -83,16 +83,17 @@ export class Cluster extends ClusterHandle {
 
   /**
    * The feature level of each built-in service whose state this node has, the version of each node, and what blocks
-   * the next level.
+   * the next level. It is followed by the version of each replica of this process that has a `supportedVersion`.
    */
   upgradeStatus(): Promise<readonly UpgradeStatus[]> {
     return upgradeStatus(this)
   }
 
   /**
-   * Switches all built-in services to the feature level of this release, in spite of a hold. No node can return to an
-   * older release afterwards. Resolves with the names of the services that have switched. Rejects with
-   * CS_ERR_TRY_AGAIN, and changes nothing, if a replica runs an older release or a voter is down.
+   * Switches all built-in services to the feature level of this release, and the replicas of this process to their
+   * `supportedVersion`, in spite of holds. No node can return to older code afterwards. Resolves with the names of
+   * those that have switched. Rejects with CS_ERR_TRY_AGAIN, and changes nothing, if a replica runs older code or a
+   * voter is down.
    */
   finalizeUpgrade(): Promise<readonly string[]> {
     return finalizeUpgrade(this)

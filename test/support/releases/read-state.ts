@@ -26,7 +26,7 @@ function writtenIn(folder: string): Written {
 }
 
 /** Returns a folder that has the committed files of a release (test/data/releases/README.md) while the suite runs. */
-export function filesOf(version: ReleasedVersion): string {
+export function filesOf(version: ReleasedVersion | 'versioned'): string {
   const folder = newStateFolder('corosync-stored-')
   before(() => execFileSync('tar', ['-xzf', join(THIS_BUILD, `test/data/releases/${version}.tar.gz`), '-C', folder]))
   after(() => rmSync(folder, { recursive: true }))
