@@ -17,18 +17,24 @@ export interface HostReport {
   readonly supportedLevel: number
   /** True if the host may have a state of the coordination services on disk. */
   readonly hasStoredState: boolean
+  /** A filter of the names of applications whose state an embedded node has found at its start. */
+  readonly replicas?: string | undefined
 }
 
-export function hostReportText({ version, supportedLevel, hasStoredState }: HostReport): string {
-  return `${hasStoredState ? 1 : 0} ${supportedLevel} ${version}`.slice(0, HOST_REPORT_LENGTH_MAX)
+export function hostReportText({ version, supportedLevel, hasStoredState, replicas }: HostReport): string {
+  const last = replicas === undefined ? '' : ` ${replicas}`
+  return `${hasStoredState ? 1 : 0} ${supportedLevel} ${version}`.slice(0, HOST_REPORT_LENGTH_MAX - last.length) + last
 }
 
 /** Parses the value of HOST_REPORTS_KEY. Later releases may append fields to a line. */
 export function parseHostReports(text: string): ReadonlyMap<number, HostReport> {
   return new Map(
-    Array.from(text.matchAll(/^(\d+) ([01]) (\d+) (\S+)/gm), ([, nodeId, stored, level, version = '']) => [
-      Number(nodeId),
-      { version, supportedLevel: Number(level), hasStoredState: stored === '1' },
-    ]),
+    Array.from(
+      text.matchAll(/^(\d+) ([01]) (\d+) (\S+)(?: (\S+))?/gm),
+      ([, nodeId, stored, level, version = '', replicas]) => [
+        Number(nodeId),
+        { version, supportedLevel: Number(level), hasStoredState: stored === '1', ...(replicas && { replicas }) },
+      ],
+    ),
   )
 }

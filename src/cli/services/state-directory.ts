@@ -5,7 +5,6 @@ import { dirname } from 'node:path'
 import { hasPrimaryComponent } from '../../engine/config/shared-state.js'
 import { folderProblem } from '../../library/coordination/replica/disk/folder-check.js'
 import { mayHoldState } from '../../library/coordination/replica/disk/host-marker.js'
-import { readHostReports } from '../../library/coordination/replica/disk/host-reports.js'
 import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/disk/host-storage.js'
 import { findOtherFolders, formerFolderProblem } from '../../library/coordination/replica/disk/other-folders.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
@@ -13,6 +12,7 @@ import { storageOf } from '../../library/coordination/replica/disk/service-stora
 import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
 import type { ClusterHandle } from '../../library/core/handle.js'
 import { readSetup } from '../../library/core/nodelist/shared-state-setup.js'
+import { readHostReports } from '../../library/replication/stored-hosts.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */
 export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'

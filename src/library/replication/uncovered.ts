@@ -1,5 +1,5 @@
-// Names the replicas of applications that an operation in this process cannot cover. In: the registry, and the process
-// groups of the ring. Out: their names, each with a reason. A replica whose processes have all exited is in no group.
+// Names the replicas of applications that an operation in this process cannot cover. In: the registry, the process
+// groups of the ring, and this node's default folders. Out: their names, each with a reason.
 
 import { escapeControls } from '../../base/printable.js'
 import { isBuiltInGroup } from '../../engine/services/cpg/shared-groups.js'
@@ -7,6 +7,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import { nodesInWords } from '../core/members.js'
 import { REPLICAS_GROUP_PREFIX, replicasGroup } from './presence.js'
 import { applicationReplicas, stoppedReplicas, whyStopped } from './registry.js'
+import { applicationDiskOf, storedReplicas } from './storage/default-folder.js'
 
 /** A replica of `replicate` that an operation has left out. */
 export interface UncoveredReplica {
@@ -21,7 +22,11 @@ export async function uncoveredReplicas(cluster: ClusterHandle): Promise<readonl
   const processes = await cluster.cpg.processes()
   const stopped = Array.from(stoppedReplicas(cluster), ([name, replica]) => ({ name, reason: whyStopped(replica) }))
   const own = [...applicationReplicas(cluster).keys(), ...stoppedReplicas(cluster).keys()]
-  return [...stopped, ...replicasInGroups(processes, own)]
+  const known = [...stopped, ...replicasInGroups(processes, own)]
+  const { nodeFolder, list } = applicationDiskOf(cluster)
+  const stored = nodeFolder === undefined ? [] : await storedReplicas(nodeFolder, list)
+  const unopened = stored.filter(name => !own.includes(name) && !known.some(other => other.name === name))
+  return [...known, ...unopened.map(name => ({ name, reason: 'this node stores it, but has not opened it' }))]
 }
 
 /** The replicas that these members of process groups show, other than those named in `own`. */

@@ -80,7 +80,7 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
-import { applicationDiskOf } from '../replication/storage/default-folder.js'
+import { applicationDiskOf, storedReplicas } from '../replication/storage/default-folder.js'
 import { resolveNodes } from './own-name.js'
 import { hasChangingList, type JoinedList, nameSetupOf, withMembership } from './start-membership.js'
 
@@ -172,10 +172,19 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     const problem = await awaitFolderAtStart(folder, formerFolderProblem(folder, configuration.nodeId), warn)
     if (problem !== undefined) throw problem
   }
+  // A node that cannot read its folder fails below, or stores nothing.
+  const replicas =
+    folder === undefined
+      ? []
+      : await awaitFolderAtStart(
+          folder,
+          storedReplicas(folder).catch(() => []),
+          warn,
+        )
   const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
   const setup = {
     ...setupOf(configuration, options),
-    hostReport: hostReportOf(marker),
+    hostReport: hostReportOf(marker, replicas),
     servicesFolder: folder,
     startsIsolated,
     names: startsIsolated ? nameSetupOf(configuration) : undefined,

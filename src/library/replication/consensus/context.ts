@@ -253,6 +253,8 @@ export interface ConsensusOptions {
   readonly service?: ServiceOptions | undefined
   /** Without it, the replica of an application supports only version 0. */
   readonly versions?: MachineVersions | undefined
+  /** For an application: the nodes of this Totem ring that may store its state. Undefined until that is known. */
+  readonly storingNodes?: ((ringSeq: number) => readonly number[] | undefined) | undefined
   /** Returns the nodes whose replicas run, but are excluded from the view because they have not answered. */
   readonly excluded?: () => readonly number[]
   /** Bytes of state per message. */
@@ -293,6 +295,7 @@ export interface ReplicaContext {
   readonly nodes: readonly number[]
   /** The same with the nodes of excluded replicas, if the ring is a view. */
   readonly totemNodes: readonly number[] | undefined
+  readonly totemRingSeq: number
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
   /** True from the end of a Totem ring until a view of the next one. The end of a view alone does not set it. */

@@ -2,9 +2,9 @@
 
 import { OPEN_RING_KEY } from '../../../../base/wire/host-report.js'
 import { isLoopbackAddress } from '../../../../engine/config/ip.js'
-import { readExtension } from '../../../coordination/replica/disk/host-reports.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import { readNodeKeys } from '../../../core/nodelist/node-keys.js'
+import { readExtension } from '../../../replication/stored-hosts.js'
 
 /** True if the node has no key, and an address beyond loopback. */
 export async function isRingOpen(cluster: ClusterHandle): Promise<boolean> {

@@ -9,6 +9,7 @@ import { PACKAGE_VERSION } from '../../../../base/version.js'
 import { hostReportText } from '../../../../base/wire/host-report.js'
 import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
 import { isStateFile } from '../../../replication/storage/file-names.js'
+import { filterOfNames } from '../../../replication/stored-hosts.js'
 
 export interface HostMarker {
   /** The folders in which this node has kept its services, in the order of their first use. */
@@ -37,12 +38,13 @@ export async function readMarker(defaultFolder: string): Promise<HostMarker | un
   return (await mayHoldState(defaultFolder)) ? { folders: [defaultFolder], wasDurable: false } : undefined
 }
 
-/** The report that a daemon or an embedded node sends to the ring. */
-export function hostReportOf(marker: HostMarker | undefined): string {
+/** The report that a daemon or an embedded node sends to the ring. `replicas` have a state in its folder. */
+export function hostReportOf(marker: HostMarker | undefined, replicas: readonly string[] = []): string {
   return hostReportText({
     version: PACKAGE_VERSION,
     supportedLevel: FEATURE_LEVEL,
     hasStoredState: marker !== undefined,
+    replicas: filterOfNames(replicas),
   })
 }
 

@@ -1,35 +1,18 @@
 // Keeps a replica informed about the hosts of its ring, which it needs before it may create a state. In: the reports
 // that this node has received, and what the storage knows of this host. Out: `RingHosts` for the consensus core.
 
-import { CsError } from '../../../../base/cs-errors.js'
-import { HOST_REPORTS_KEY, type HostReport, parseHostReports } from '../../../../base/wire/host-report.js'
-import { ClusterError } from '../../../core/errors.js'
+import type { HostReport } from '../../../../base/wire/host-report.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { Timer } from '../../../core/timers.js'
 import type { RingHosts, StoredStateFacts } from '../../../replication/consensus/context.js'
 import type { ReplicaDriver } from '../../../replication/driver.js'
+import { readHostReports } from '../../../replication/stored-hosts.js'
 
 /** While a replica waits, it checks at this interval whether a marker has appeared or was removed. */
 const POLL_MS = 500
 /** On a slow host, the checks of all replicas would delay the start. The interval grows with their duration. */
 const POLL_BACKOFF = 10
 const POLL_MAX_MS = 10_000
-
-/** Reads a hidden key of the statistics map. Undefined for C corosync and older releases. */
-export async function readExtension(cluster: ClusterHandle, key: string): Promise<string | undefined> {
-  try {
-    return (await cluster.replicaStats.get(key))?.value.toString()
-  } catch (error) {
-    // Corosync 2 has no statistics map.
-    const codes: readonly number[] = [CsError.NOT_SUPPORTED, CsError.INVALID_PARAM]
-    if (error instanceof ClusterError && codes.includes(error.number)) return undefined
-    throw error
-  }
-}
-
-export async function readHostReports(cluster: ClusterHandle): Promise<ReadonlyMap<number, HostReport>> {
-  return parseHostReports((await readExtension(cluster, HOST_REPORTS_KEY)) ?? '')
-}
 
 export class HostReports implements RingHosts {
   areKnown = false

@@ -9,6 +9,7 @@ import { STATE_DIR_KEY } from '../../../../base/wire/host-report.js'
 import { ReplicaFilesError } from '../../../core/errors.js'
 import type { ClusterHandle } from '../../../core/handle.js'
 import type { StoredStateFacts } from '../../../replication/consensus/context.js'
+import { readExtension } from '../../../replication/stored-hosts.js'
 import { areCopies, mountPointOf } from './folder-check.js'
 import {
   type HostMarker,
@@ -19,7 +20,6 @@ import {
   readMarker,
   writeMarker,
 } from './host-marker.js'
-import { readExtension } from './host-reports.js'
 import { findOtherFolders } from './other-folders.js'
 import { DEFAULT_STATE_DIR, nodeDirectoryPath, serviceFolderName, storageNameOf } from './service-directories.js'
 import { awaitFolder } from './storage-wait.js'

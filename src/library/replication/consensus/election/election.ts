@@ -151,7 +151,7 @@ export class Election {
 
   get #input(): ChoiceInput {
     const { comparison, group, nodes, options, rules, isQuorate, isInPrimary } = this.#context
-    const { configured, voters, service } = options
+    const { configured, voters, service, storingNodes } = options
     const { reports } = this
     const isSilent = (replica: ReplicaAddress): boolean => !this.#reports.has(addressKey(replica))
     return {
@@ -164,6 +164,7 @@ export class Election {
       configured,
       voters,
       hosts: service?.hosts,
+      storingNodes: storingNodes && (() => storingNodes(this.#context.totemRingSeq)),
       conflicts: this.isForced ? [] : comparison.conflicts,
       isOverdue: this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1),
       waitsForVoters: rules.isService && reports.some(hasDirectory) && this.#timeouts < DURABLE_START_TIMEOUTS,

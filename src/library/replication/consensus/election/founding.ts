@@ -25,7 +25,9 @@ export function chooseWithoutMemory(input: ChoiceInput): Choice {
   const leftovers = full.filter(({ log }) => log.point.length > 0 && log.restoredAt === restoredAt)
   const best = withBestLog(leftovers)
   const wait =
-    input.recovery === undefined ? (waitForUnknownState(best, input) ?? waitForFounders(best, input)) : undefined
+    input.recovery === undefined
+      ? (waitForUnknownState(best, input) ?? waitForFounders(best, input) ?? waitForUnopened(input))
+      : undefined
   if (wait !== undefined) return wait
   if (best !== undefined) return { kind: 'leftover', best, holders: holdersOfLog(best, leftovers) }
   // If the witness on the lowest node created the state, all replicas would wait for a state that it does not have.
@@ -72,4 +74,18 @@ function waitForFounders(leftover: StatusReport | undefined, input: ChoiceInput)
   // A restored backup would replace a non-voter's state anyway.
   const busy = isRestored ? [] : busyNonVoters(input, voters)
   return busy.length > 0 ? waitOn('answers', busy) : undefined
+}
+
+/** Waits for the hosts that store the state of an application, and have not opened it yet. */
+function waitForUnopened({ configured, reports, storingNodes }: ChoiceInput): NoChoice | undefined {
+  const absent = votersWithout(configured, reports)
+  if (absent.length === 0 || storingNodes === undefined) return undefined
+  const storing = storingNodes()
+  if (storing === undefined) return waitOn('answers', absent)
+  const unread = absent.filter(node => storing.includes(node))
+  // Without this rule, if a backup is restored on 1 and the applications of 2 and 3 start first, they would serve an
+  // empty state.
+  // rule: stored-application-blocks-new-state
+  if (unread.length > 0) return waitOn('unread', unread)
+  return undefined
 }

@@ -26,6 +26,8 @@ export interface ChoiceInput {
   /** The voters that a new state would have. An existing log names its own. */
   readonly voters: readonly number[]
   readonly hosts: RingHosts | undefined
+  /** See `ConsensusOptions.storingNodes`. */
+  readonly storingNodes?: (() => readonly number[] | undefined) | undefined
   readonly conflicts: readonly Conflict[]
   /** True if the timeout for the reports has expired. */
   readonly isOverdue: boolean
