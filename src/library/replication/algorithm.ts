@@ -18,6 +18,7 @@ import type { GivenSnapshot, LogMachine, ReplicaOutput, ReplicationAlgorithm } f
 import { MajorityReplica } from './majority/replica.js'
 import { OptimisticReplica } from './optimistic/replica.js'
 import type { ReplicaDirectory } from './storage/directory.js'
+import { watchStoringNodes } from './stored-hosts.js'
 
 export interface AlgorithmOptions<Result> {
   readonly machine: LogMachine<Result, GivenSnapshot>
@@ -43,6 +44,8 @@ export interface AlgorithmOptions<Result> {
   >
   /** Set for an application whose state machine declares a version. */
   readonly versions?: Pick<MachineVersions, 'supported' | 'held'> | undefined
+  /** Set for an application. */
+  readonly name?: string
   readonly directory?: ReplicaDirectory | undefined
   /** How an administrator forces a recovery, for error messages. The default names `forceRecovery()`. */
   readonly recoveryHint?: string
@@ -73,12 +76,12 @@ export function createAlgorithm<Result>(
   options: AlgorithmOptions<Result>,
   output: ReplicaOutput,
 ): ReplicationAlgorithm<Result> {
-  const { machine, configured, directory, recoveryHint, service } = options
+  const { name, machine, configured, directory, recoveryHint, service } = options
   const quorum = service ? majorityOf(cluster.nodes) : quorumOf(cluster, options.quorum)
   const self = { nodeId: cluster.nodeId, pid: process.pid }
   const common = { self, incarnation: randomInt(FIRST_WITNESS), machine, quorum, output }
   if (service === undefined && !isMajority(cluster, quorum)) return new OptimisticReplica(common)
-  return new MajorityReplica({
+  const replica: MajorityReplica<Result> = new MajorityReplica({
     ...common,
     configured: cluster.nodes,
     recoveryHint,
@@ -87,10 +90,12 @@ export function createAlgorithm<Result>(
     keptOut: KeptOutWatch.of(cluster),
     configuration: () => configured?.lists,
     changing: configured?.changing,
+    storingNodes: name === undefined ? undefined : watchStoringNodes(cluster, name, () => replica.hostsChanged()),
     // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.
     quorum: options.quorum === 'majority' ? 0 : quorum,
     directory,
     versions: options.versions && { ...options.versions, release: PACKAGE_VERSION, clock: localClock(cluster) },
     service: service && { ...service, level: FEATURE_LEVEL, version: PACKAGE_VERSION, refusal: REFUSAL },
   })
+  return replica
 }

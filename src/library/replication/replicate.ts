@@ -172,7 +172,7 @@ export class Replica<Result> {
       create: callbacks =>
         new ReplicaDriver(cluster, name, {
           ...callbacks,
-          create: output => createAlgorithm(cluster, { ...setup, directory }, output),
+          create: output => createAlgorithm(cluster, { ...setup, name, directory }, output),
           quorumTimeoutMs: options.quorumTimeoutMs,
           directory,
           lastSnapshot: directory && new LastSnapshot(machine, directory, cluster.context.timers),

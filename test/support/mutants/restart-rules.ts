@@ -18,9 +18,8 @@ export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integratio
   'names each file': [['another key is accepted', skip('restart-needs-running-key')]],
 })
 
-export const APPLICATION_MUTATIONS: readonly TestedMutation[] = caughtIn(
-  'integration/library/health/application-replicas',
-  {
+export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('integration/library/health/application-replicas', {
     'may restart only while the others are healthy': [
       ['a hung replica permits a restart', set('restart-discounts-hung-replica', 'true')],
       ['a hung replica permits a stop', skip('stop-discounts-hung-replica')],
@@ -29,5 +28,10 @@ export const APPLICATION_MUTATIONS: readonly TestedMutation[] = caughtIn(
     'if a voter in the ring does not run it': [
       ['a stopped application is overruled', skip('cluster-recovery-needs-present-voters')],
     ],
-  },
-)
+  }),
+  ...caughtIn('integration/library/replication/stored-hosts', {
+    'keeps the others from creating': [
+      ['a stored application is ignored', skip('stored-application-blocks-new-state')],
+    ],
+  }),
+]

@@ -13,6 +13,7 @@ import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nod
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
 import type {
+  ConsensusOptions,
   ConsensusOutput,
   HaltReason,
   MachineVersions,
@@ -94,6 +95,7 @@ export interface MajorityReplicaOptions<Result> {
   /** Set for a coordination service. */
   readonly service?: ServiceOptions | undefined
   readonly versions?: MachineVersions | undefined
+  readonly storingNodes?: ConsensusOptions['storingNodes']
 }
 
 interface Submission<Result> extends CommandCallbacks<Result> {
@@ -179,6 +181,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       stepBytes: options.stepBytes,
       service,
       versions: options.versions,
+      storingNodes: options.storingNodes,
       excluded: () => this.#excluded,
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
