@@ -65,7 +65,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/backup':         `engine/services library/codecs library/core library/replication library/coordination
                              library/availability library/saforum`,
   'library/operations':     `engine/services runtime/observe library/core library/call-protocol library/coordination
-                             library/availability library/saforum library/backup`,
+                             library/replication library/availability library/saforum library/backup`,
   'library/cluster':        `engine/config library/core library/embedded library/coordination library/health
                              library/replication library/membership library/evs library/availability
                              library/operations`,

@@ -29,7 +29,7 @@ export function submitCommand<Result>(
   })
 }
 
-/** `submit` may wait for a driver before it calls its argument, which then submits the command unless it was aborted. */
+/** `submit` may wait for a driver before it calls `act`, which submits the command unless it was aborted. */
 export function abortableCommand<Result>(
   command: Uint8Array,
   { signal, placed }: { readonly signal: AbortSignal; readonly placed?: (() => void) | undefined },
