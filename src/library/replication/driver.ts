@@ -374,8 +374,7 @@ export class ReplicaDriver<Result> implements Leaver {
   }
 
   /**
-   * Closes the replica after a fatal error, such as an exception in `snapshot` or `restore`. The other replicas
-   * continue.
+   * Closes the replica after a fatal error, such as an exception in `restore`. The other replicas continue.
    */
   #failed(cause: unknown): void {
     const reason = cause instanceof Error ? cause.message : String(cause)

@@ -11,9 +11,11 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
       ['code that needs a version takes an older state', force('unversioned-state-needs-whole-snapshot', false)],
     ],
   }),
+  ...caughtIn('unit/library/replication/handover', {
+    'departs when its log is committed': [['the last commands stay in the log', skip('close-waits-for-commits')]],
+  }),
   ...caughtIn('integration/library/replication/snapshots', {
     'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],
-    'of all replicas under load': [['a close leaves the last commands in the log', skip('close-waits-for-commits')]],
     'stores no command that follows': [['entries follow the last image', skip('no-entry-after-last-image')]],
     'on the donor is replaced': [
       ['only the lowest holder offers', set('next-holder-replaces-failed-donor', 'holders.find(keepsState)')],

@@ -52,9 +52,9 @@ export interface StateMachine<Result, Saved = Uint8Array> {
    */
   apply(command: Uint8Array, meta: CommandMeta): Result
   /**
-   * Returns the whole state in the format of `meta.version`, as bytes or as an iterable of chunks. Chunks need version 1
-   * or later. Commands wait until the last one, or until you call `meta.release()`. It is also called at the start, as
-   * a check, and at `close`. If it throws, the replica logs that and continues.
+   * Returns the whole state in the format of `meta.version`, as bytes or as an iterable of chunks. Chunks need version
+   * 1 or later. Commands wait until the last one, or until you call `meta.release()`. It is also called at the start,
+   * as a check, and at `close`. If it throws, the replica logs that and continues.
    */
   snapshot(meta: SnapshotMeta): Saved
   /** Replaces the whole state with a snapshot. */
