@@ -149,6 +149,7 @@ export type {
   SnapshotMeta,
   StateMachine,
 } from './library/replication/application/types.js'
+export type { Verification } from './library/replication/application/verifier.js'
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'
 export type { Discarded, ReplicaState, ReplicasChange } from './library/replication/machine/types.js'

@@ -1,4 +1,4 @@
-// The process group that shows which processes run a replica. It carries only heartbeats and rare notices, so a process
+// The process group that shows which processes run a replica. It carries only heartbeats and few notices, so a process
 // stays a member even when it is busy or its replica is excluded. In: events of that group. Out: its members, and why
 // others left.
 
@@ -25,6 +25,7 @@ const RESEND_MS = 2000
 const NUMBER_BYTES = 8
 export const LEASE_NOTICE = 1
 export const MEMORY_NOTICE = 2
+export const COMPARISON_NOTICE = 3
 export const REPLICAS_GROUP_PREFIX = 'replicas of '
 
 /** The nodes of the ring on which a message of this process was delivered. Undefined if it never will be. */
@@ -40,6 +41,8 @@ export class ReplicaPresence {
   leases: Pick<ReplicaPresence, 'onNotice' | 'onMembers'> | undefined
   /** The same for the notices about memory. */
   memory: ReplicaPresence['leases']
+  /** The same for the notices that compare the replicas of an application. */
+  comparison: ReplicaPresence['leases']
   /** The sequence number of the last ring event. */
   ringSeq = 0
   readonly #cluster: ClusterHandle
@@ -87,9 +90,8 @@ export class ReplicaPresence {
   readonly #onEvent = (event: GroupEvent): void => {
     if (event.type === 'message') {
       const isOwn = event.nodeId === this.#cluster.nodeId && event.pid === process.pid
-      const receiver =
-        event.data[0] === LEASE_NOTICE ? this.leases : event.data[0] === MEMORY_NOTICE ? this.memory : this
-      if (event.data.length > NUMBER_BYTES) receiver?.onNotice(event, event.data.subarray(NUMBER_BYTES))
+      if (event.data.length > NUMBER_BYTES)
+        this.#receiverOf(event.data[0]!)?.onNotice(event, event.data.subarray(NUMBER_BYTES))
       else if (isOwn) this.#delivered(this.#nodes, new FieldReader(event.data).u53())
     } else if (event.type === 'ring') {
       this.#nodes = event.members
@@ -106,6 +108,12 @@ export class ReplicaPresence {
     this.memory?.onMembers(event)
     this.onMembers(event)
     this.leases?.onMembers(event)
+    this.comparison?.onMembers(event)
+  }
+
+  #receiverOf(number: number): ReplicaPresence['leases'] {
+    if (number === LEASE_NOTICE) return this.leases
+    return number === MEMORY_NOTICE ? this.memory : number === COMPARISON_NOTICE ? this.comparison : this
   }
 
   /** Sends a notice to all members. Rejects if it cannot be sent. */

@@ -3,6 +3,7 @@
 import { FeatureKey } from '../core/context.js'
 import { ClosedError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import type { ReplicaComparison } from './application/comparison.js'
 import type { ApplicationMachine } from './application/machine.js'
 import type { ReplicaDriver } from './driver.js'
 import { type GroupNotice, hangNotice } from './group-notice.js'
@@ -10,6 +11,7 @@ import type { WantedVoters } from './wanted-voters.js'
 
 export interface ApplicationReplica {
   readonly driver: ReplicaDriver<unknown>
+  readonly comparison: ReplicaComparison
   readonly machine: ApplicationMachine<unknown>
   readonly wanted: WantedVoters | undefined
   readonly registration: Registration

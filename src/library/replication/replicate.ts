@@ -4,14 +4,18 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
+import { abortable } from '../core/abortable.js'
 import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validation/arguments.js'
-import type { CallOptions } from '../core/validation/call-options.js'
+import { CALL_CHECKS, type CallOptions } from '../core/validation/call-options.js'
+import { checkOptions } from '../core/validation/options.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
+import { ReplicaComparison } from './application/comparison.js'
 import { ApplicationMachine } from './application/machine.js'
 import type { Snapshot, StateMachine } from './application/types.js'
+import type { Verification } from './application/verifier.js'
 import { declaredVersions } from './application/versions.js'
 import { checkReplicate, checkSubmitOptions } from './arguments.js'
 import { abortableCommand, submitCommand } from './commands.js'
@@ -145,6 +149,8 @@ export class Replica<Result> {
   /** The name that all replicas of this state share. */
   readonly name: string
   readonly #drivers: RestartingDriver<Result>
+  /** That of the latest driver. */
+  #comparison!: ReplicaComparison
   readonly #machine: ApplicationMachine<Result>
   readonly #cluster: ClusterHandle
   readonly #registration: Registration
@@ -169,22 +175,30 @@ export class Replica<Result> {
     this.#cluster = cluster
     this.#registration = new Registration(cluster, name)
     this.#drivers = new RestartingDriver(cluster, {
-      create: callbacks =>
-        new ReplicaDriver(cluster, name, {
+      create: callbacks => {
+        const comparison = new ReplicaComparison(cluster, name, machine)
+        const driver = new ReplicaDriver(cluster, name, {
           ...callbacks,
-          create: output => createAlgorithm(cluster, { ...setup, name, directory }, output),
+          create: output => createAlgorithm(cluster, { ...setup, name, directory }, comparison.extend(output)),
           quorumTimeoutMs: options.quorumTimeoutMs,
           directory,
           lastSnapshot: directory && new LastSnapshot(machine, directory, cluster.context.timers),
           path: directory?.path,
           onDiscarded: lost => options.onDiscarded?.(lost, this),
-        }),
+        })
+        comparison.attach(driver)
+        this.#comparison = comparison
+        return driver
+      },
       prepare: async () => {
         await machine.settled()
         directory = await reopen?.()
       },
       onChange: (state, members) => {
-        this.#registration.changed({ driver: this.#driver, machine, wanted: this.#wanted }, state === 'closed')
+        this.#registration.changed(
+          { driver: this.#driver, comparison: this.#comparison, machine, wanted: this.#wanted },
+          state === 'closed',
+        )
         this.#wanted?.membersChanged(this.#driver.presence, members)
         options.onChange?.(state, members, this)
       },
@@ -298,6 +312,25 @@ export class Replica<Result> {
     const replica = upgradingApplication(() => this.#driver)
     await finalizeReplicas(this.#cluster, [[this.name, replica]], reasons => reasons.map(([, reason]) => reason))
     await this.sync()
+  }
+
+  /**
+   * Checks that the replicas have the same state after the same command, while commands continue. Each one hashes its
+   * `digest()`, or else its snapshot. Use it in tests, after a restart, to find an `apply` that is not deterministic.
+   * It needs a majority as quorum, and stops no replica.
+   *
+   * @throws `ClusterError` with the code `CS_ERR_BAD_OPERATION` if the states differ. It names the groups of nodes.
+   * @throws `ClusterError` with the code `CS_ERR_TRY_AGAIN` without a quorum, or if no other replica has replied.
+   */
+  async verify(options?: CallOptions): Promise<Verification> {
+    if (options !== undefined) checkOptions(options, CALL_CHECKS, 'verify', { isStrict: true })
+    if (this.#driver.algorithm.control === undefined)
+      throw callError(CsError.NOT_SUPPORTED, `verifying '${this.name}'`, "verify requires quorum 'majority'")
+    return abortable(options?.signal, async () => {
+      // This also waits for the driver that follows an outage.
+      await this.sync()
+      return this.#comparison.verifier.verify()
+    })
   }
 
   /**

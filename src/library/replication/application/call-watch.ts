@@ -7,7 +7,7 @@ import type { Timer, Timers } from '../../core/timers.js'
 /** A call that keeps commands waiting for this long counts as hanging. They wait as long for a missing quorum. */
 export const HANG_MS = 10_000
 
-export type CallName = 'apply' | 'snapshot' | 'restore' | 'membersChanged'
+export type CallName = 'apply' | 'snapshot' | 'restore' | 'membersChanged' | 'digest'
 
 export interface MachineHost {
   readonly timers: Pick<Timers, 'now' | 'after'>

@@ -7,7 +7,8 @@ import { machineVersionOf } from '../consensus/feature-rules.js'
 import type { EntryMeta, GivenSnapshot, LogMachine, MachineReading, ReplicasChange } from '../machine/types.js'
 import { type CallName, CallWatch, type MachineHost } from './call-watch.js'
 import { chunksInSlices, copySnapshot, isChunks, unlessStalled, unversionedChunksError } from './chunks.js'
-import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader, UNVERSIONED } from './snapshot-format.js'
+import { Outcomes, tallyAt } from './outcomes.js'
+import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader } from './snapshot-format.js'
 import type { CommandMeta, Snapshot, StateMachine } from './types.js'
 import { UnversionedMeta } from './unversioned-meta.js'
 
@@ -24,10 +25,9 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   /** The state may differ from the last one that was restored. */
   hasChanged = false
   readonly calls: CallWatch
+  readonly outcomes = new Outcomes()
   readonly #machine: StateMachine<Result, Snapshot>
   readonly #host: MachineHost
-  /** The header of the last restored snapshot. */
-  #restored = UNVERSIONED
   /** `snapshot` returns chunks even at version 0, so it can store no state of that version. */
   #needsVersion = false
   /** No snapshot has been restored yet. */
@@ -43,11 +43,11 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
 
   /** The replicated state of this adapter. */
   get #header(): SnapshotHeader {
-    return { ...this.#restored, version: this.version, timeMs: this.timeMs }
+    return { version: this.version, timeMs: this.timeMs, tally: tallyAt(this.outcomes, this.outcomes.to) }
   }
 
   #restoreHeader(header: SnapshotHeader): void {
-    this.#restored = header
+    this.outcomes.tally = header.tally
     this.timeMs = header.timeMs
   }
 
@@ -70,17 +70,32 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   }
 
   apply(command: Uint8Array, entry: EntryMeta): Result {
-    const { calls } = this
+    const { calls, outcomes } = this
     const began = calls.now()
     this.hasChanged = true
     let result: Result | undefined
     try {
       result = this.#machine.apply(command, this.#metaOf(entry))
+      if (isPromise(result)) result = this.#recordWhenSettled(result, entry) as Result
+      else outcomes.returned(entry)
       return result
+    } catch (error) {
+      outcomes.threw(entry.index, this.version)
+      throw error
     } finally {
       if (isPromise(result)) calls.await('apply', result)
       else calls.applyTimes.add(calls.now() - began)
     }
+  }
+
+  /** Returns a native promise, because each call of `then` may run the work of another kind again. */
+  #recordWhenSettled(result: PromiseLike<unknown>, entry: EntryMeta): Promise<unknown> {
+    const promise = Promise.resolve(result)
+    promise.then(
+      () => this.outcomes.returned(entry),
+      () => this.outcomes.threw(entry.index, this.version),
+    )
+    return promise
   }
 
   /**
@@ -140,6 +155,15 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     return Object.assign(watched.then(taken, failed), { released })
   }
 
+  /** Like `readSnapshot`, for the bytes that `verify` compares. */
+  readDigest<Value>(use: (blocks: readonly Uint8Array[]) => Promise<Value>): MachineReading<Value> {
+    if (typeof this.#machine.digest !== 'function') return this.readSnapshot(({ blocks }) => use(blocks))
+    const copy = (digest: unknown): Promise<Value> =>
+      use([new Uint8Array(argumentBytes('the result of digest', digest))])
+    const given = this.#machine.digest({ version: this.version })
+    return isPromise(given) ? this.#observe('digest', Promise.resolve(given)).then(copy) : copy(given)
+  }
+
   openSnapshot(): MachineReading<SnapshotView> {
     // Commands may change the header before the last chunk.
     const header = this.#header
@@ -178,6 +202,10 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
       // The failure is logged, and the replica needs no snapshot to join.
       return undefined
     }
+  }
+
+  stateBegan(index: number): void {
+    this.outcomes.restart(index, 0)
   }
 
   membersChanged(change: ReplicasChange): unknown {

@@ -9,11 +9,11 @@ export interface SnapshotHeader {
   readonly version: number
   /** The time of the last command. */
   readonly timeMs: number
-  /** The encoded tally of the commands that have thrown. */
-  readonly tally: Uint8Array
+  /** The checksum of the commands that have thrown (outcomes.ts). */
+  readonly tally: number
 }
 
-export const UNVERSIONED: SnapshotHeader = { version: 0, timeMs: 0, tally: new Uint8Array() }
+export const UNVERSIONED: SnapshotHeader = { version: 0, timeMs: 0, tally: 0 }
 
 /** A copy of the chunks of one call of `snapshot`. */
 export class SnapshotChunks {
@@ -55,7 +55,7 @@ export class SnapshotChunks {
     const fields = new FieldWriter()
     fields.u32(version)
     fields.u53(timeMs)
-    fields.bytes(tally)
+    fields.u32(tally)
     fields.u32(this.#lengths.length)
     return viewOf(fields.finish().slice(), this.#lengths.finish().slice(), ...this.blocks)
   }
@@ -73,7 +73,7 @@ export interface DecodedSnapshot {
 export function decodeSnapshot(bytes: Uint8Array, version: number): DecodedSnapshot {
   if (version === 0) return { header: UNVERSIONED, state: bytes, chunks: [bytes] }
   const fields = new FieldReader(bytes)
-  const header = { version: fields.u32(), timeMs: fields.u53(), tally: new Uint8Array(fields.bytes()) }
+  const header = { version: fields.u32(), timeMs: fields.u53(), tally: fields.u32() }
   const table = fields.bytes()
   const state = fields.rest()
   const lengths = new FieldReader(table)

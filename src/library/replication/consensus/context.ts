@@ -69,6 +69,8 @@ export interface ConsensusOutput {
   levelChanged?(level: number): void
   /** Reports that acknowledged commands have been lost, or may have been. */
   lost?(loss: WriteLoss): void
+  /** A member asks for a digest of the state at the current end of the log. */
+  digestRequested?(asker: ReplicaId, request: number): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
   /** Another follower of the term has a different log, which is always a fault. An election follows. */

@@ -389,6 +389,12 @@ export class ConsensusCore implements ReplicaContext {
     if (this.isCertain) this.#term?.changes.finalize()
   }
 
+  /** Sends a VERIFY, unless this replica follows no log. */
+  requestDigests(request: number): void {
+    const { incarnation } = this.options.self
+    if (this.follows) this.send({ type: GroupMessage.VERIFY, incarnation, term: this.#term!.id, request })
+  }
+
   /** Adds or removes one voter. */
   changeVoters(voters: readonly number[]): VoterChangeAnswer {
     const { log } = this.kernel
@@ -638,6 +644,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.RESUME) this.#resumed(sender, message)
     else if (message.type === GroupMessage.RESUME_REQUEST) this.#hearResumeRequest(sender, message)
     else if (this.#term === undefined || compareTerms(message.term, this.#term.id) !== 0) return
+    else if (message.type === GroupMessage.VERIFY) this.#term.verify(sender, message.request)
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
     else if (message.type === GroupMessage.CHUNK) this.#term.receive(sender, message)
     else if (message.type === GroupMessage.DECODED) this.#term.decoded(message)

@@ -69,10 +69,15 @@ export interface SavedReplica {
   readonly hasDiverged?: boolean | undefined
   /** See `ReplicaStorage.markCompared`. */
   readonly isUncompared?: boolean | undefined
+  /** See `ReplicaStorage.markOutvoted`. */
+  readonly isOutvoted?: boolean | undefined
 }
 
-/** `discarded`: a replaced log has committed writes that its successor lacks. `uncompared`: it may have some. */
-export type KeepReason = 'discarded' | 'uncompared'
+/**
+ * `discarded`: a replaced log has committed writes that its successor lacks. `uncompared`: it may have some.
+ * `outvoted`: its state machine differed from a majority's.
+ */
+export type KeepReason = 'discarded' | 'uncompared' | 'outvoted'
 
 /**
  * Stores data asynchronously and in order, and reports completion with `ConsensusCore.stored` and
@@ -88,6 +93,8 @@ export interface ReplicaStorage {
   markDiverged?(hasDiverged: boolean): void
   /** Records whether the committed writes are known to be those of a majority. */
   markCompared?(isCompared: boolean): void
+  /** Records that the state machine differs from a majority's, until a later start has stored another state. */
+  markOutvoted?(): void
   /** Keeps the stored log for the operator when the next image replaces it. */
   keepReplaced?(reason: KeepReason): void
   /**

@@ -28,6 +28,7 @@
 //   RESUME_REQUEST 55  counter u32, donor 12
 //   RECOVERIES     56  state id 8, histories (8 each)
 //   CLOCK          62  milliseconds since 1970 f64, asks u32
+//   VERIFY         70  request u32
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -73,6 +74,7 @@ export const GroupMessage = {
   RESUME_REQUEST: 55,
   RECOVERIES: 56,
   CLOCK: 62,
+  VERIFY: 70,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -279,7 +281,14 @@ export interface ClockMessage extends Header {
   readonly asks: boolean
 }
 
+/** Asks the followers for a digest of their state after the entries that precede this message. */
+export interface VerifyMessage extends Header {
+  readonly type: typeof GroupMessage.VERIFY
+  readonly request: number
+}
+
 export type AnyGroupMessage =
+  | VerifyMessage
   | ClockMessage
   | ChecksumMessage
   | ConflictMessage
@@ -394,6 +403,9 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.u53(message.committed.length)
       fields.fingerprint(message.committed.fingerprint)
       break
+    case GroupMessage.VERIFY:
+      fields.u32(message.request)
+      break
     case GroupMessage.HISTORY:
       fields.u53(message.root)
       break
@@ -460,6 +472,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const head = { type, ...header, follows: fields.u32() !== 0, stateId: fields.fingerprint() }
       return { ...head, committed: { length: fields.u53(), fingerprint: fields.fingerprint() } }
     }
+    case GroupMessage.VERIFY:
+      return { type, ...header, request: fields.u32() }
     case GroupMessage.HISTORY:
       return { type, ...header, root: fields.u53() }
     case GroupMessage.RECOVERIES:

@@ -287,6 +287,12 @@ export class OpenTerm {
     this.review()
   }
 
+  verify(sender: ReplicaId, request: number): void {
+    const tell = (): void => this.#context.options.output.digestRequested?.(sender, request)
+    if (this.follows) tell()
+    else this.#receiver?.postpone(tell)
+  }
+
   /** Asks the kernel to commit, and applies the result. A majority has stored `directLength` by direct reports. */
   commit(directLength = 0): void {
     const { certainty, comparison, group, kernel, options, pending, rules } = this.#context

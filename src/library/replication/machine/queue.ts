@@ -153,6 +153,7 @@ export class MachineQueue<Result> {
     this.inOrder(() => {
       this.#index = 0
       this.#parts = new CommandParts()
+      this.#machine.stateBegan?.(0)
     })
   }
 
@@ -271,6 +272,7 @@ export class MachineQueue<Result> {
       this.#index = index
       this.#parts = parts
       this.#isBehind = true
+      this.#machine.stateBegan?.(index)
       return install()
     }
   }
@@ -287,6 +289,7 @@ export class MachineQueue<Result> {
       const fields = new FieldReader(state)
       const index = fields.u53()
       const parts = CommandParts.read(fields)
+      this.#machine.stateBegan?.(index)
       this.#calls.call(
         () => this.#machine.restore(fields.rest(), index),
         () => {

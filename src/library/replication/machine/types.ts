@@ -50,6 +50,8 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   restore(snapshot: Uint8Array, index?: number): void
   /** The majority algorithm uses it instead of `restore`, for a snapshot that arrives or is read in parts. */
   restoreInSteps?(input: SnapshotInput): RestoreSteps
+  /** Called before `restore` with the number of commands in the snapshot, and with 0 when a new state starts. */
+  stateBegan?(index: number): void
   membersChanged?(change: ReplicasChange): void
   /** The level, with any version, of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
@@ -95,6 +97,17 @@ export interface ReportTimer {
   stop(hasArrived: boolean): void
 }
 
+/** A request of `verify()`. */
+export interface DigestRequest {
+  readonly asker: Member
+  readonly number: number
+  /** The state id. */
+  readonly history: string
+}
+
+/** `doubt` says why the snapshot could hide that this replica differs from the others. */
+export type SnapshotRelease = (doubt: string | undefined) => void
+
 export interface ReplicaOutput {
   /** Runs while direct reports are expected, and adapts to their delay. */
   readonly reportTimer?: ReportTimer
@@ -112,6 +125,10 @@ export interface ReplicaOutput {
   discarded(lost: Discarded): void
   /** This replica cannot continue, for example because `snapshot` or `restore` threw. */
   failed(error: unknown): void
+  /** A snapshot is stored or sent only after `release`. Calls are released in order, at the latest at the close. */
+  holdSnapshot?(release: SnapshotRelease): void
+  /** The log is committed up to the place of this request, and no further. */
+  digestRequested?(request: DigestRequest): void
   /** A member of the group is not a replica, and is ignored from now on. */
   ignored?(member: Member): void
   /** A member runs the optimistic algorithm, and this replica the majority algorithm. */
@@ -246,6 +263,14 @@ export interface MajorityControl {
   readonly isApplied: boolean
   /** The level and the members of the log at the index at which `snapshot` would read the state now. */
   readonly committedLog: { readonly level: number; readonly members: readonly ReplicaId[] }
+  /** The state id of what the state machine has applied. Undefined unless this replica follows a log with it. */
+  readonly appliedHistory: string | undefined
+  /** Closes this replica, whose state differs from a majority's. Its next start needs the state of another one. */
+  stopAsOutvoted(error: Error): void
+  /** Every member holds the log, as a replica or as a witness. */
+  readonly haveAllMembersLog: boolean
+  /** Asks for `digestRequested` on all followers, before any later `sync`. A change of the members may drop it. */
+  requestDigests(number: number): void
   /** Announces that this replica is closing. */
   depart(): void
   /** True once no other member still waits for this replica's departure announcement. */

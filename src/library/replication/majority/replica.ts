@@ -49,6 +49,7 @@ import type {
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
+import { DigestRequests } from './digest-requests.js'
 import { haltError, versionError } from './halt-errors.js'
 import { besideOptimisticError, durabilityError } from './other-guarantees.js'
 import { encodeLogNotice, OtherMembers } from './other-members.js'
@@ -128,6 +129,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
   readonly #barriers: ReadBarriers
   readonly #others: OtherMembers
+  readonly #digestRequests = new DigestRequests(request => this.#options.output.digestRequested?.(request))
+  /** The number of new states that have started in the log, but not yet in the state machine. */
+  #foundings = 0
+  #isDeparting = false
   /** Calls that wait for a log. Undefined once there is one, or after the quorum timeout, when calls fail at once. */
   #early: Set<() => void> | undefined = new Set()
   /** A replica of 0.5.0 has asked whether there is a log. The reply overtakes all other messages. */
@@ -443,6 +448,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   depart(): void {
+    this.#isDeparting = true
     this.#core.depart()
     // The last snapshot may be queued.
     this.#machine.run()
@@ -467,6 +473,52 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       this.#requestReports(committed)
       return undefined
     }
+  }
+
+  // Comparison with the state machines of the other replicas.
+
+  get appliedHistory(): string | undefined {
+    const isCurrent = this.#core.follows && !this.#isClosed && !this.#isGettingState && this.#foundings === 0
+    return isCurrent ? this.#core.kernel.log.stateId.join('.') : undefined
+  }
+
+  stopAsOutvoted(error: Error): void {
+    // rule: outvoted-replica-marks-directory
+    this.#options.directory?.markOutvoted?.()
+    this.#options.output.failed(error)
+  }
+
+  get haveAllMembersLog(): boolean {
+    const { group } = this.#core
+    return this.#replicas.every(member => group.isHolder(member))
+  }
+
+  requestDigests(number: number): void {
+    this.#core.requestDigests(number)
+    this.#options.output.wake()
+  }
+
+  digestRequested(asker: ReplicaId, number: number): void {
+    const { stateId, point, committed } = this.#core.kernel.log
+    if (keepsState(this.#self))
+      this.#digestRequests.add({ asker, number, history: stateId.join('.') }, point.length, committed)
+  }
+
+  /** Passes a snapshot on once the commands in it are compared. A replica that closes drops one that is in doubt. */
+  #whenCompared(done: (state: SnapshotView) => void, failed: (error: unknown) => void): (state: SnapshotView) => void {
+    const { output } = this.#options
+    if (output.holdSnapshot === undefined) return done
+    return state =>
+      output.holdSnapshot!(found => {
+        const doubt = this.#core.kernel.isOutvoted ? 'it differs from a majority' : found
+        const refusal = this.#closedBy ?? (this.#isDeparting && doubt !== undefined ? new Error(doubt) : undefined)
+        if (refusal === undefined) done(state)
+        else {
+          state.close()
+          failed(refusal)
+        }
+        output.wake()
+      })
   }
 
   // Calls of the application.
@@ -799,11 +851,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     // A new state has its version from the start, even if the state machine had a higher one before.
     if (this.#options.service === undefined) this.#machine.setLevel(this.#core.kernel.log.features.level)
     this.#machine.begin()
+    this.#foundings++
+    this.#machine.inOrder(() => this.#foundings--)
   }
 
   committed(committed: CommittedEntry): void {
     this.#stalledSeconds = 0
     this.#machine.add(committed)
+    this.#digestRequests.committed(committed.index)
   }
 
   refused(number: number): void {
@@ -817,10 +872,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   snapshot(done: (state: SnapshotView) => void, failed?: (error: unknown) => void): void {
-    if (failed === undefined) this.#machine.snapshot(done, error => this.#snapshotFailed(error, done))
+    const fail = failed ?? ((error: unknown): void => this.#snapshotFailed(error, done))
+    const hold = this.#whenCompared(done, fail)
+    if (failed === undefined) this.#machine.snapshot(hold, fail)
     else if (this.#closedBy !== undefined) failed(this.#closedBy)
     else {
-      this.#machine.snapshot(done, failed)
+      this.#machine.snapshot(hold, fail)
       this.#scheduleSteps()
     }
   }

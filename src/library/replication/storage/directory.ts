@@ -152,6 +152,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   /** Every manifest has the latest value, so a disk error only delays it. */
   #hasDiverged: boolean
   #isCompared: boolean
+  #isOutvoted = false
   readonly #kept: KeptFiles
   /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
   #listed: ReadonlySet<string>
@@ -324,10 +325,12 @@ export class ReplicaDirectory implements ReplicaStorage {
   /** A disk error may have dropped that update of the manifest. */
   async #recordDivergence(): Promise<void> {
     try {
-      if (this.#hasDiverged && !this.#manifest.hasDiverged && !this.#isRemoved) await this.#writeManifest({})
+      const { hasDiverged, isOutvoted } = this.#manifest
+      const isMissing = (this.#hasDiverged && !hasDiverged) || (this.#isOutvoted && !isOutvoted)
+      if (isMissing && !this.#isRemoved) await this.#writeManifest({})
       setUnrecordedDivergence(this.path, this.directoryId, false)
     } catch (error) {
-      setUnrecordedDivergence(this.path, this.directoryId, true)
+      setUnrecordedDivergence(this.path, this.directoryId, this.#hasDiverged)
       this.#log?.(
         'error',
         `Cannot record in ${this.path} that its replica has diverged: ${(error as Error).message}. ` +
@@ -392,6 +395,11 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   markCompared(isCompared: boolean): void {
     this.#isCompared = isCompared
+    this.#updateManifest()
+  }
+
+  markOutvoted(): void {
+    this.#isOutvoted = true
     this.#updateManifest()
   }
 
@@ -600,7 +608,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     // rule: list-image-after-its-name
     await this.#files.syncNames()
     // rule: only-another-log-resolves
-    const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false } : {}
+    const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false, isOutvoted: false } : {}
     await this.#kept.replace(this.#manifest, turn.number, () =>
       this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved }),
     )
@@ -629,6 +637,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     // The core's flag is about its new log. After a crash, the files of the old one must still be kept.
     const isCompared = this.#isCompared && !this.#kept.isRequestedFor(changes.state ?? this.#manifest.state)
     const manifest = { ...this.#manifest, ...changes, hasDiverged: this.#hasDiverged, isCompared }
+    if (this.#isOutvoted) manifest.isOutvoted = true
     this.#listed = new Set([...this.#listed, ...listedFiles(manifest)])
     await this.#manifestRecord.write(manifest)
     this.#manifest = manifest

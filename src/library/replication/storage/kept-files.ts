@@ -17,6 +17,7 @@ export const KEPT_SETS_MAX = 3
 const REASONS: Record<KeepReason, string> = {
   discarded: 'has acknowledged writes that the other nodes lack',
   uncompared: 'could not be verified against that of the other nodes, and may have writes that they lack',
+  outvoted: 'differs from that of a majority',
 }
 const NO_SPACE = 'the volume is short of space'
 

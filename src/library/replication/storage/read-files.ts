@@ -52,7 +52,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
   const promise = await MirroredRecord.read(files, PROMISE_FILE, PROMISE)
   const manifest = await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)
   checkPresent(/* rule: listed-file-must-exist */ listedFiles(manifest.found))
-  const { state, logs, closed, isDamaged, hasDiverged, isCompared } = manifest.found
+  const { state, logs, closed, isDamaged, hasDiverged, isCompared, isOutvoted } = manifest.found
   const image = state === 0 ? undefined : await readImage(files, state, inlineBytes)
   const imageLength = image?.length ?? 0
 
@@ -106,6 +106,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
     unreadable,
     isDamaged,
     ...(hasDiverged && { hasDiverged }),
+    ...(isOutvoted && { isOutvoted }),
     ...(state > 0 && !isCompared && { isUncompared: true }),
   }
   const stateBytes = image?.stateBytes ?? 0

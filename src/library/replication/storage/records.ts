@@ -52,6 +52,8 @@ export interface Manifest {
   readonly hasDiverged?: boolean | undefined
   /** The committed writes are those of a majority. Releases before 0.4.0 clear this before they append an entry. */
   readonly isCompared?: boolean | undefined
+  /** The state of an application differs from a majority's, but its log does not. Releases up to 0.5.0 ignore this. */
+  readonly isOutvoted?: boolean | undefined
 }
 
 /** Describes a batch: its place in the file, and its last entry. */
@@ -118,9 +120,14 @@ export const PROMISE: RecordCodec<Term> = { kind: BlockKind.PROMISE, write: writ
 
 export const MANIFEST: RecordCodec<Manifest> = {
   kind: BlockKind.MANIFEST,
-  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared }) {
+  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared, isOutvoted }) {
     fields.u32(
-      (closed ? 1 : 0) | (unreadable ? 2 : 0) | (isDamaged ? 4 : 0) | (hasDiverged ? 8 : 0) | (isCompared ? 16 : 0),
+      (closed ? 1 : 0) |
+        (unreadable ? 2 : 0) |
+        (isDamaged ? 4 : 0) |
+        (hasDiverged ? 8 : 0) |
+        (isCompared ? 16 : 0) |
+        (isOutvoted ? 32 : 0),
     )
     fields.u53(state)
     fields.u53(closed?.length ?? 0)
@@ -146,6 +153,7 @@ export const MANIFEST: RecordCodec<Manifest> = {
       isDamaged: (flags & 4) !== 0,
       ...((flags & 8) !== 0 && { hasDiverged: true }),
       ...((flags & 16) !== 0 && { isCompared: true }),
+      ...((flags & 32) !== 0 && { isOutvoted: true }),
     }
   },
 }

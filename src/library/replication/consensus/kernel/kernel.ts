@@ -57,6 +57,7 @@ export class Kernel {
   #hasRestarted = false
   #sawBeginning = false
   #isDamaged = false
+  #isOutvoted = false
   #unreadable: LogBound | undefined
   /** The length of the log that was read from a synced directory. */
   #resumedLength = 0
@@ -100,6 +101,11 @@ export class Kernel {
     return this.#isDamaged
   }
 
+  /** True if the state machine on disk differs from a majority's. The log is intact, but needs another state. */
+  get isOutvoted(): boolean {
+    return this.#isOutvoted
+  }
+
   /** The end of a torn or damaged batch on disk, if any. */
   get unreadable(): LogBound | undefined {
     return this.#unreadable
@@ -114,7 +120,7 @@ export class Kernel {
   get hasDurableWrites(): boolean {
     const { isDurable, isUnused, written } = this.#log
     const mayHaveWrites = !isUnused || this.#unreadable !== undefined || compareTerms(written, NO_TERM) !== 0
-    return isDurable && this.#remembers && mayHaveWrites
+    return isDurable && (this.#remembers || this.#isOutvoted) && mayHaveWrites
   }
 
   // Starting.
@@ -148,6 +154,10 @@ export class Kernel {
     this.#resumedLength = this.#remembers ? log.point.length : 0
     this.#unreadable = this.#remembers ? saved.unreadable : undefined
     this.#isDamaged = saved.isDamaged ?? false
+    this.#isOutvoted = saved.isOutvoted ?? false
+    // Otherwise the replica would catch up by entries and keep its wrong state, or win an election and pass it on.
+    // rule: outvoted-log-does-not-compete
+    if (this.#isOutvoted) this.#remembers = false
     this.#see(promised)
     this.#see(log.point.term)
     const committed = log.commit(entries.reduce((most, each) => Math.max(most, each.committed), saved.committed))
@@ -240,6 +250,7 @@ export class Kernel {
     cache.recent.clear()
     certainty.copies.end()
     certainty.isOnlyCopy ||= message.isNew
+    this.#isOutvoted = false
     this.#remembers = true
     this.#sawBeginning = false
     if (message.isNew) options.output.founded()
@@ -382,11 +393,12 @@ export class Kernel {
     // rule: report-discarded-writes
     if (verdict.loss !== undefined) output.lost?.({ kind: 'discarded', ...verdict.loss })
     this.#keepFiles(log, verdict.loss !== undefined)
-    const hasState = this.#hasAppliedAllOf(log)
+    const hasState = !this.#isOutvoted && this.#hasAppliedAllOf(log)
     if (!keepsState(self)) log.forgetData()
 
     this.#log = log
     this.#resumedLength = 0
+    this.#isOutvoted = false
     this.#remembers = true
     this.#sawBeginning = false
     comparison.isCompared = true
@@ -423,6 +435,7 @@ export class Kernel {
     if (!rules.commitsOnDisk) return
     const length = this.mayHaveAcknowledgedTail ? this.#log.point.length : this.#log.committed
     if (hasDiscarded) journal.keepReplaced('discarded')
+    else if (this.#isOutvoted) journal.keepReplaced('outvoted')
     else if (!comparison.isCompared && this.hasDurableWrites && !comparison.isPrefixOf(log, length))
       journal.keepReplaced('uncompared')
   }

@@ -4,7 +4,7 @@ import type { OwnRequest, ReplicaContext } from '../context.js'
 import type { MemberLevels } from '../group.js'
 import { GroupMessage, type WireStatus } from '../messages.js'
 import { NO_REPLICA } from '../replica-id.js'
-import type { Term } from '../term.js'
+import { compareLogs, type Term } from '../term.js'
 import { reportedHoldOf, supportedLevelOf } from '../upgrade.js'
 import { logFieldsOf } from './codec.js'
 
@@ -25,6 +25,11 @@ export function ownStatus(
   // in a partition, writes, and gets a new disk. If 2 were sure, it would continue without the write.
   // rule: takeover-ends-certainty
   const mayBeOvertaken = rules.allowsTakeover && log.isDurable && !certainty.copies.areAccountedFor
+  // The directory of an outvoted replica counts as a damaged one: it votes only for a log that has all its entries.
+  // Otherwise, if 1 and 3 have acknowledged a command and 1 is down, 2 and 3 would continue without it.
+  const isWithheld = kernel.isOutvoted && log.isDurable
+  // rule: outvoted-log-bounds-election
+  const bound = isWithheld && compareLogs(log.point, unreadable ?? log.point) >= 0 ? log.point : unreadable
   const marker = options.service?.hosts?.local
   return {
     type: GroupMessage.STATUS,
@@ -33,7 +38,7 @@ export function ownStatus(
     remembers,
     sawBeginning,
     hasRestarted,
-    isDamaged,
+    isDamaged: isDamaged || /* rule: outvoted-state-is-last-resort */ isWithheld,
     sure: remembers && certainty.isSureOf(log) && !mayBeOvertaken,
     // This waits until the ring has been checked for quorum and for pauses. Otherwise, after 2 and 3 were paused, 2
     // could notice its own pause, and still open a term on the report of 3.
@@ -44,7 +49,7 @@ export function ownStatus(
     directoryId: options.directoryId ?? NO_REPLICA,
     promised: journal.promised,
     ...reportedLevels(context),
-    ...logFieldsOf(log, unreadable),
+    ...logFieldsOf(log, bound),
     // A node without a primary component knows no defeated histories, but prefers a log that is in use.
     ...(lineage.isDefeated && { isUnused: true }),
     inTerm,

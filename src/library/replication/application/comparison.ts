@@ -1,0 +1,337 @@
+// Compares which commands threw with the other replicas of an application, for the life of one driver. In: the outcomes
+// of this replica, and the notices of the others. Out: reports, log messages, `stateLost`, and the stop of a replica
+// that differs from a majority. differences.ts decides. While no command throws, nothing is sent.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
+import { invokeCallback } from '../../core/callbacks.js'
+import { ClusterError, withCondition } from '../../core/errors.js'
+import type { GroupEvent, Member } from '../../core/events.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { nodesInWords, sameMember } from '../../core/members.js'
+import type { Timer } from '../../core/timers.js'
+import type { ReplicaDriver } from '../driver.js'
+import type { MajorityControl, ReplicaOutput, SnapshotRelease } from '../machine/types.js'
+import { COMPARISON_NOTICE } from '../presence.js'
+import { Differences, firstOf, sortedNodes } from './differences.js'
+import type { ApplicationMachine } from './machine.js'
+import { decodeNotice, encodeReport, type Finding, type Report } from './notices.js'
+import { type Outcomes, rangeAfter } from './outcomes.js'
+import { Verifier } from './verifier.js'
+
+/** The least time between two reports. Ordinary rejections can be thousands a second. */
+export const REPORT_INTERVAL_MS = 100
+/** A report that has not returned by then is repeated. A C daemon may drop a message when its queue is full. */
+const RESEND_MS = 2000
+/** The longest wait of a snapshot for the reports. A frozen replica sends none, and neither does release 0.5.0. */
+export const SNAPSHOT_WAIT_MS = 1000
+const REPAIR = 'See "Replicas of an application differ" in docs/how-to/repair.md'
+
+/** Running replicas have had different outcomes of a command. */
+export interface ReplicaDifference {
+  /** The first such command, as far as it is known. */
+  readonly index: number
+  /** The nodes of all replicas that differ from another one. */
+  readonly nodes: readonly number[]
+  /** Continues "The replicas 'name'". */
+  readonly text: string
+}
+
+interface HeldSnapshot {
+  /** The last command in it that may have thrown on some replica. */
+  readonly index: number
+  readonly release: SnapshotRelease
+  readonly timer: Timer
+}
+
+export class ReplicaComparison {
+  /** Set on every replica while two that differ are running. */
+  difference: ReplicaDifference | undefined
+  readonly verifier: Verifier
+  readonly #cluster: ClusterHandle
+  readonly #name: string
+  readonly #self: Member
+  readonly #outcomes: Outcomes
+  readonly #differences: Differences
+  #driver: ReplicaDriver<unknown> | undefined
+  #finding: Finding | undefined
+  /** What the others know of this replica. Undefined if the next report must be whole. */
+  #sent: (Pick<Report, 'history' | 'epoch'> & { readonly to: number; readonly finding: string }) | undefined
+  /** When the next report may be sent, and when the last one was. */
+  #nextReportAt = Number.NEGATIVE_INFINITY
+  #lastReportAt = Number.NEGATIVE_INFINITY
+  #isInFlight = false
+  #timer: Timer | undefined
+  readonly #held: HeldSnapshot[] = []
+  /** The indexes up to which a quorum has answered, and up to which snapshots have waited in vain, in this epoch. */
+  #progress = { epoch: -1, answered: -1, waited: -1 }
+  readonly #announcements = new Set<string>()
+
+  constructor(cluster: ClusterHandle, name: string, machine: ApplicationMachine<unknown>) {
+    this.#cluster = cluster
+    this.#name = name
+    this.#self = { nodeId: cluster.nodeId, pid: process.pid }
+    this.#outcomes = machine.outcomes
+    this.#outcomes.nodeId = cluster.nodeId
+    this.#differences = new Differences(machine.outcomes)
+    this.verifier = new Verifier(this.#self, machine)
+  }
+
+  /** Adds this comparison to the output of a new algorithm. Call `attach` before the driver joins. */
+  extend(output: ReplicaOutput): ReplicaOutput {
+    return {
+      ...output,
+      changed: () => {
+        output.changed()
+        if (this.#driver?.algorithm.state === 'closed') this.#close()
+        else this.#reviewSoon()
+      },
+      holdSnapshot: release => this.#hold(release),
+      digestRequested: request => this.verifier.answer(request),
+    }
+  }
+
+  /** The optimistic algorithm compares nothing. */
+  attach(driver: ReplicaDriver<unknown>): void {
+    if (driver.algorithm.control === undefined) return
+    this.#driver = driver
+    this.verifier.attach(driver)
+    this.#outcomes.onChange = () => this.#reviewSoon()
+    driver.presence.comparison = {
+      onNotice: (from, bytes) => this.#hear(from, bytes),
+      onMembers: event => this.#membersChanged(event),
+    }
+  }
+
+  get #control(): MajorityControl | undefined {
+    return this.#driver?.algorithm.control
+  }
+
+  get #voters(): readonly number[] {
+    return this.#driver!.algorithm.voters!
+  }
+
+  get #others(): readonly Member[] {
+    return (this.#driver!.presence.members ?? []).filter(member => !sameMember(member, this.#self))
+  }
+
+  #hear(from: Member, bytes: Uint8Array): void {
+    const notice = decodeNotice(bytes)
+    if (notice === undefined || this.#driver!.algorithm.state === 'closed') return
+    if (notice.kind === 'digest') {
+      this.verifier.hear(from, notice)
+      return
+    }
+    const isOwn = sameMember(from, this.#self)
+    if (isOwn) this.#returned()
+    else this.#differences.hear(from, notice)
+    const { finding } = notice
+    if (finding?.isOutvoted) this.#announced(from, finding)
+    this.#review(isOwn ? finding : undefined)
+  }
+
+  #returned(): void {
+    this.#isInFlight = false
+    this.#nextReportAt = this.#lastReportAt + REPORT_INTERVAL_MS
+  }
+
+  #membersChanged(event: GroupEvent): void {
+    if (event.type === 'membership') this.#differences.membersLeft(event.left)
+    // A member that has joined, or was on another ring, has missed reports.
+    if (event.type !== 'membership' || event.joined.length > 0) this.#sent = undefined
+    this.verifier.membersChanged()
+    this.#reviewSoon()
+  }
+
+  #reviewSoon(): void {
+    if (this.#timer === undefined && (this.#differences.hasReports || this.#differences.wanted >= 0))
+      this.#reviewAfter(0)
+  }
+
+  #reviewAfter(ms: number): void {
+    this.#timer?.cancel()
+    this.#timer = this.#cluster.context.timers.after(ms, () => {
+      this.#timer = undefined
+      this.#review()
+    })
+    this.#timer.unref()
+  }
+
+  /** `returned` is the finding in a report of this replica that has just been delivered. */
+  #review(returned?: Finding): void {
+    const history = this.#control?.appliedHistory
+    if (history !== undefined) {
+      this.#differences.compare(history)
+      this.#conclude()
+      const isAnnounced = returned?.isOutvoted && returned.hasAcknowledged === this.#finding?.hasAcknowledged
+      // All replicas read the announcements in one order, and the sender of one no longer votes. So whenever a replica
+      // stops, a majority remains.
+      if (this.#finding?.isOutvoted && /* rule: stop-follows-announcement */ isAnnounced) {
+        this.#control!.stopAsOutvoted(outvotedError(this.#finding.index))
+        return
+      }
+      this.#report(history)
+      this.#noteAnswers()
+    }
+    this.#releaseSnapshots()
+  }
+
+  #conclude(): void {
+    const { nodeId } = this.#self
+    const others = this.#others
+    const found = this.#differences.findingOf(nodeId, this.#voters, others)
+    const isAlone = !others.some(other => other.nodeId === nodeId)
+    const hasAcknowledged = found?.isOutvoted === true && this.#outcomes.hasAcknowledged(found.index, isAlone)
+    this.#finding = found && { ...found, hasAcknowledged }
+
+    const own = found ? [{ ...found, nodes: [nodeId, ...found.nodes] }] : []
+    const findings = [...own, ...this.#differences.reported]
+    const first = firstOf(findings)
+    const previous = this.difference
+    this.difference = undefined
+    if (first === undefined) return
+    const { index, isExact } = first
+    const nodes = sortedNodes(findings.flatMap(finding => finding.nodes))
+    const command = isExact ? `command ${index}` : `command ${index} or an earlier one`
+    const text = `differ among ${nodesInWords(nodes)}: apply has thrown for ${command} on some of them only`
+    this.difference = { index, nodes, text }
+    if (index !== previous?.index) this.#alert(`The replicas '${this.#name}' ${text}. ${REPAIR}.`)
+  }
+
+  #announced({ nodeId }: Member, { index, hasAcknowledged }: Finding): void {
+    const cluster = this.#cluster
+    const loss = hasAcknowledged ? ' It has acknowledged that command or later ones, whose effects may be lost.' : ''
+    const message = `The replica '${this.#name}' on node ${nodeId} differs from a majority since command ${index}.${loss}`
+    if (this.#announcements.has(message)) return
+    this.#announcements.add(message)
+    this.#alert(message)
+    if (hasAcknowledged) invokeCallback(() => cluster.emit('stateLost', { service: this.#name, message }))
+  }
+
+  #alert(message: string): void {
+    this.#cluster.context.alert('error', message)
+  }
+
+  #report(history: string): void {
+    const outcomes = this.#outcomes
+    const { epoch, to } = outcomes
+    const { wanted } = this.#differences
+    const now = this.#cluster.context.timers.now()
+    const isLost = this.#isInFlight && now >= this.#nextReportAt
+    if (isLost || this.#sent?.history !== history || this.#sent.epoch !== epoch) this.#sent = undefined
+    const reported = this.#sent?.to ?? -1
+    const finding = JSON.stringify(this.#finding ?? null)
+    const isDue = (wanted > reported && to > reported) || finding !== (this.#sent?.finding ?? 'null')
+    // Each further millisecond may acknowledge a command with the wrong state.
+    const isUrgent = this.#finding?.isOutvoted === true && !this.#isInFlight
+    if (isDue && (isUrgent || now >= this.#nextReportAt)) {
+      const range = rangeAfter(outcomes, reported)
+      const isWhole = range.from === outcomes.from
+      this.#sent = { history, epoch, to, finding }
+      this.#isInFlight = true
+      this.#lastReportAt = now
+      this.#nextReportAt = now + RESEND_MS
+      const bytes = encodeReport({ history, epoch, range, isWhole, finding: this.#finding })
+      this.#driver!.presence.notify(bytes, COMPARISON_NOTICE).catch(() => {})
+    } else if (isLost) this.#isInFlight = false
+    outcomes.isWatched = wanted > (this.#sent?.to ?? -1)
+    this.#timer?.cancel()
+    this.#timer = undefined
+    if (now < this.#nextReportAt) this.#reviewAfter(this.#nextReportAt - now)
+  }
+
+  // Snapshots. One of version 0 hides which commands threw, and any may pass a wrong state on to another replica.
+
+  /** The last applied command that may have thrown on some replica, or -1. */
+  get #doubtfulIndex(): number {
+    return Math.min(this.#outcomes.to, this.#differences.wanted)
+  }
+
+  get #current(): { answered: number; waited: number } {
+    const { epoch } = this.#outcomes
+    if (this.#progress.epoch !== epoch) this.#progress = { epoch, answered: -1, waited: -1 }
+    return this.#progress
+  }
+
+  /** True if waiting longer would show nothing new about the commands up to this one. */
+  #isAnswered(index: number): boolean {
+    if (this.#control?.appliedHistory === undefined) return false
+    const hasAnswered = (holder: Member): boolean =>
+      sameMember(holder, this.#self) || this.#differences.hasAnswered(holder, index)
+    return (
+      this.#differences.isConfirmed(this.#self.nodeId, this.#voters, index) ||
+      this.#driver!.algorithm.established.every(hasAnswered)
+    )
+  }
+
+  /** True if this replica differs from another, and no majority is known to be on its side. */
+  get #isDisputed(): boolean {
+    const finding = this.#finding
+    return finding !== undefined && !this.#differences.isConfirmed(this.#self.nodeId, this.#voters, finding.index)
+  }
+
+  #noteAnswers(): void {
+    const index = this.#doubtfulIndex
+    const progress = this.#current
+    // The dispute must outlast the other replica. Otherwise the second of two would store a snapshot at a full stop.
+    if (this.#isDisputed) progress.answered = Math.min(progress.answered, this.#finding!.index - 1)
+    else if (index > progress.answered && this.#driver!.algorithm.state === 'active' && this.#isAnswered(index))
+      progress.answered = index
+  }
+
+  /**
+   * Why a snapshot up to this command could hide a difference. A replica that closes then stores none, and compares
+   * again after its next start. For example, 3 throws, is partitioned at once, and closes.
+   */
+  #doubtAbout(index: number): string | undefined {
+    if (this.#isDisputed) return `it differs from the replica on ${nodesInWords(this.#finding!.nodes)}`
+    // With a quorum, only a frozen replica or release 0.5.0 has not answered.
+    const isCompared = index <= this.#current.answered || this.#driver?.algorithm.state === 'active'
+    return /* rule: close-compares-first */ isCompared
+      ? undefined
+      : 'it has no quorum with which to compare the commands that threw'
+  }
+
+  #hold(release: SnapshotRelease): void {
+    const index = this.#doubtfulIndex
+    // rule: snapshot-waits-for-comparison
+    if (index <= this.#current.answered && this.#held.length === 0) {
+      release(this.#doubtAbout(index))
+      return
+    }
+    const timer = this.#cluster.context.timers.after(SNAPSHOT_WAIT_MS, () => {
+      const progress = this.#current
+      progress.waited = Math.max(progress.waited, index)
+      this.#releaseSnapshots()
+    })
+    this.#held.push({ index, release, timer })
+    this.#reviewAfter(0)
+  }
+
+  #releaseSnapshots(): void {
+    const { answered, waited } = this.#current
+    const isFree = ({ index }: HeldSnapshot): boolean => index <= Math.max(answered, waited) || this.#isAnswered(index)
+    while (!this.#finding?.isOutvoted && this.#held.length > 0 && isFree(this.#held[0]!)) this.#releaseFirst()
+  }
+
+  #releaseFirst(): void {
+    const { index, timer, release } = this.#held.shift()!
+    timer.cancel()
+    release(this.#doubtAbout(index))
+  }
+
+  #close(): void {
+    this.#timer?.cancel()
+    this.#outcomes.onChange = () => {}
+    this.#outcomes.isWatched = false
+    this.verifier.membersChanged()
+    while (this.#held.length > 0) this.#releaseFirst()
+  }
+}
+
+function outvotedError(index: number): ClusterError {
+  const text =
+    `its state differs from that of a majority, because apply has thrown for command ${index} either here or there. ` +
+    `Correct the cause, and restart it: it then gets the state of the majority. ${REPAIR}`
+  return withCondition(new ClusterError(CsError.BAD_OPERATION, `${ERROR_SENTENCES.halted}${text}`), 'halted')
+}

@@ -1,0 +1,132 @@
+// The notices with which the replicas of an application compare their states. They travel in the group of
+// ../presence.ts, where release 0.5.0 ignores them. Little-endian.
+//
+//   kind u32, and then
+//   REPORT  1  history as text, epoch f64, from f64, to f64, tally u32, untallied f64, flags u32, mismatch f64,
+//              differing nodes, and the thrown commands as LEB128 distances, the first one from `from`
+//   DIGEST  2  asker (node u32, process u32), request u32, history as text, index f64, hash as text, error as text
+
+import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import type { Member } from '../../core/events.js'
+import type { OutcomeRange } from './outcomes.js'
+
+const REPORT = 1
+const DIGEST = 2
+const Flag = { WHOLE: 1, EXACT: 2, OUTVOTED: 4, ACKNOWLEDGED: 8 } as const
+
+/** What a replica has concluded from the reports of the others. */
+export interface Finding {
+  /** The first command at which it differs from another replica, or from the majority if it is outvoted. */
+  readonly index: number
+  readonly isExact: boolean
+  /** The nodes of the replicas from which it differs. */
+  readonly nodes: readonly number[]
+  readonly isOutvoted: boolean
+  /** It is outvoted, and has acknowledged that command or a later one. */
+  readonly hasAcknowledged: boolean
+}
+
+export interface Report {
+  readonly kind: 'report'
+  /** The state id. Another history may have other commands at the same indexes. */
+  readonly history: string
+  readonly epoch: number
+  readonly range: OutcomeRange
+  /** The range is all that the sender knows. Otherwise it continues that of the previous report. */
+  readonly isWhole: boolean
+  readonly finding: Finding | undefined
+}
+
+/** The reply to a request of `verify`. */
+export interface Digest {
+  readonly kind: 'digest'
+  readonly asker: Member
+  readonly request: number
+  readonly history: string
+  readonly index: number
+  /** Empty if the state machine has failed with `error`. */
+  readonly hash: string
+  readonly error: string
+}
+
+export function encodeReport({ history, epoch, range, isWhole, finding }: Omit<Report, 'kind'>): Uint8Array {
+  const fields = new FieldWriter()
+  fields.u32(REPORT)
+  fields.text(history)
+  for (const number of [epoch, range.from, range.to]) fields.u53(number)
+  fields.u32(range.tally)
+  fields.u53(range.untallied)
+  fields.u32(
+    (isWhole ? Flag.WHOLE : 0) |
+      (finding?.isExact ? Flag.EXACT : 0) |
+      (finding?.isOutvoted ? Flag.OUTVOTED : 0) |
+      (finding?.hasAcknowledged ? Flag.ACKNOWLEDGED : 0),
+  )
+  fields.u53(finding?.index ?? 0)
+  fields.list(finding?.nodes ?? [], node => fields.u32(node))
+  const bytes: number[] = []
+  let previous = range.from
+  for (const index of range.thrown) {
+    let distance = index - previous
+    for (; distance >= 128; distance = Math.floor(distance / 128)) bytes.push(128 + (distance % 128))
+    bytes.push(distance)
+    previous = index
+  }
+  fields.raw(Uint8Array.from(bytes))
+  return fields.finish()
+}
+
+export function encodeDigest({ asker, request, history, index, hash, error }: Omit<Digest, 'kind'>): Uint8Array {
+  const fields = new FieldWriter()
+  for (const number of [DIGEST, asker.nodeId, asker.pid, request]) fields.u32(number)
+  fields.text(history)
+  fields.u53(index)
+  fields.text(hash)
+  fields.text(error)
+  return fields.finish()
+}
+
+/** Returns undefined if the bytes are not a valid notice. */
+export function decodeNotice(bytes: Uint8Array): Report | Digest | undefined {
+  const fields = new FieldReader(bytes)
+  const kind = fields.u32()
+  const notice = kind === REPORT ? readReport(fields) : kind === DIGEST ? readDigest(fields) : undefined
+  return fields.isWhole ? notice : undefined
+}
+
+function readReport(fields: FieldReader): Report | undefined {
+  const [history, epoch] = [fields.text(), fields.u53()]
+  const range = { from: fields.u53(), to: fields.u53(), tally: fields.u32(), untallied: fields.u53() }
+  const flags = fields.u32()
+  const finding = {
+    index: fields.u53(),
+    nodes: fields.list(4, () => fields.u32()),
+    isExact: (flags & Flag.EXACT) !== 0,
+    isOutvoted: (flags & Flag.OUTVOTED) !== 0,
+    hasAcknowledged: (flags & Flag.ACKNOWLEDGED) !== 0,
+  }
+  const thrown: number[] = []
+  let [index, weight] = [range.from, 1]
+  for (const byte of fields.rest()) {
+    index += (byte % 128) * weight
+    weight = byte < 128 ? 1 : 128 * weight
+    if (byte >= 128) continue
+    if (index <= (thrown.at(-1) ?? range.from)) return undefined
+    thrown.push(index)
+  }
+  if (weight !== 1 || !(index <= range.to)) return undefined
+  const isWhole = (flags & Flag.WHOLE) !== 0
+  return {
+    kind: 'report',
+    history,
+    epoch,
+    range: { ...range, thrown },
+    isWhole,
+    finding: finding.nodes.length > 0 ? finding : undefined,
+  }
+}
+
+function readDigest(fields: FieldReader): Digest {
+  const head = { asker: { nodeId: fields.u32(), pid: fields.u32() }, request: fields.u32(), history: fields.text() }
+  return { kind: 'digest', ...head, index: fields.u53(), hash: fields.text(), error: fields.text() }
+}

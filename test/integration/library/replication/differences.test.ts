@@ -1,0 +1,532 @@
+// The comparison of thrown commands, and `verify()`, on whole nodes.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { type ReplicaOptions, replicate, type StateMachine, witness } from '../../../../src/index.js'
+import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../../src/library/replication/application/comparison.js'
+import { THROWN_MAX } from '../../../../src/library/replication/application/outcomes.js'
+import { applicationReplicas } from '../../../../src/library/replication/registry.js'
+import { applicationDiskOf } from '../../../../src/library/replication/storage/default-folder.js'
+import { createTestCluster } from '../../../../src/testing.js'
+
+const DIRECTORY = '/seats'
+const DURABLE = { quorum: 'majority', directory: DIRECTORY, fsync: true } as const
+const IN_MEMORY = { quorum: 'majority', memoryOnly: true } as const
+const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
+
+interface Code {
+  /** Commands that throw here. Those that start with 'no' throw everywhere. */
+  readonly throws?: readonly string[]
+  readonly isAsync?: boolean
+  readonly before?: (command: string) => void
+  readonly machine?: Partial<StateMachine<unknown, string>>
+}
+
+async function siteOf(t: TestContext, nodes: number, shared: Code = {}, options: ReplicaOptions = DURABLE) {
+  const lines: string[] = []
+  const losses: number[] = []
+  const test = await createTestCluster({ nodes, log: ({ message }, nodeId) => lines.push(`${nodeId}: ${message}`) })
+  t.after(() => test.close())
+  const apps = new Map<number, Awaited<ReturnType<typeof start>>>()
+
+  async function start(nodeId: number, code: Code) {
+    const { throws = [], isAsync, before, machine } = code
+    const state = { list: [] as string[], restores: 0, error: undefined as Error | undefined }
+    const run = (command: string): number => {
+      before?.(command)
+      if (command.startsWith('no') || throws.includes(command)) throw new Error(`refused ${command}`)
+      return state.list.push(command)
+    }
+    const cluster = test.node(nodeId)
+    cluster.removeAllListeners('stateLost').on('stateLost', () => losses.push(nodeId))
+    const functions = {
+      apply: (bytes: Uint8Array) => (isAsync ? Promise.resolve(decode(bytes)).then(run) : run(decode(bytes))),
+      snapshot: () => JSON.stringify(state.list),
+      restore: (bytes: Uint8Array) => {
+        state.list = JSON.parse(decode(bytes))
+        state.restores++
+      },
+      ...machine,
+    }
+    const onEnd = (error: Error | undefined): void => {
+      state.error = error
+    }
+    const replica = await test.advanceUntil(replicate<unknown>(cluster, 'seats', functions, { ...options, onEnd }))
+    return Object.assign(state, { replica })
+  }
+
+  const site = {
+    test,
+    losses,
+    app: (nodeId: number) => apps.get(nodeId)!,
+    async open(nodeId: number, code: Code = {}): Promise<void> {
+      apps.set(nodeId, await start(nodeId, { ...shared, ...code }))
+    },
+    async openAll(codes: Record<number, Code> = {}, ids = test.nodes.map(({ nodeId }) => nodeId)): Promise<void> {
+      for (const nodeId of ids) await site.open(nodeId, codes[nodeId])
+      for (const nodeId of ids) await test.advanceUntil(site.app(nodeId).replica.active())
+      await site.settle()
+    },
+    async reopen(nodeId: number, code: Code = {}): Promise<void> {
+      await site.close(nodeId)
+      await site.openAll({ [nodeId]: code }, [nodeId])
+    },
+    close: (nodeId: number) => test.advanceUntil(site.app(nodeId).replica.close()),
+    submit: (nodeId: number, command: string) =>
+      test.advanceUntil(site.app(nodeId).replica.submit(command)).catch((error: Error) => error.message),
+    verify: (nodeId: number) => test.advanceUntil(site.app(nodeId).replica.verify()),
+    settle: () => test.advance(10 * REPORT_INTERVAL_MS),
+    entry: (nodeId: number) => applicationReplicas(test.node(nodeId)).get('seats')!,
+    stopped: () => [...apps].flatMap(([nodeId, app]) => (/differs from/.test(app.error?.message ?? '') ? nodeId : [])),
+    loggers: (pattern: RegExp) => [...new Set(lines.filter(line => pattern.test(line)).map(line => +line[0]!))].sort(),
+    files: (nodeId: number) => applicationDiskOf(test.node(nodeId)).list(DIRECTORY),
+    assertNoDifference(): void {
+      assert.deepEqual([lines.filter(line => /differ/.test(line)), site.stopped(), losses], [[], [], []])
+    },
+  }
+  return site
+}
+
+const THROWS = { throws: ['odd'] }
+const VERSIONED = { machine: { supportedVersion: 1 } }
+
+describe('a command that throws on one of three replicas', () => {
+  for (const isAsync of [false, true]) {
+    it(`stops that replica, and all name the command, with ${isAsync ? 'a rejected promise' : 'a throw'}`, async t => {
+      const site = await siteOf(t, 3, { isAsync })
+      await site.openAll({ 3: THROWS })
+      for (const command of ['a', 'no', 'odd', 'b']) await site.submit(1, command)
+      await site.settle()
+      assert.deepEqual(site.stopped(), [3])
+      assert.match(site.app(3).error!.message, /command 3 .*restart it/)
+      assert.deepEqual(site.loggers(/'seats' on node 3 differs from a majority since command 3\./), [1, 2, 3])
+      assert.deepEqual(site.losses, [])
+      assert.equal(await site.submit(2, 'c'), 4)
+      assert.equal(site.entry(1).comparison.difference, undefined)
+    })
+  }
+
+  it('loses no acknowledged write if that replica has submitted it', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 1: THROWS })
+    await site.submit(1, 'a')
+    assert.equal(await site.submit(1, 'odd'), 'refused odd')
+    await site.settle()
+    assert.deepEqual([site.stopped(), site.losses], [[1], []])
+  })
+
+  for (const [mode, options] of [
+    ['a directory', DURABLE],
+    ['a directory without fsync', { ...DURABLE, fsync: false }],
+    ['memory', IN_MEMORY],
+  ] as const) {
+    it(`gets the state of the majority at its restart, in ${mode}`, async t => {
+      const site = await siteOf(t, 3, {}, options)
+      await site.openAll({ 1: THROWS })
+      for (const command of ['a', 'odd']) await site.submit(2, command)
+      await site.settle()
+      assert.deepEqual(site.stopped(), [1])
+      await site.reopen(1, THROWS)
+      assert.deepEqual(site.app(1).list, ['a', 'odd'])
+      assert.equal((await site.verify(1)).compared.length, 3)
+      if (options === IN_MEMORY) return
+      assert.ok((await site.files(1)).includes('kept-1-manifest'))
+      assert.deepEqual(site.loggers(/previous state .* differs from that of a majority/), [1])
+      // The mark is gone, so the next start needs no transfer.
+      await site.reopen(1, THROWS)
+      assert.deepEqual([site.app(1).list, site.stopped()], [['a', 'odd'], []])
+      assert.ok(!(await site.files(1)).includes('kept-2-manifest'))
+    })
+  }
+
+  it('is found after a kill that came before any report', async t => {
+    const site = await siteOf(t, 3)
+    let killed: Promise<void> | undefined
+    const before = (command: string): void => {
+      if (command === 'odd') queueMicrotask(() => (killed = site.test.kill(3)))
+    }
+    await site.openAll({ 3: { ...THROWS, before } })
+    await site.submit(1, 'odd')
+    await site.settle()
+    await killed
+    site.assertNoDifference()
+    await site.test.restart(3)
+    await site.open(3, THROWS)
+    await site.settle()
+    assert.deepEqual(site.stopped(), [3])
+  })
+
+  for (const closes of [false, true]) {
+    it(`is found after a partition that came before any report${closes ? ', and a close' : ''}`, async t => {
+      const site = await siteOf(t, 3)
+      let split: Promise<void> | undefined
+      const before = (command: string): void => {
+        if (command === 'odd') split ??= site.test.partition([1, 2], [3])
+      }
+      await site.openAll({ 3: { ...THROWS, before } })
+      await site.submit(1, 'odd')
+      await site.settle()
+      await split
+      site.assertNoDifference()
+      if (closes) await site.close(3)
+      await site.test.heal()
+      if (closes) await site.open(3, THROWS)
+      await site.settle()
+      assert.deepEqual(site.stopped(), [3])
+    })
+  }
+
+  it('is not hidden by a close just after it', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 3: THROWS })
+    await site.submit(3, 'odd')
+    await site.close(3)
+    await site.openAll({ 3: THROWS }, [3])
+    assert.deepEqual(site.loggers(/on node 3 differs from a majority since command 1\./), [1, 2, 3])
+    assert.deepEqual(site.app(3).list, ['odd'])
+  })
+
+  it('stops a replica that has no vote', async t => {
+    const site = await siteOf(t, 3, {}, { ...DURABLE, followConfiguration: false })
+    await site.openAll({ 3: THROWS })
+    await site.test.advanceUntil(site.app(1).replica.removeVoter(3))
+    await site.submit(1, 'odd')
+    await site.settle()
+    assert.deepEqual(site.stopped(), [3])
+  })
+})
+
+describe('a command that throws on a majority of the replicas', () => {
+  it('stops its submitter, which has acknowledged it, and all emit stateLost', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 2: THROWS, 3: THROWS })
+    assert.equal(await site.submit(1, 'odd'), 1)
+    await site.settle()
+    assert.deepEqual([site.stopped(), site.losses.sort()], [[1], [1, 2, 3]])
+  })
+
+  it('is reported as lost even if the submitter was killed just after its acknowledgement', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 2: THROWS, 3: THROWS })
+    const killed = site.app(1).replica.submit('odd')
+    await site.test.advanceUntil(killed.then(() => site.test.kill(1)))
+    site.assertNoDifference()
+    await site.test.restart(1)
+    await site.open(1)
+    await site.settle()
+    assert.deepEqual([site.stopped(), site.losses.sort()], [[1], [1, 2, 3]])
+  })
+
+  it('stops the other two of five', async t => {
+    const site = await siteOf(t, 5)
+    await site.openAll({ 1: THROWS, 3: THROWS, 5: THROWS })
+    await site.submit(1, 'odd')
+    await site.settle()
+    assert.deepEqual(site.stopped(), [2, 4])
+    assert.equal(await site.submit(5, 'a'), 1)
+    for (const nodeId of [2, 4]) await site.reopen(nodeId)
+    assert.equal((await site.verify(2)).compared.length, 5)
+  })
+})
+
+describe('replicas that differ without a majority on either side', () => {
+  it('all continue and report, if they are two', async t => {
+    const site = await siteOf(t, 2)
+    await site.openAll({ 2: THROWS })
+    for (const command of ['a', 'odd', 'b']) await site.submit(1, command)
+    await site.settle()
+    assert.deepEqual([site.stopped(), site.loggers(/differ among nodes 1 2: .* command 2 on/)], [[], [1, 2]])
+    // Neither hides the difference in a snapshot when it closes.
+    for (const nodeId of [1, 2]) await site.close(nodeId)
+    await site.openAll({ 2: THROWS })
+    for (const nodeId of [1, 2]) assert.equal(site.entry(nodeId).comparison.difference?.index, 2)
+  })
+
+  it('are not decided by a witness', async t => {
+    const site = await siteOf(t, 3, {}, IN_MEMORY)
+    await site.test.advanceUntil(witness(site.test.node(3), 'seats'))
+    await site.openAll({ 2: THROWS }, [1, 2])
+    await site.submit(1, 'odd')
+    await site.settle()
+    assert.deepEqual([site.stopped(), site.loggers(/differ among/)], [[], [1, 2]])
+    await site.reopen(2)
+    assert.equal(site.entry(1).comparison.difference, undefined)
+    const { compared, skipped } = await site.verify(1)
+    assert.deepEqual([compared.length, skipped.map(({ nodeId }) => nodeId)], [2, [3]])
+  })
+
+  it('keep a majority running if each throws for another command', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 1: { throws: ['a'] }, 2: { throws: ['b'] }, 3: { throws: ['c'] } })
+    await Promise.all(['a', 'b', 'c'].map(command => site.submit(2, command)))
+    await site.settle()
+    assert.deepEqual(site.stopped(), [1])
+    assert.deepEqual(site.entry(3).comparison.difference?.nodes, [2, 3])
+  })
+
+  for (const [kind, code] of Object.entries({ unversioned: {}, versioned: VERSIONED })) {
+    it(`are not decided by a replica that has received a snapshot (${kind})`, async t => {
+      const site = await siteOf(t, 3, code, IN_MEMORY)
+      await site.openAll({ 1: THROWS })
+      await site.close(3)
+      await site.submit(2, 'odd')
+      await site.openAll({}, [3])
+      await site.submit(2, 'no')
+      await site.settle()
+      assert.deepEqual([site.stopped(), site.loggers(/differ among .* command 1 on/)], [[], [1, 2, 3]])
+      if (code !== VERSIONED) return
+      // Node 3 has inherited the tally of 1.
+      await site.close(1)
+      await site.settle()
+      assert.match(site.entry(2).comparison.difference!.text, /nodes 2 3: .* command 1 or an earlier one/)
+    })
+  }
+})
+
+describe('a replica that was outvoted', () => {
+  it('sends no snapshot to a member that has just joined', async t => {
+    const site = await siteOf(t, 5, {}, IN_MEMORY)
+    await site.openAll({ 1: THROWS })
+    await site.close(5)
+    // The next reports are now delayed by their interval.
+    await site.submit(1, 'no')
+    await site.test.advance(REPORT_INTERVAL_MS / 10)
+    await site.submit(1, 'odd')
+    await site.openAll({}, [5])
+    assert.deepEqual([site.stopped(), site.app(5).list], [[1], ['odd']])
+  })
+
+  it('does not let a voter continue that lacks its entries', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 3: THROWS })
+    await site.submit(1, 'no')
+    await site.test.advance(REPORT_INTERVAL_MS / 10)
+    // Node 2 reports the outcome of 'odd', and is gone before 3 has stopped.
+    const { driver } = site.entry(3)
+    const { comparison } = driver.presence
+    const notices: Parameters<NonNullable<typeof comparison>['onNotice']>[] = []
+    driver.presence.comparison = { ...comparison!, onNotice: (...notice) => notices.push(notice) }
+    await site.submit(1, 'odd')
+    await site.settle()
+    await site.test.advanceUntil(site.entry(2).driver.release())
+    assert.equal(await site.submit(1, 'acknowledged'), 2)
+    driver.presence.comparison = comparison
+    for (const notice of notices) comparison!.onNotice(...notice)
+    await site.settle()
+    assert.deepEqual(site.stopped(), [3])
+
+    await site.test.kill(1, 2)
+    await site.test.restart(2)
+    for (const nodeId of [2, 3]) await site.open(nodeId, nodeId === 3 ? THROWS : {})
+    await site.test.advance(5000)
+    assert.deepEqual(site.app(2).replica.blockingReason?.nodes, [1])
+    await site.test.restart(1)
+    await site.openAll({}, [1])
+    await site.test.advanceUntil(site.app(3).replica.active())
+    for (const nodeId of [1, 2, 3]) assert.deepEqual(site.app(nodeId).list, ['odd', 'acknowledged'])
+  })
+
+  it('continues alone only after a forced recovery, with its own state', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 3: THROWS })
+    for (const command of ['a', 'odd']) await site.submit(1, command)
+    await site.settle()
+    await site.test.kill(1, 2)
+    for (let start = 0; start < 2; start++) {
+      await site.close(3)
+      await site.open(3, THROWS)
+      await site.test.advance(5000)
+      assert.equal(site.app(3).replica.state, 'waiting')
+    }
+    assert.ok(site.app(3).replica.forceRecovery())
+    assert.equal(await site.submit(3, 'b'), 2)
+    await site.reopen(3, THROWS)
+    assert.deepEqual(site.app(3).list, ['a', 'b'])
+  })
+
+  it('is not the source of the state beside an empty directory, while an intact one may exist', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 3: THROWS })
+    await site.submit(1, 'odd')
+    await site.settle()
+    for (const nodeId of [1, 2, 3]) await site.close(nodeId)
+    const files = applicationDiskOf(site.test.node(2)).filesAt(DIRECTORY)
+    for (const name of await files.list()) await files.remove(name)
+    for (const nodeId of [2, 3]) await site.open(nodeId, THROWS)
+    await site.test.advance(10_000)
+    assert.deepEqual([site.app(2).replica.state, site.app(3).replica.state], ['waiting', 'waiting'])
+  })
+})
+
+describe('commands that throw on all replicas', () => {
+  for (const [kind, code] of Object.entries({ unversioned: {}, versioned: VERSIONED })) {
+    it(`cause no difference through restarts, kills and partitions (${kind})`, async t => {
+      const site = await siteOf(t, 3, code)
+      const load = async (nodeId: number): Promise<void> => {
+        const commands = Array.from({ length: 300 }, (_, i) => (i % 3 === 0 ? 'a' : 'no'))
+        await site.test.advanceUntil(Promise.allSettled(commands.map(each => site.app(nodeId).replica.submit(each))))
+      }
+      await site.openAll()
+      for (const nodeId of [1, 2, 3]) {
+        const other = (nodeId % 3) + 1
+        await load(nodeId)
+        await site.close(nodeId)
+        await load(other)
+        await site.openAll({}, [nodeId])
+        await load(nodeId)
+        await site.test.restart(nodeId)
+        await load(other)
+        await site.openAll({}, [nodeId])
+        await site.test.partition([nodeId])
+        await load(other)
+        await site.test.heal()
+      }
+      for (const nodeId of [1, 2, 3]) await site.close(nodeId)
+      await site.openAll()
+      assert.equal((await site.verify(1)).index, 4500)
+      assert.deepEqual(site.loggers(/without a snapshot/), [])
+      site.assertNoDifference()
+    })
+  }
+
+  it('cause no difference with a replica whose history a forced recovery has replaced', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll()
+    await site.submit(1, 'a')
+    await site.test.partition([1, 2], [3])
+    for (const command of ['no', 'b']) await site.submit(1, command)
+    assert.ok(site.app(3).replica.forceRecovery())
+    for (const command of ['c', 'no']) await site.submit(3, command)
+    await site.test.heal()
+    await site.settle()
+    assert.deepEqual(site.app(1).list, ['a', 'c'])
+    site.assertNoDifference()
+  })
+
+  it('cost few and small reports, and do not hide a difference among them', async t => {
+    const site = await siteOf(t, 3, {}, IN_MEMORY)
+    await site.openAll({ 2: THROWS })
+    const notify = t.mock.method(site.entry(1).driver.presence, 'notify')
+    await site.submit(1, 'a')
+    await site.settle()
+    assert.equal(notify.mock.callCount(), 0)
+    const began = site.test.now()
+    const batches = Math.ceil(THROWN_MAX / 2000) + 1
+    for (let batch = 0; batch < batches; batch++) {
+      await site.test.advanceUntil(
+        Promise.allSettled(Array.from({ length: 2000 }, () => site.app(1).replica.submit('no'))),
+      )
+      await site.test.advance(REPORT_INTERVAL_MS / 5)
+    }
+    await site.settle()
+    const sizes = notify.mock.calls.map(call => call.arguments[0].length)
+    assert.ok(sizes.length <= (site.test.now() - began) / REPORT_INTERVAL_MS, `${sizes.length} reports`)
+    assert.ok(sizes.reduce((a, b) => a + b) < 1.1 * 2000 * batches)
+    site.assertNoDifference()
+    await site.submit(1, 'odd')
+    await site.settle()
+    assert.deepEqual(site.loggers(new RegExp(`node 2 differs .* command ${2000 * batches + 2}\\.`)), [1, 2, 3])
+  })
+
+  it('delay a snapshot only briefly if the other replicas send no reports', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll()
+    for (const nodeId of [2, 3]) t.mock.method(site.entry(nodeId).driver.presence, 'notify', async () => {})
+    await site.submit(1, 'no')
+    const began = site.test.now()
+    await site.close(1)
+    assert.ok(site.test.now() - began < 2 * SNAPSHOT_WAIT_MS)
+    assert.deepEqual(site.loggers(/without a snapshot/), [])
+    site.assertNoDifference()
+  })
+})
+
+describe('a report that is lost', () => {
+  it('is repeated', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 3: THROWS })
+    t.mock.method(site.entry(3).driver.presence, 'notify', async () => {}, { times: 1 })
+    await site.submit(1, 'odd')
+    await site.test.advance(3000)
+    assert.deepEqual(site.stopped(), [3])
+  })
+})
+
+describe('verify', () => {
+  it('compares all replicas at one index while commands continue', async t => {
+    const site = await siteOf(t, 3, { isAsync: true })
+    await site.openAll()
+    const write = async (nodeId: number): Promise<void> => {
+      for (let i = 0; i < 100; i++) await site.app(nodeId).replica.submit('a')
+    }
+    const check = async (nodeId: number): Promise<number[]> => {
+      const indexes: number[] = []
+      for (let i = 0; i < 10; i++) {
+        const { index, compared, skipped } = await site.app(nodeId).replica.verify()
+        assert.deepEqual([compared.map(member => member.nodeId), skipped], [[1, 2, 3], []])
+        indexes.push(index)
+      }
+      return indexes
+    }
+    const [indexes] = await site.test.advanceUntil(Promise.all([check(1), check(3), write(2), write(3)]))
+    assert.ok(indexes.some(index => index > 0 && index < 200))
+    assert.equal((await site.verify(2)).index, 200)
+  })
+
+  it('names the groups of nodes whose states differ, and stops none', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll()
+    await site.submit(1, 'a')
+    site.app(2).list.push('random')
+    await assert.rejects(site.verify(3), { code: 'CS_ERR_BAD_OPERATION', message: /command 1: nodes 1 3; node 2\./ })
+    assert.equal(await site.submit(2, 'b'), 3)
+  })
+
+  it('compares the digests instead of the snapshots, and names one that fails', async t => {
+    const site = await siteOf(t, 2)
+    let isBroken = false
+    const digest = async (): Promise<string> => (isBroken ? Promise.reject(new Error('broken')) : 'same')
+    await site.openAll({ 1: { machine: { digest: () => 'same' } }, 2: { machine: { digest } } })
+    site.app(2).list.push('another order')
+    assert.equal((await site.verify(1)).compared.length, 2)
+    isBroken = true
+    for (const nodeId of [1, 2]) await assert.rejects(site.verify(nodeId), /node 2 has failed: broken/)
+    assert.equal(await site.submit(1, 'a'), 1)
+  })
+
+  it('includes a replica that is still receiving the state', async t => {
+    const site = await siteOf(t, 3, {}, IN_MEMORY)
+    await site.openAll()
+    await site.close(3)
+    await site.open(3)
+    assert.equal((await site.verify(1)).compared.length, 3)
+  })
+
+  it('skips a replica that does not reply, and rejects if no other one does', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll()
+    t.mock.method(site.entry(3).driver.presence, 'notify', async () => {})
+    assert.deepEqual((await site.verify(1)).skipped, [{ nodeId: 3, pid: process.pid }])
+    t.mock.method(site.entry(2).driver.presence, 'notify', async () => {})
+    await assert.rejects(site.verify(1), { code: 'CS_ERR_TRY_AGAIN', message: /no reply from nodes 2 3/ })
+  })
+
+  it('rejects when its signal aborts, without a quorum, and when the replica closes', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 2: { machine: { digest: () => new Promise(() => {}) } } })
+    const { replica } = site.app(1)
+    await assert.rejects(replica.verify({ signal: AbortSignal.abort(new Error('enough')) }), /enough/)
+    const closed = assert.rejects(replica.verify(), { name: 'ClosedError' })
+    await site.settle()
+    await site.close(1)
+    await closed
+    await site.test.partition([3])
+    await assert.rejects(site.verify(3), { name: 'NoQuorumError' })
+  })
+
+  it('needs a majority as quorum', async t => {
+    const site = await siteOf(t, 1, {}, { quorum: 0 })
+    await site.openAll()
+    await assert.rejects(site.verify(1), { code: 'CS_ERR_NOT_SUPPORTED', message: /quorum 'majority'/ })
+  })
+})

@@ -1,0 +1,26 @@
+// The rules for replicas of an application that differ, each broken, with the test that then fails.
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip, unfiltered } from './edits.js'
+
+export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('unit/library/replication/application/differences', {
+    'counts neither a tally nor': [['an inherited tally stops a replica', force('tally-casts-no-vote', true)]],
+    'counts a node only if all': [['one of two replicas votes for its node', set('divided-node-casts-no-vote', '[]')]],
+    'are not compared across histories': [['histories are mixed', unfiltered('outcomes-of-one-history')]],
+  }),
+  ...caughtIn('integration/library/replication/differences', {
+    'all emit stateLost': [['a replica stops unannounced', force('stop-follows-announcement', true)]],
+    'sends no snapshot to a member': [['a snapshot is sent uncompared', force('snapshot-waits-for-comparison', true)]],
+    'before any report, and a close': [['a close hides a difference', force('close-compares-first', true)]],
+    'at its restart, in a directory without': [
+      ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],
+    ],
+    'continues alone only after a forced': [['an outvoted log competes', skip('outvoted-log-does-not-compete')]],
+    'does not let a voter continue': [
+      ['an outvoted directory votes for any log', set('outvoted-log-bounds-election', 'unreadable')],
+    ],
+    'is not the source of the state': [['an outvoted state continues', force('outvoted-state-is-last-resort', false)]],
+    'skips a replica that does not reply': [['one replica verifies itself', force('verify-needs-two-replicas', false)]],
+  }),
+]
