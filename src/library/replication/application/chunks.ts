@@ -13,7 +13,7 @@ const SLICE_MS = 10
 const SLICE_CHUNKS_MAX = 4096
 
 /** A released snapshot fails after one to two of these times without a chunk. */
-export const STALL_MS = 60_000
+export const SNAPSHOT_STALL_MS = 60_000
 
 type Chunks = Iterable<unknown> | AsyncIterable<unknown>
 
@@ -23,7 +23,7 @@ export function isChunks(given: unknown): given is Chunks {
   return Symbol.iterator in given || Symbol.asyncIterator in given
 }
 
-/** Returns a function to call after each chunk. Its result is a promise when the time slice has ended. */
+/** Returns a function to call after each chunk. Its result is a promise at the end of a time slice. */
 function slicing(watch: CallWatch): () => Promise<void> | undefined {
   let chunks = 0
   let until = watch.now() + SLICE_MS
@@ -95,8 +95,8 @@ export function unlessStalled<Copy>(
   return new Promise((resolve, reject) => {
     let timer: Timer | undefined
     const watch = (before: number): void => {
-      const stalled = (): void => reject(new Error(`it has made no progress for ${STALL_MS / 1000} s`))
-      timer = timers.after(STALL_MS, () => (chunks() === before ? stalled() : watch(chunks()))).unref()
+      const stalled = (): void => reject(new Error(`it has made no progress for ${SNAPSHOT_STALL_MS / 1000} s`))
+      timer = timers.after(SNAPSHOT_STALL_MS, () => (chunks() === before ? stalled() : watch(chunks()))).unref()
     }
     released.then(() => watch(chunks()))
     Promise.all([copy.then(resolve, reject), released]).then(() => timer?.cancel())

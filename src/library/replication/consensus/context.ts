@@ -47,8 +47,8 @@ export interface ConsensusOutput {
   resultLost(number: number): void
   /** Requests a snapshot of the state machine that includes all entries committed so far. `done` must close a view. */
   snapshot(done: (state: Uint8Array | SnapshotView) => void): void
-  /** False while the log must not rise above this level. The owner calls `hostsChanged` when that may have ended. */
-  mayRiseFrom?(level: number): boolean
+  /** False while the log must keep its version. The owner calls `hostsChanged` when that may have ended. */
+  mayRise?(): boolean
   /**
    * The state is too large to transfer. Called on the donor and on the replicas that wait for the state. Commits
    * continue without those replicas. The transfer is retried when a replica joins or the ring changes.

@@ -150,9 +150,9 @@ export class LogChanges {
     if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
     const proposal = `${membersAt} ${level} ${directoryIds.length}`
     if (this.#upgraded === proposal) return
-    const isHeld = isUpgrade(features.level, level) && options.output.mayRiseFrom?.(features.level) === false
+    const isRise = isUpgrade(features.level, level)
     // rule: rise-needs-working-snapshot
-    if (isHeld) return
+    if (isRise && options.output.mayRise?.() === false) return
     this.#upgraded = proposal
     // rule: rise-has-time
     const timeMs = isVersioned(level) ? clocks?.timeMs() : undefined

@@ -39,7 +39,7 @@ export interface ReplicasChange {
 
 /**
  * What an algorithm calls: the state machine of a service, or the adapter of an application's. Each function may return
- * a promise, for which the next call waits. If a function other than `apply` throws, the replica closes.
+ * a promise, for which the next call waits. If `restore` or `membersChanged` throws, the replica closes.
  */
 export interface LogMachine<Result, Snapshot = Uint8Array> {
   apply(command: Uint8Array, meta: EntryMeta): Result
@@ -123,7 +123,7 @@ export interface ReplicaOutput {
   changed(): void
   /** The state is about to be replaced, and these commands are lost. Called before `restore`. */
   discarded(lost: Discarded): void
-  /** This replica cannot continue, for example because `snapshot` or `restore` threw. */
+  /** This replica cannot continue, for example because `restore` threw. */
   failed(error: unknown): void
   /** A snapshot is stored or sent only after `release`. Calls are released in order, at the latest at the close. */
   holdSnapshot?(release: SnapshotRelease): void

@@ -890,8 +890,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     else this.#options.output.failed(error)
   }
 
-  mayRiseFrom(level: number): boolean {
-    return this.#trial?.allows(level) ?? true
+  mayRise(): boolean {
+    return this.#trial?.allows() ?? true
   }
 
   get isApplied(): boolean {
@@ -935,6 +935,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   levelChanged(level: number): void {
     this.#machine.setLevel(level)
+    this.#trial?.reset()
   }
 
   lost(loss: WriteLoss): void {

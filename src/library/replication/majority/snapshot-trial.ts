@@ -11,8 +11,7 @@ export class SnapshotTrial {
   readonly #machine: Pick<MachineQueue<unknown>, 'snapshot'>
   readonly #retry: () => void
   readonly #backoff = new SnapshotBackoff()
-  #passedLevel: number | undefined
-  #triedLevel = 0
+  #hasPassed = false
   #isRunning = false
 
   /** `retry` is called when a trial has passed. */
@@ -21,20 +20,24 @@ export class SnapshotTrial {
     this.#retry = retry
   }
 
-  /** True if a snapshot of the log's present level has succeeded. Otherwise it starts one. */
-  allows(level: number): boolean {
-    if (this.#passedLevel !== level && !this.#isRunning && !this.#backoff.isWaiting) this.#start(level)
-    return this.#passedLevel === level
+  /** True if a snapshot has succeeded since the last `reset`. Otherwise it starts one. */
+  allows(): boolean {
+    if (!this.#hasPassed && !this.#isRunning && !this.#backoff.isWaiting) this.#start()
+    return this.#hasPassed
   }
 
-  #start(level: number): void {
+  /** The log has another version, or another state. */
+  reset(): void {
+    this.#hasPassed = false
+  }
+
+  #start(): void {
     this.#isRunning = true
-    this.#triedLevel = level
     this.#machine.snapshot(
       view => {
         view.close()
         this.#isRunning = false
-        this.#passedLevel = level
+        this.#hasPassed = true
         this.error = undefined
         this.#retry()
       },
@@ -47,6 +50,6 @@ export class SnapshotTrial {
   }
 
   tick(): void {
-    if (this.#backoff.tick()) this.#start(this.#triedLevel)
+    if (this.#backoff.tick()) this.#start()
   }
 }

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { bytesOf, STEP_BYTES } from '../../../../../src/library/codecs/snapshot-view.js'
 import { HANG_MS } from '../../../../../src/library/replication/application/call-watch.js'
-import { STALL_MS } from '../../../../../src/library/replication/application/chunks.js'
+import { SNAPSHOT_STALL_MS } from '../../../../../src/library/replication/application/chunks.js'
 import { ApplicationMachine } from '../../../../../src/library/replication/application/machine.js'
 import { decodeSnapshot } from '../../../../../src/library/replication/application/snapshot-format.js'
 import type { Snapshot, StateMachine } from '../../../../../src/library/replication/application/types.js'
@@ -105,7 +105,7 @@ describe("an application's snapshot", () => {
     const { pass, take } = adapt({ snapshot: ({ release }) => new Promise<string>(() => release()) })
     const taken = take()
     await nextTurn()
-    pass(STALL_MS)
+    pass(SNAPSHOT_STALL_MS)
     await assert.rejects(taken, /no progress for 60 s/)
   })
 
