@@ -38,6 +38,18 @@ describe('the guide to embedded nodes', { timeout: 120_000 }, () => {
   }
 })
 
+describe("the README's replicated counter", { timeout: 120_000 }, () => {
+  it('keeps its state from one run to the next', async () => {
+    const program = exampleOf('README.md', 'replicate').replace('nodes }', `nodes, port: ${await freePort()} }`)
+    writeFileSync(join(PROJECT, 'total.mjs'), program)
+    const cwd = mkdtempSync(join(PROJECT, 'total-'))
+    for (const output of ['1\n', '2\n']) {
+      const child = new Child(process.execPath, ['../total.mjs'], { cwd })
+      assert.deepEqual([(await child.ended).code, child.stdout, child.stderr], [0, output, ''])
+    }
+  })
+})
+
 describe("the tutorial's cluster", { timeout: 240_000, skip: unless('linux') }, () => {
   it('survives the loss of a client and of a node, stops without a majority, and continues after a restart', async t => {
     const sample = (name: string) => exampleOf('docs/tutorial.md', name)

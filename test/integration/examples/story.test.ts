@@ -7,14 +7,12 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freePort } from '../../support/processes/free-port.js'
 import { otherSystem } from '../../support/processes/other-system.js'
 import { unless } from '../../support/requirements.js'
 import { editedExample } from '../../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const FILES = { 'story.js': {}, 'story-node.js': {}, 'loopback.js': {} }
-const KV = fileURLToPath(new URL('kv.js', EXAMPLES))
 
 /** Ids of processes that run this script with this word among their arguments. */
 function processes(script: string, word: string): number[] {
@@ -97,34 +95,5 @@ describe('on a host whose only loopback address is 127.0.0.1', { skip: unless('n
     const { status, stdout, stderr } = run(`"$0" story.js 2>&1 | sed -n 's/^ *sudo //p' | sh -e; "$0" story.js`)
     assert.equal(status, 0, stdout + stderr)
     assert.match(stdout, /No write was lost/)
-  })
-})
-
-describe('the example key-value store', () => {
-  it('is well under a hundred lines', () => {
-    const source = readFileSync(new URL('../../examples/kv.ts', EXAMPLES), 'utf8')
-    assert.ok(source.split('\n').length < 90)
-  })
-
-  it('serves commands on a single node', async () => {
-    const port = String(await freePort())
-    const kv = new Child(process.execPath, [KV, '1', port, '127.0.0.1'], {
-      input: 'set a 1\nset b two words\nget a\nlist\ndelete a\nlist\nwhat\n',
-    })
-    try {
-      assert.equal((await kv.ended).code, 0, kv.stderr)
-      const answers = kv.stdout.split('\n').filter(line => line.startsWith('> '))
-      assert.deepEqual(answers, [
-        '> set a',
-        '> set b',
-        '> a = 1',
-        '> {"a":"1","b":"two words"}',
-        '> deleted a',
-        '> {"b":"two words"}',
-        '> set KEY VALUE, delete KEY, get KEY or list',
-      ])
-    } finally {
-      await kv.stop()
-    }
   })
 })
