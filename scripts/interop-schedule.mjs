@@ -14,7 +14,7 @@ const COSTS = {
   tools: [239, 0.4],
   'upgrade-files': [140, 0.6],
   'upgrade-replicas': [15, 1],
-  'upgrade-application': [90, 0.6],
+  'upgrade-application': [150, 0.5],
   'upgrade-transfers': [15, 1],
   'upgrade-unfinalized': [20, 1],
   'upgrade-splits': [200, 1.2],

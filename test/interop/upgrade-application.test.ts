@@ -9,8 +9,15 @@ import { newStateFolder } from '../support/library/loopback.js'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freePort } from '../support/processes/free-port.js'
-import { assertNothingSetAside, storedFiles } from '../support/releases/nodes.js'
-import { LATER_LEVEL_REFUSAL, PREVIOUS_RELEASE, previousBuild, THIS_BUILD } from '../support/releases/release.js'
+import { assertNothingSetAside, Nodes, storedFiles } from '../support/releases/nodes.js'
+import {
+  LATER_LEVEL_REFUSAL,
+  loadRelease,
+  PREVIOUS_RELEASE,
+  previousBuild,
+  THIS_BUILD,
+} from '../support/releases/release.js'
+import { Ledger } from '../support/replication/versioned-site.js'
 
 const PROGRAM = fileURLToPath(new URL('../support/releases/booking-program.js', import.meta.url))
 const OLD = previousBuild(PREVIOUS_RELEASE)
@@ -158,5 +165,30 @@ describe(`a program for ${PREVIOUS_RELEASE} with a majority, a directory and fsy
     await site.progress()
     await site.start([1], THIS_BUILD, 1)
     assert.equal(await site.check(), 1)
+  })
+})
+
+describe(`a witness of ${PREVIOUS_RELEASE}`, { timeout: 600_000 }, () => {
+  it('votes, and keeps the log at version 0 in spite of a finalize, until it is upgraded', async t => {
+    const [old, current] = await Promise.all([loadRelease(OLD), loadRelease(THIS_BUILD)])
+    const nodes = await Nodes.create(current, newStateFolder('corosync-witness-'))
+    const options = { memoryOnly: true, handOverMs: 10_000 }
+    const starting = old.library.startNode({ ...nodes.options(3), ...options })
+    t.after(async () => {
+      await Promise.all([nodes.close(), starting.then(cluster => cluster.close())])
+      rmSync(nodes.stateDir, { recursive: true })
+    })
+    const clusters = await Promise.all([1, 2].map(nodeId => nodes.start(nodeId, undefined, options)))
+    const voter = await old.library.witness(await starting, 'ledger')
+    const replicas = await Promise.all(
+      clusters.map(cluster => current.library.replicate(cluster, 'ledger', new Ledger(1), { memoryOnly: true })),
+    )
+    await Promise.all([voter, ...replicas].map(each => each.active()))
+    await assert.rejects(replicas[0]!.finalizeUpgrade(), /on node 3 is a witness of release 0\.5\.0/)
+    assert.equal((await replicas[1]!.submit('a')).version, 0)
+
+    await (await starting).close()
+    await current.library.witness(await nodes.start(3, undefined, options), 'ledger')
+    await eventually('the rise', () => replicas.every(({ version }) => version === 1))
   })
 })
