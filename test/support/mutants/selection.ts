@@ -9,6 +9,7 @@ import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
 import { FAST_PATH_MUTATIONS } from './fast-path-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
+import { GUARANTEE_MUTATIONS } from './guarantee-rules.js'
 import { JOB_MUTATIONS } from './job-rules.js'
 import { LINK_MUTATIONS } from './link-rules.js'
 import { PRIMARY_MUTATIONS } from './primary-rules.js'
@@ -43,6 +44,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,
   ...QUORUM_MUTATIONS,
+  ...GUARANTEE_MUTATIONS,
   ...SNAPSHOT_MUTATIONS,
 ]
 

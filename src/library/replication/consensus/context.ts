@@ -259,6 +259,8 @@ export interface ConsensusOptions {
   readonly storingNodes?: ((ringSeq: number) => readonly number[] | undefined) | undefined
   /** Returns the nodes whose replicas run, but are excluded from the view because they have not answered. */
   readonly excluded?: () => readonly number[]
+  /** Whether a member has joined the group before or after this one. Undefined if they have met in a merge. */
+  readonly joinOrderOf?: (member: ReplicaAddress) => 'earlier' | 'later' | undefined
   /** Bytes of state per message. */
   readonly chunkBytes?: number
   /** The bytes of entries that one `step` handles. */

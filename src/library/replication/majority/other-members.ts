@@ -3,7 +3,7 @@
 // changes, messages, timeouts. Out: the members that count, and whether a replica without a log must wait.
 
 import { FieldWriter } from '../../codecs/fields.js'
-import type { Member } from '../../core/events.js'
+import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember } from '../../core/members.js'
 import { ViewMessage } from '../consensus/confirmed/messages.js'
 import { GroupMessage, MESSAGE_PREFIX, versionOf } from '../consensus/messages.js'
@@ -34,6 +34,8 @@ export type Heard = 'for core' | 'optimistic' | 'other state' | 'asks for log' |
 export class OtherMembers {
   /** Set once this replica has a log, or has seen one start. */
   hasLog = false
+  /** By member: whether it has joined the group before or after this one, unless they have met in a merge. */
+  readonly joinOrder = new Map<string, 'earlier' | 'later'>()
   readonly #self: Member
   readonly #output: ReplicaOutput
   #everyone: readonly Member[] = []
@@ -50,11 +52,13 @@ export class OtherMembers {
     this.#output = output
   }
 
-  membershipChanged(everyone: readonly Member[], left: readonly Member[]): void {
+  membershipChanged(everyone: readonly Member[], left: readonly Member[], joined: readonly MemberChange[]): void {
+    if (this.#everyone.length === 0) for (const member of everyone) this.joinOrder.set(keyOf(member), 'earlier')
+    else for (const member of joined) if (member.reason === 'join') this.joinOrder.set(keyOf(member), 'later')
     this.#everyone = everyone
     this.#timeouts = 0
     for (const member of left) {
-      for (const set of [this.#majority, this.#optimistic, this.#reported]) set.delete(keyOf(member))
+      for (const set of [this.#majority, this.#optimistic, this.#reported, this.joinOrder]) set.delete(keyOf(member))
     }
   }
 

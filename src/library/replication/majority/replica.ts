@@ -8,7 +8,7 @@ import { BLOCKING_PHRASES } from '../../../base/wire/released-sentences.js'
 import { FailedSnapshot, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { CommandOutdatedError, NoQuorumError, ResultUnknownError, unknownWithoutQuorum } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
-import { includesMember, sameMember } from '../../core/members.js'
+import { includesMember, keyOf, sameMember } from '../../core/members.js'
 import type { ChangingList, NodeLists } from '../../core/nodelist/configured-nodes.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
@@ -188,6 +188,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       versions: options.versions,
       storingNodes: options.storingNodes,
       excluded: () => this.#excluded,
+      joinOrderOf: member => this.#others.joinOrder.get(keyOf(member)),
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
       ...(directory === undefined ? {} : { storage: directory }),
@@ -708,7 +709,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     left: readonly MemberChange[] = [],
     joined: readonly MemberChange[] = [],
   ): void {
-    this.#others.membershipChanged(everyone, left)
+    this.#others.membershipChanged(everyone, left, joined)
     this.#countMembers(left, joined)
   }
 

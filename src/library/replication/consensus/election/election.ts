@@ -6,6 +6,7 @@ import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } fro
 import { assures, hasDirectory, type RecoveryRequest, type StatusReport } from '../status/report.js'
 import { nextTerm, type Term } from '../term.js'
 import { chooseLog } from './choice.js'
+import { durabilityConflict, unlessDurabilityDiffers } from './durability.js'
 import type { BlockingReason, ChoiceInput } from './input.js'
 import { termRequestOf, type WinningChoice } from './term-request.js'
 
@@ -124,7 +125,13 @@ export class Election {
     if (this.#hasWon || !isCertain || members.length === 0) return
     const input = this.#input
     const withAll = chooseLog(input)
-    const choice = withAll.kind === 'none' ? (silentHolders.chooseWithout(input) ?? withAll) : withAll
+    const chosen = withAll.kind === 'none' ? (silentHolders.chooseWithout(input) ?? withAll) : withAll
+    const conflict = durabilityConflict(chosen, input, options)
+    if (conflict?.misfits.some(({ replica }) => compareAddresses(replica, options.self) === 0)) {
+      this.#context.refuse(conflict.isDurable)
+      return
+    }
+    const choice = unlessDurabilityDiffers(chosen, conflict, input)
     this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
     if (choice.kind === 'none') return
     this.#winner = choice.best.replica
