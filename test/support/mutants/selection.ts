@@ -22,6 +22,7 @@ import { ROLE_MUTATIONS } from './role-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
 import { SNAPSHOT_MUTATIONS } from './snapshot-rules.js'
 import { UNORDERED_MUTATIONS } from './unordered-rules.js'
+import { VERSION_MUTATIONS } from './version-rules.js'
 
 export type CampaignMutation = TestedMutation | BrokenRule
 
@@ -34,6 +35,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...UNORDERED_MUTATIONS,
   ...ADDRESS_MUTATIONS,
   ...CLOCK_MUTATIONS,
+  ...VERSION_MUTATIONS,
   ...JOB_MUTATIONS,
   ...ROLE_MUTATIONS,
   ...CLIENT_MUTATIONS,

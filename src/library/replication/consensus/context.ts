@@ -100,7 +100,7 @@ export type WriteLoss =
 
 /**
  * Why a replica must not join the group. `diverged`: its committed history differs from the group's. `outdated`: the
- * group uses a higher level or version. `old cluster`: the group has since been restored from a backup. `restored`: this
+ * group uses a higher level. `old cluster`: the group has since been restored from a backup. `restored`: this
  * replica was restored from a backup, and the group was not. `other cluster`: this replica has a durable state with
  * writes, and the group's state was created independently of it. `ahead`: it has diverged, and has committed writes
  * that the group lacks. `old member`: the log is below the lowest running level, and a member does not support that.

@@ -285,7 +285,7 @@ export interface MajorityControl {
   watchStored(): () => boolean | undefined
 }
 
-/** Takes a command back. Whoever has the command sets `withdraw`. */
+/** Cancels a command. The algorithm sets `withdraw` when it gets the command. */
 export interface Withdrawal {
   /** Returns true if the command will never be applied. Its callbacks may not be called afterwards. */
   withdraw(): boolean

@@ -59,7 +59,7 @@ import { ReadBarriers } from './read-barriers.js'
 import { recoveryRefusal } from './recovery-refusal.js'
 import { SnapshotTrial } from './snapshot-trial.js'
 import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
-import { refusalText, switchObstacle, upgradeState } from './upgrade-status.js'
+import { switchObstacle, upgradeState, whyRefused } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
@@ -956,7 +956,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   refusedOlder(replica: ReplicaId): void {
-    this.#options.output.refusedOlder?.(replica, refusalText(this.#core, replica))
+    this.#options.output.refusedOlder?.(replica, whyRefused(this.#core, replica))
   }
 
   halted(reason: HaltReason, level = BASE_LEVEL): void {

@@ -102,7 +102,7 @@ function versionOfMember({ group, kernel, rules }: ConsensusCore, member: Replic
 }
 
 /** Completes the sentence that a member is refused by the replicas. */
-export function refusalText(core: ConsensusCore, member: ReplicaAddress): string {
+export function whyRefused(core: ConsensusCore, member: ReplicaAddress): string {
   if (core.rules.isService) {
     const versions = `It runs version ${versionOfMember(core, member)}, and this node runs ${PACKAGE_VERSION}`
     return `which use features that its release lacks. Upgrade it. ${versions}`

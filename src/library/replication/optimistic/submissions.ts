@@ -19,7 +19,7 @@ export class Submissions<Result> {
   #again: Submission<Result>[] = []
   /** Submissions that have never been sent. */
   readonly #fresh = new Fifo<Submission<Result>>()
-  /** Those of `#fresh` that were taken back. They are skipped when they reach its head. */
+  /** The cancelled submissions in `#fresh`. They are skipped when they reach its head. */
   readonly #withdrawn = new Set<Submission<Result>>()
   /** The number of the submission that has left `#fresh` last. */
   #lastTaken = 0

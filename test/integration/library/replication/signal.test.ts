@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { describe, it } from 'node:test'
+import { abortableCommand } from '../../../../src/library/replication/commands.js'
 import { applicationReplicas } from '../../../../src/library/replication/registry.js'
 import { VersionedSite } from '../../../support/replication/versioned-site.js'
 
@@ -81,6 +82,22 @@ for (const quorum of ['majority', 0] as const) {
     })
   })
 }
+
+describe('a submit that waits for a reconnection', () => {
+  it('is not passed to the next driver once its signal has aborted', async t => {
+    const site = await VersionedSite.create(t, 1)
+    await site.start([0])
+    const { driver } = applicationReplicas(site.test.node(1)).get('ledger')!
+    const controller = new AbortController()
+    const reconnected = site.test.sleep(1000)
+    const call = abortableCommand(Buffer.from('a'), controller, act => reconnected.then(() => act(driver)))
+    controller.abort()
+    await assert.rejects(call, UNSENT)
+    await site.does(reconnected)
+    await site.submit(1, 'b')
+    await assertApplied(site, ['b'])
+  })
+})
 
 describe('a submit without a quorum', () => {
   it('is taken back at its signal, and is not applied when the quorum returns', async t => {
