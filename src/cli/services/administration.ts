@@ -4,11 +4,13 @@
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { CallClient } from '../../library/call-protocol/client.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
+import type { ForcedRecovery } from '../../library/coordination/lifecycle/force-quorum.js'
 import { nodesInWords } from '../../library/core/members.js'
 import { isDaemonAbsent } from '../../library/daemon-ipc/daemon-access.js'
 import type { BackupInfo, BackupOptions } from '../../library/operations/backup.js'
 import type { BackupOmissions } from '../../library/operations/backup-calls.js'
 import { untilReady } from '../../library/operations/readiness.js'
+import { forceRecovery } from '../../library/operations/services.js'
 import { readHostReports } from '../../library/replication/stored-hosts.js'
 import { connect } from '../../library/startup/connect.js'
 import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
@@ -16,7 +18,7 @@ import { servicesFailure } from './options.js'
 import { overviewOf, overviewOnServer, type SharedOverview } from './overview.js'
 import { meansDaemon, NO_SERVER, OTHER_NODE_ADVICE, standaloneSocket, type Target } from './target.js'
 
-export interface RecoveryResult {
+export interface RecoveryResult extends Partial<ForcedRecovery> {
   readonly services: readonly string[]
   /** The services that were left out, and cannot commit. */
   readonly blocked?: readonly string[]
@@ -99,5 +101,5 @@ async function recoverThroughDaemon(cluster: Cluster): Promise<RecoveryResult> {
     throw servicesFailure(
       'no replica is running: start the coordination server first, and repeat this if it still waits',
     )
-  return { services: await cluster.forceRecovery() }
+  return forceRecovery(cluster)
 }

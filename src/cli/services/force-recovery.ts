@@ -1,12 +1,11 @@
 // `corosync-services --force-recovery`. In: one node that is to continue. Out: the recovered services, or a failure
 // unless a majority has confirmed a write of every service.
 
-import type { ForcedRecovery } from '../../library/coordination/lifecycle/force-quorum.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
 import { uncoveredLine } from '../../library/replication/uncovered.js'
 import type { Terminal } from '../tool.js'
 import { targetSettings } from './admin-connection.js'
-import { administer, type RecoveryResult } from './administration.js'
+import { administer } from './administration.js'
 import { servicesFailure } from './options.js'
 import type { Target } from './target.js'
 
@@ -24,7 +23,7 @@ export async function forceRecoveryCommand(target: Target | undefined, terminal:
     // release only while a service has a log.
     if ((await cluster.upgradeStatus()).length === 0 && recovered.services.length > 0)
       throw servicesFailure('a majority has not confirmed the recovery; repeat it')
-    return recovered as RecoveryResult & Partial<ForcedRecovery>
+    return recovered
   })
   for (const line of linesByText(services.map(name => [name, 'continuing without the missing nodes'])))
     terminal.out(line)

@@ -77,10 +77,17 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
 
 /** The replicas of `replicate` in this process, including those that have failed. */
 export function applicationReadings(cluster: ClusterHandle): readonly ReplicaReading[] {
-  const readings = listReplicas(cluster).map(({ name, open, expected, fault }): ReplicaReading => {
-    const faulty = fault !== undefined && { notReadyReason: fault, isBlocked: true }
+  const readings = listReplicas(cluster).map(({ name, open, expected, fault, difference }): ReplicaReading => {
+    const faulty = {
+      ...(fault !== undefined && { notReadyReason: fault, isBlocked: true }),
+      ...(difference !== undefined && { hasDiverged: true }),
+    }
     if (open === undefined) return { name, isDurable: false, ...faulty }
-    return { ...readingOf(name, open.driver, expected), ...faulty, application: applicationOf(open, cluster.members) }
+    return {
+      ...readingOf(name, open.driver, expected),
+      ...faulty,
+      application: { ...applicationOf(open, cluster.members), difference },
+    }
   })
   return readings.sort((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -21,6 +21,7 @@ export interface ApplicationReplica {
 export interface StoppedReplica {
   readonly machine: ApplicationMachine<unknown>
   readonly hasMajority: boolean
+  readonly comparison: ReplicaComparison
   /** Why it has ended. Undefined while it restarts after an outage. */
   readonly error: Error | undefined
 }
@@ -54,7 +55,8 @@ export function whyHung({ machine }: ApplicationReplica): string | undefined {
 
 /** Why the state of an open replica cannot be relied on. */
 export function whyUnfit(replica: ApplicationReplica): string | undefined {
-  return whyHung(replica)
+  const { difference } = replica.comparison
+  return whyHung(replica) ?? (difference && `its replicas ${difference.text}`)
 }
 
 /** Keeps the entry of one call of `replicate` up to date, across the drivers of a reconnect. */
@@ -123,10 +125,15 @@ export class Registration {
     const [name, replica] = [this.#name, this.#replica]
     if (replica === undefined) return
     const [open, stopped] = [applicationReplicas(this.#cluster), stoppedReplicas(this.#cluster)]
-    const { machine, driver } = replica
+    const { machine, driver, comparison } = replica
     for (const replicas of [open, stopped]) if (replicas.get(name)?.machine === machine) replicas.delete(name)
     if (!this.#hasEnded && driver.algorithm.state !== 'closed') open.set(name, replica)
     else if (this.#phase === 'joined' && !open.has(name) && (!this.#hasEnded || this.#error !== undefined))
-      stopped.set(name, { machine, hasMajority: driver.algorithm.control !== undefined, error: this.#error })
+      stopped.set(name, {
+        machine,
+        comparison,
+        hasMajority: driver.algorithm.control !== undefined,
+        error: this.#error,
+      })
   }
 }

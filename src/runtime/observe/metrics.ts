@@ -49,7 +49,7 @@ export interface ApplicationReading {
   readonly voters: readonly number[]
   /** The voters in the ring that have run the replica, and do not run it now. */
   readonly absentVoters: readonly number[]
-  /** Set while two running replicas differ. */
+  /** Set while two running replicas differ, or one has stopped for that reason. */
   readonly difference?: string | undefined
   readonly snapshotError?: string | undefined
   readonly applyTimes: Durations
@@ -252,7 +252,7 @@ function healthMetrics(out: Writer, { ring, hasMajority, isReady, replicas }: He
   )
   family(
     'corosync_replica_diverged',
-    '1 when the committed history of the replica differs from that of another node.',
+    '1 when the history or the outcomes of commands differ between the replicas.',
     each => each.hasDiverged === true,
   )
   const levels = replicas.flatMap(({ name, level }) => (level === undefined ? [] : [{ name, ...level }]))

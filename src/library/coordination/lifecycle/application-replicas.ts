@@ -29,6 +29,8 @@ export interface ListedReplica {
   readonly expected: ReplicaExpectations
   /** Why it applies no commands: it has stopped, or hangs. The cure is a restart, so this never forbids one. */
   readonly fault: string | undefined
+  /** Never fails readiness: without a majority on either side, no node would be left to serve. */
+  readonly difference: string | undefined
 }
 
 /** The replicas that the application has opened in this process, and not closed. */
@@ -43,6 +45,7 @@ export function listReplicas(cluster: ClusterHandle): readonly ListedReplica[] {
       open: replica,
       expected: { nodeId, voters: followedVoters(replica) ?? [], mustStore: true },
       fault: whyHung(replica),
+      difference: replica.comparison.unresolvedDifference,
     })),
     ...stopped.map(([name, replica]) => ({
       name: replicaLabel(name),
@@ -50,6 +53,7 @@ export function listReplicas(cluster: ClusterHandle): readonly ListedReplica[] {
       open: undefined,
       expected: { nodeId, voters: [], mustStore: true },
       fault: escapeControls(whyStopped(replica)),
+      difference: replica.comparison.unresolvedDifference,
     })),
   ]
 }

@@ -35,7 +35,7 @@ export function applicationFindings(view: ClusterView, problems: ApplicationProb
     const { difference, snapshotError, absentVoters = [] } = application ?? {}
     if (difference !== undefined) add('critical', `${name}: ${difference}`)
     if (notReadyReason !== undefined) add(isBlocked ? 'critical' : 'warning', `${name}: ${notReadyReason}`)
-    else if (absentVoters.length > 0 && restartProblems.length === 0)
+    else if (absentVoters.length > 0 && difference === undefined && restartProblems.length === 0)
       add('warning', `${name}: it does not run on ${nodesOf(view, absentVoters)}`, absentVoters)
     if (snapshotError !== undefined) add('warning', `${name}: ${snapshotError}`)
   }

@@ -66,6 +66,8 @@ export class ReplicaComparison {
   /** The indexes up to which a quorum has answered, and up to which snapshots have waited in vain, in this epoch. */
   #progress = { epoch: -1, answered: -1, waited: -1 }
   readonly #announcements = new Set<string>()
+  /** The nodes whose replicas differed from a majority, and have not started again. */
+  readonly #outvoted = new Set<number>()
 
   constructor(cluster: ClusterHandle, name: string, machine: ApplicationMachine<unknown>) {
     this.#cluster = cluster
@@ -103,6 +105,14 @@ export class ReplicaComparison {
     }
   }
 
+  /** For health checks and metrics. A replica that differs from a majority stops before either could see `difference`. */
+  get unresolvedDifference(): string | undefined {
+    if (this.difference !== undefined) return `its replicas ${this.difference.text}`
+    const nodes = this.#cluster.nodes.filter(node => this.#outvoted.has(node))
+    if (nodes.length === 0) return undefined
+    return `it differs from a majority on ${nodesInWords(nodes)}, and must be restarted there`
+  }
+
   get #control(): MajorityControl | undefined {
     return this.#driver?.algorithm.control
   }
@@ -136,7 +146,10 @@ export class ReplicaComparison {
   }
 
   #membersChanged(event: GroupEvent): void {
-    if (event.type === 'membership') this.#differences.membersLeft(event.left)
+    if (event.type === 'membership') {
+      this.#differences.membersLeft(event.left)
+      for (const { nodeId } of event.joined) this.#outvoted.delete(nodeId)
+    }
     // A member that has joined, or was on another ring, has missed reports.
     if (event.type !== 'membership' || event.joined.length > 0) this.#sent = undefined
     this.verifier.membersChanged()
@@ -202,6 +215,7 @@ export class ReplicaComparison {
     const cluster = this.#cluster
     const loss = hasAcknowledged ? ' It has acknowledged that command or later ones, whose effects may be lost.' : ''
     const message = `The replica '${this.#name}' on node ${nodeId} differs from a majority since command ${index}.${loss}`
+    this.#outvoted.add(nodeId)
     if (this.#announcements.has(message)) return
     this.#announcements.add(message)
     this.#alert(message)

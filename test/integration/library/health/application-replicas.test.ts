@@ -1,6 +1,9 @@
 // The operations of a cluster with the replicas of an application, on a test cluster with a virtual clock.
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { type ReplicaOptions, replicate, witness } from '../../../../src/index.js'
 import type { HealthResult } from '../../../../src/library/health/check/findings.js'
@@ -8,6 +11,7 @@ import { replicaThatNeeds } from '../../../../src/library/membership/local-voter
 import { HANG_MS } from '../../../../src/library/replication/application/call-watch.js'
 import { applicationReplicas } from '../../../../src/library/replication/registry.js'
 import { createTestCluster } from '../../../../src/testing.js'
+import { eventually } from '../../../support/processes/eventually.js'
 
 const PASSED = { isOk: true, reasons: [] }
 const decode = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
@@ -18,9 +22,10 @@ async function site(t: TestContext, nodes = 3) {
   t.after(() => cluster.close())
   const run = <Value>(promise: Promise<Value>) => cluster.advanceUntil(promise)
   async function open(nodeId: number, options: ReplicaOptions = {}, name = 'seats') {
-    const app = { seats: [] as string[], wait: undefined as Promise<void> | undefined, isBroken: false }
+    const app = { seats: [] as string[], wait: undefined as Promise<void> | undefined, isBroken: false, refuses: '' }
     const machine = {
       apply(command: Uint8Array) {
+        if (app.refuses === decode(command)) throw new Error('refused')
         app.seats.push(decode(command))
         return app.wait
       },
@@ -234,6 +239,57 @@ describe('a replica whose apply hangs', () => {
     assert.match(text, /^corosync_replica_apply_seconds_count\{name="replica:seats"\} 5$/m)
     assert.match(text, /^corosync_replica_apply_seconds_bucket\{name="replica:seats",le="2.5"\} 4$/m)
     assert.match(text, /^corosync_replica_snapshot_seconds_count\{name="replica:seats"\} [1-9]/m)
+  })
+})
+
+describe('a difference between replicas', () => {
+  const DIVERGED = /^corosync_replica_diverged\{name="replica:seats"\} 1$/m
+
+  it('shows on every node until the outvoted replica restarts, and fails only the readiness of that one', async t => {
+    const { cluster, run, open, openAll, ready, readiness, metrics, health, checkRestart } = await site(t)
+    const apps = await openAll([1, 2, 3])
+    apps[2].refuses = 'B1'
+    await run(apps[0].replica.submit('B1'))
+    await cluster.advance(5000)
+    for (const nodeId of [1, 2, 3]) {
+      assert.match(await metrics(nodeId), DIVERGED)
+      assert.match((await health(nodeId)).text, /^CRITICAL: replica:seats: .*differ/)
+      assert.equal((await readiness(nodeId)) === '', nodeId !== 3)
+    }
+    assert.equal((await checkRestart(3)).isOk, true)
+    assert.deepEqual([(await health(1, 3)).status, (await health(1, 2)).status], ['ok', 'critical'])
+    await open(3)
+    await ready(3, 10_000)
+    for (const nodeId of [1, 2, 3]) {
+      assert.doesNotMatch(await metrics(nodeId), DIVERGED)
+      assert.equal((await health(nodeId)).status, 'ok')
+    }
+  })
+
+  it('leaves both sides ready if neither is a majority, and prevents a backup', async t => {
+    const { cluster, run, openAll, readiness, metrics, health } = await site(t)
+    const apps = await openAll([1, 2])
+    apps[1].refuses = 'B1'
+    await run(apps[0].replica.submit('B1'))
+    await cluster.advance(5000)
+    for (const nodeId of [1, 2]) {
+      assert.match(await metrics(nodeId), DIVERGED)
+      assert.match((await health(nodeId)).text, /^CRITICAL: replica:seats: its replicas differ among nodes 1 2/)
+      assert.equal(await readiness(nodeId), '')
+    }
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-difference-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    // A backup needs both the real disk and the clock of the cluster.
+    let outcome: string | undefined
+    cluster
+      .node(1)
+      .backup(join(folder, 'backup'))
+      .then(() => 'written', String)
+      .then(text => {
+        outcome = text
+      })
+    await eventually('the end of the backup', () => cluster.advance(100).then(() => outcome !== undefined))
+    assert.match(outcome!, /'seats' cannot be backed up.*differ/)
   })
 })
 
