@@ -26,9 +26,9 @@ export type AttachEngine = (listener: EngineListener) => EngineConnection
 /** Node.js's default limit of listeners, plus one for each built-in service and its connection. */
 const LISTENERS_MAX = 32
 
-/** The argument of the event `stateLost`: acknowledged writes of a built-in service are lost, or may be. */
+/** The argument of the event `stateLost`: acknowledged writes of a service or a replica are lost, or may be. */
 export interface StateLostEvent {
-  /** The name of the service, such as `maps` or `queues`, or of a replica that has restarted after an outage. */
+  /** The name of the service, such as `maps` or `queues`, or of a replica of `replicate`. */
   readonly service: string
   readonly message: string
 }

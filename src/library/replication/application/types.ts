@@ -45,7 +45,8 @@ export interface StateMachine<Result, Saved = Uint8Array> {
   readonly supportedVersion?: number
   /**
    * Applies a command. It must be deterministic: use `meta.timeMs`, and put random numbers into the command. Its result
-   * or error settles `submit` on the replica that submitted the command.
+   * or error settles `submit` on the replica that submitted the command. It must throw on all replicas or on none: one
+   * that differs from a majority closes.
    *
    * A replica that has received the state catches up in short steps. If the membership changes meanwhile, it applies
    * the remaining commands at once, because it may have their only copy. That can block the event loop.

@@ -8,7 +8,7 @@ import {
   ResultUnknownError,
 } from '../../../../../src/library/core/errors.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../../src/library/replication/replicate.js'
-import { type FakeCluster, fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
+import { type FakeCluster, fakeCluster, quiesce, runUntil, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { Diary } from '../../../../support/replication/diary.js'
 
@@ -49,6 +49,19 @@ async function writers(
 const texts = (all: readonly Writer[]) => all.map(({ diary }) => diary.text)
 
 describe("a replica with quorum 'majority'", () => {
+  it('compares its state and its thrown commands with the others behind C daemons', async t => {
+    const [cpg, all] = await writers({}, undefined, [1, 2, 3])
+    const [a, b, c] = all as [Writer, Writer, Writer]
+    const calls = [a.replica.submit('a'), b.replica.verify(), c.replica.submit('c')] as const
+    assert.equal((await settled(cpg, Promise.all(calls)))[1].compared.length, 3)
+    for (const { node } of all) node.cluster.context.logger = () => {}
+    t.mock.method(c.diary, 'apply', () => assert.fail('only here'))
+    await settled(cpg, a.replica.submit('b'))
+    await runUntil(cpg, () => c.replica.state === 'closed')
+    await assert.rejects(c.replica.sync(), /differs from that of a majority.* command 3 /)
+    assert.equal((await settled(cpg, a.replica.verify())).compared.length, 2)
+  })
+
   for (const agreed of [[], [2], [1, 2, 3]]) {
     it(`keeps acknowledged commands across a partition, when the C daemon runs on ${agreed.length} of the nodes`, () =>
       keepsWhatWasAnswered(agreed))
