@@ -93,7 +93,9 @@ export function listMachine(): StateMachine<number> & { list: string[] } {
   return {
     list: [],
     apply(command) {
-      return this.list.push(Buffer.from(command).toString())
+      const length = this.list.push(Buffer.from(command).toString())
+      if (this.list.at(-1)!.startsWith('refused')) throw new Error('refused on every replica')
+      return length
     },
     snapshot() {
       return Buffer.from(JSON.stringify(this.list))

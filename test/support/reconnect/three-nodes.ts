@@ -44,6 +44,7 @@ async function peer(): Promise<void> {
   for (let n = 0; ; n++) {
     await cluster.map('m').increment('n').catch(isWithoutQuorum)
     if (cluster.nodeId === 2) for (const replica of replicas) await replica.submit(`peer ${n}`).catch(isWithoutQuorum)
+    if (cluster.nodeId === 3) await assert.rejects(replicas[0]!.submit(`refused ${n}`))
     await pause(WRITE_PAUSE_MS)
   }
 }
@@ -162,6 +163,7 @@ async function restarts(site: Site, kills = 0): Promise<void> {
       ['SIGTERM', 'SIGKILL'],
     )
   }
+  assert.equal((await replica.verify()).compared.length, 3)
   assert.deepEqual([lost, states.includes('closed'), replica.index], [[], false, machine.list.length])
   await cluster.close()
 }
