@@ -6,16 +6,14 @@ import { rewrite, set, skip } from './edits.js'
 
 export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('integration/library/replication/guarantees', {
-    'on node 4 continues or names their option, and leaves them undisturbed: optimistic': [
+    'continues or names their option': [
       ['an empty replica waits beside an optimistic state', skip('optimistic-state-stops-empty-replica')],
-    ],
-    'on node 4 continues or names their option, and leaves them undisturbed: memory': [
       ['an optimistic replica waits beside a majority', skip('majority-stops-empty-optimistic-replica')],
     ],
-    'if node 3 differs and starts first': [
+    'refuse one side, which can then join': [
       ['a durable state starts beside a witness', skip('witness-prevents-durable-state')],
     ],
-    'survives a start with other guarantees on 2 and 3, in both orders: unsynced': [
+    'does not continue on the votes': [
       ['a state starts beside a replica that must close', skip('misfit-blocks-start')],
     ],
     'in the default folder is named by every call': [
@@ -24,7 +22,7 @@ export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
     'does not stop a running state in memory': [
       ['a directory outranks a running state', set('running-state-decides-durability', 'undefined')],
     ],
-    'if node 3 stops last and starts late': [
+    'stops last and starts late': [
       ['a majority changes the durability', set('durability-changes-with-all-voters', '[]')],
     ],
   }),

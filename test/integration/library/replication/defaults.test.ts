@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { existsSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { startNode } from '../../../../src/index.js'
+import { type Cluster, restoreBackup, startNode } from '../../../../src/index.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../src/library/replication/replicate.js'
 import { addressed, changingCluster } from '../../../support/library/changing-cluster.js'
 import { fakeCluster, settled } from '../../../support/library/fake-cluster.js'
@@ -108,6 +108,26 @@ describe('a replica on an embedded node', { skip: unless('loopback network') }, 
       /quorum: 0/,
     )
     assert.equal(await (await replicate(two, 'a', new Diary(), { quorum: 0 })).submit('b'), 2)
+  })
+
+  it('starts from a restored backup after the other replicas were refused for memoryOnly', async t => {
+    const site = await changingCluster(t, { engine: 'dgram', handOverMs: 0 })
+    const open = (node: Cluster, options: ReplicaOptions = {}) => replicate(node, 'a', new Diary(), options)
+    const old = await site.found(1, 2, 3)
+    await (await Promise.all(old.map(node => open(node))))[0]!.submit('a')
+    const backup = join(site.volume('backups'), 'nightly')
+    await old[0].backup(backup)
+    await Promise.all(old.map(node => node.close()))
+    for (const host of [1, 2, 3]) site.wipe(host)
+    await restoreBackup(backup, site.describe(1, addressed(1, 2, 3)))
+    const [one, ...others] = await Promise.all([1, 2, 3].map(nodeId => site.start(nodeId, addressed(1, 2, 3))))
+    await one!.ready({ waitMs: 60_000 })
+    const restored = await open(one!)
+    const refused = others.map(async node => (await open(node, { memoryOnly: true })).active())
+    await Promise.all(refused.map(each => assert.rejects(each, /fsync: true/)))
+    assert.deepEqual(restored.voters, [])
+    await Promise.all(others.map(node => open(node)))
+    assert.equal(await restored.submit('b'), 2)
   })
 
   it('can be opened again from onEnd', async t => {

@@ -70,6 +70,15 @@ describe('a replica or witness that joins running replicas', () => {
 })
 
 describe('replicas that disagree at their first start', () => {
+  it('store no state, so that either side can be corrected', async t => {
+    const nodes = await DiaryNodes.start(t)
+    const first = await nodes.open(1)
+    await refused(nodes, nodes.open(2, GUARANTEES.memory), /fsync: true/)
+    await nodes.test.advance(5000)
+    await nodes.closeAll([first])
+    await nodes.write(await nodes.openAll([1, 2, 3], GUARANTEES.memory), 'a', 'a')
+  })
+
   for (const [lone, ...pair] of [
     [1, 2, 3],
     [3, 1, 2],
@@ -180,10 +189,30 @@ describe('a state on disk', () => {
     })
   }
 
+  it('does not continue on the votes of replicas that are refused in the same election', async t => {
+    const nodes = await DiaryNodes.start(t)
+    const before = await nodes.openAll([1, 2, 3], GUARANTEES.unsynced)
+    await nodes.write(before, 'a', 'a')
+    await nodes.does(before.map(({ replica }) => replica.close()))
+    await nodes.test.partition([1], [2], [3])
+    const [first, ...others] = [await nodes.open(1, GUARANTEES.unsynced), await nodes.open(2), await nodes.open(3)]
+    await nodes.test.heal()
+    for (const other of others) await refused(nodes, other, /fsync: false/)
+    assert.equal(first!.replica.state, 'waiting')
+    await nodes.write([first!, ...(await nodes.openAll([2, 3], GUARANTEES.unsynced))], 'b', 'ab')
+  })
+
   it('is kept, and does not stop a running state in memory, when their rings merge', async t => {
     const nodes = await DiaryNodes.start(t)
     const before = await nodes.openAll([1, 2, 3], { directory: 'own' })
     await nodes.write(before, 'a', 'a')
+    // A forced recovery gives this log a later term than that of any new state.
+    await nodes.closeAll(before.splice(1))
+    await nodes.test.advance(5000)
+    assert.ok(before[0]!.replica.forceRecovery())
+    await nodes.does([before[0]!.replica.active()])
+    before.push(...(await nodes.openAll([2, 3], { directory: 'own' })))
+    await nodes.does([before[0]!.replica.addVoter(2), before[0]!.replica.addVoter(3)])
     await nodes.closeAll(before)
     const running = await nodes.openAll([2, 3], GUARANTEES.memory)
     await nodes.write(running, 'x', 'x')

@@ -61,7 +61,7 @@ export function unlessDurabilityDiffers(
   { reports, rules, recovery }: ChoiceInput,
 ): Choice {
   if (choice.kind === 'none' || choice.kind === 'log' || rules.isService || recovery !== undefined) return choice
-  // A durable state that 1 started beside the memory of 2 and 3 would never have a majority of directories.
+  // If 1 started a backup beside 2 and 3, which are in memory, that state would lack a majority of directories.
   // rule: misfit-blocks-start
   if (conflict?.misfits.length) return waitOn('answers', reportingNodes(conflict.misfits))
   const { log } = choice.best
