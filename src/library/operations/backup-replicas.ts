@@ -3,7 +3,6 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { replicaSnapshot } from '../backup/saved-replicas.js'
-import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { closeSnapshots, type ServiceSnapshot } from '../coordination/lifecycle/backup-snapshots.js'
 import { ClusterError, NoQuorumError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -56,7 +55,7 @@ async function snapshotOf(name: string, replica: ApplicationReplica): Promise<Se
     const control = driver.algorithm.control!
     const excerpt = { ...control.committedLog, entries: [] }
     const { restoredAt } = control.status
-    const state = await new Promise<SnapshotView>((resolve, reject) => control.snapshot(resolve, reject))
+    const state = await new Promise<ServiceSnapshot['state']>((resolve, reject) => control.snapshot(resolve, reject))
     return replicaSnapshot(name, { excerpt, state, restoredAt })
   }
   const taken = take()

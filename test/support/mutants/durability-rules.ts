@@ -418,6 +418,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['the last acknowledged write is missing', set('backup-has-whole-log', '0')],
     ],
   }),
+  ...caughtIn('integration/library/backup/replicas', {
+    'fails while its replica differs': [['a doubtful state is backed up', skip('backup-refuses-unfit-replica')]],
+    'fails and keeps the earlier file': [['a replica without a majority is backed up', skip('backup-syncs-replica')]],
+    'refuses a directory of the old cluster': [
+      ['the old state competes with the restored one', set('restored-replica-reports-cluster', 'false')],
+    ],
+    'has the commands after the last snapshot': [
+      ['a killed node restores only its snapshot', set('restore-keeps-later-entries', '{ entries: [] }')],
+    ],
+  }),
   ...caughtIn('integration/library/coordination/stop-of-all', {
     'issue higher fencing tokens even': [['the first grant does not wait', skip('first-grant-waits')]],
   }),

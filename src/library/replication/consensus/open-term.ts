@@ -322,11 +322,9 @@ export class OpenTerm {
       if (log.features.risesAt(committed.index)) output.levelChanged?.(log.features.levelOf(committed.index))
       // Append one more entry, so that the logs on disk record that the switch to durable storage is committed.
       if (committed.index === log.features.durableAt) pending.addSync()
-      if (kind === EntryKind.OPEN && number === 1 && !log.isUnused) {
-        // The log of a backup has no terms. Its start is no loss: the administrator has just restored it.
-        const isRestore = log.features.restoredAt > 0 && log.terms.termAt(committed.index - 1) === undefined
-        if (!isRestore) output.lost?.({ kind: 'recovered' })
-      }
+      // The log of a backup ends at index 1. Do not report its start as a loss: the administrator has just restored it.
+      const isRestore = committed.index === 2 && log.features.restoredAt > 0
+      if (kind === EntryKind.OPEN && number === 1 && !log.isUnused && !isRestore) output.lost?.({ kind: 'recovered' })
       if (keepsState(self)) output.committed(committed)
     }
   }
