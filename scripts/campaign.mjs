@@ -275,6 +275,11 @@ await runNamed(
       file: 'dist/test/support/deploys/campaign.js',
     },
     {
+      name: 'booking',
+      what: 'the guide to replicate() on real processes under load: kills, a new rule, a rollback, a restore, a new host',
+      file: 'dist/test/support/booking/campaign.js',
+    },
+    {
       name: 'statefulset',
       what: 'embedded nodes as pods under load: update, scaling, lost volumes, and the pause of writes; needs root',
       file: 'dist/test/support/statefulset/campaign.js',
