@@ -30,7 +30,7 @@ const CONNECT_MS = 4000
 /** How long the last check may continue after the timeout. It covers `CONNECT_MS`, whose error names the server. */
 const LAST_CHECK_MS = 5000
 
-/** What a passed check has to add. */
+/** The notes that follow a passed check. */
 interface Notes {
   /** When the servers expect to grant locks again, as a time of `performance.now()`. */
   pauseEndsAt: number

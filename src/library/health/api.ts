@@ -114,7 +114,7 @@ export class Health {
 
   /**
    * Passes if this node is in a ring with a majority, and all its replicas have caught up and vote. Fails as soon as
-   * a shutdown begins, and while a replica of `replicate` hangs or has ended with an error. Never rejects.
+   * a shutdown begins, and while a replica of `replicate` hangs or has closed with an error. Never rejects.
    */
   async readiness(): Promise<HealthCheck> {
     const early = this.#localProblem()
