@@ -11,7 +11,7 @@ import { applicationDiskOf, storedReplicas } from './storage/default-folder.js'
 
 /** A replica of `replicate` that an operation has left out. */
 export interface UncoveredReplica {
-  /** For a name of over 116 bytes in another process, its SHA-256 hash. */
+  /** A very long name that is known only from its process group appears as its SHA-256 hash. */
   readonly name: string
   /** Why it was left out, as text for an operator. */
   readonly reason: string

@@ -112,7 +112,7 @@ export class WantedVoters implements ChangingList {
     return changing?.confirmsVoters(lists!.voters) ?? true
   }
 
-  /** The voters that these holders will choose. Undefined while their voters are fixed, by choice or by disagreement. */
+  /** The voters that these holders will choose. Undefined while these are fixed, by choice or by disagreement. */
   followedBy(replicas: readonly Member[]): readonly number[] | undefined {
     if (this.mode === 'fixed' || this.#dissenters(replicas).flat().length > 0) return undefined
     return this.lists?.voters ?? []

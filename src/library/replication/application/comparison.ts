@@ -105,7 +105,7 @@ export class ReplicaComparison {
     }
   }
 
-  /** For health checks and metrics. A replica that differs from a majority stops before either could see `difference`. */
+  /** For health checks and metrics, which would miss `difference`: an outvoted replica stops at once. */
   get unresolvedDifference(): string | undefined {
     if (this.difference !== undefined) return `its replicas ${this.difference.text}`
     const nodes = this.#cluster.nodes.filter(node => this.#outvoted.has(node))
