@@ -126,6 +126,7 @@ export class MemoryDisk implements ApplicationDisk {
   /** The last ring sequence number, which a real node keeps in its ring id file. */
   ringSequence = 0
   nodeFolder: string | undefined = resolve('/(virtual disk)')
+  onStored?: (name: string) => void
   readonly #directories = new Map<string, MemoryDirectory>()
 
   directoryOf(path: string): StorageFiles {

@@ -5,6 +5,7 @@ import type { LogSink } from '../base/log-types.js'
 import { loadConfiguration, problemLines } from '../engine/config/index.js'
 import { Cluster } from '../library/cluster/cluster.js'
 import { loadedReplicas, unusedGroups } from '../library/coordination/lifecycle/service-replica.js'
+import { hostReportOf } from '../library/coordination/replica/disk/host-marker.js'
 import { SERVICE_STORAGE } from '../library/coordination/replica/disk/service-storage.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import type { EngineConnection, EngineListener } from '../library/core/engine-connection.js'
@@ -13,7 +14,7 @@ import { applicationRecord } from '../library/embedded/application-log.js'
 import { createInlineNode, type InlineNode } from '../library/embedded/inline-node.js'
 import { configurationText, type NodeDescription } from '../library/embedded/node-description.js'
 import { holdServices, servicesLoaded } from '../library/operations/services.js'
-import { APPLICATION_DISK } from '../library/replication/storage/default-folder.js'
+import { APPLICATION_DISK, storedReplicas } from '../library/replication/storage/default-folder.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
@@ -66,6 +67,10 @@ export class TestNode {
     context.feature(SERVICE_STORAGE, () => new MemoryDiskStorage(cluster, disk))
     context.feature(APPLICATION_DISK, () => disk)
     this.cluster = cluster
+    const stored = new Set<string>()
+    disk.onStored = name => this.#engine?.connection.reportHost?.(hostReportOf(undefined, stored.add(name)))
+    if (disk.nodeFolder !== undefined)
+      storedReplicas(disk.nodeFolder, disk.list).then(names => names.forEach(disk.onStored!))
     this.#engine?.driven.start(site.network.nowMs, disk.ringSequence)
   }
 

@@ -33,8 +33,9 @@ export interface RemovedNode {
   readonly address?: string
 }
 
-/** The parts of an embedded node's connection that its membership needs. */
+/** The parts of an embedded node's connection that its membership and its start need. */
 export interface EngineControl {
+  reportHost?: (text: string) => void
   peers?: PeerControl | undefined
   /** The argument of `end` after the node has closed itself. */
   endReason?: Error

@@ -37,6 +37,8 @@ export interface EngineConnection {
   /** Present for embedded nodes only. */
   readonly peers?: PeerControl
   readonly pauses?: NodePauses
+  /** Replaces the host report of an embedded node. */
+  reportHost?(text: string): void
   /** The engine's counters and membership changes. Present for embedded nodes only. */
   readonly monitor?: NodeMonitor | undefined
   /**

@@ -37,6 +37,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
   readonly nodeId: number
   readonly peers?: LocalPeers
   readonly monitor: EngineConnection['monitor']
+  reportHost?: (text: string) => void
   readonly services: LocalAccess
   readonly #programs: LocalPrograms | undefined
   readonly #options: InlineConnectionOptions

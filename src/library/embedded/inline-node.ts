@@ -133,6 +133,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     connection.synchronised(synchronised)
     if (synchronised) listener.ringChanged(ring, members)
   })
+  connection.reportHost = text => run(() => node.cmap.reportHost(text))
   node.onReady(() => connection.ready())
 
   /** An exception inside the node stops the node, not the application. */

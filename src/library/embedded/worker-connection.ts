@@ -121,6 +121,10 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     this.#executive.ring()
   }
 
+  reportHost(text: string): void {
+    this.#executive.reportHost(text)
+  }
+
   open(rung: () => void): MemberConnection {
     return this.#mailboxes.open(rung)
   }

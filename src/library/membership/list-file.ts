@@ -66,7 +66,7 @@ function checked<Value>(codec: FieldCodec<Value>, fields: NoInfer<Value>): Value
 
 /** False only if the state directory has no replica of this node. */
 export async function hasStoredState(stateDir: string, nodeId: number): Promise<boolean> {
-  return (await Promise.all((await foldersOf(stateDir, nodeId)).map(mayHoldState))).includes(true)
+  return (await Promise.all((await foldersOf(stateDir, nodeId)).map(folder => mayHoldState(folder)))).includes(true)
 }
 
 /** The nodes that have a list in a state directory, which several nodes may share. */

@@ -7,6 +7,7 @@ import type { ReplicaComparison } from './application/comparison.js'
 import type { ApplicationMachine } from './application/machine.js'
 import type { ReplicaDriver } from './driver.js'
 import { type GroupNotice, hangNotice } from './group-notice.js'
+import { applicationDiskOf } from './storage/default-folder.js'
 import type { WantedVoters } from './wanted-voters.js'
 
 export interface ApplicationReplica {
@@ -70,6 +71,7 @@ export class Registration {
   /** While it joins, a failure rejects `replicate`, and the application has no replica that it could close. */
   #phase: 'joining' | 'joined' | 'closed' = 'joining'
   #hasEnded = false
+  #isStored = false
   #error: Error | undefined
 
   constructor(cluster: ClusterHandle, name: string) {
@@ -84,6 +86,10 @@ export class Registration {
     machine.calls.hangNotice = this.hangNotice
     for (const { nodeId } of driver.algorithm.members) this.nodes.add(nodeId)
     this.#replica = { ...replica, registration: this }
+    if (!this.#isStored && driver.hasDirectory && driver.status.stateId !== undefined) {
+      this.#isStored = true
+      applicationDiskOf(this.#cluster).onStored?.(this.#name)
+    }
     if (isClosed) {
       // `ended` follows only when the replica has left its groups.
       const error = driver.closeError()

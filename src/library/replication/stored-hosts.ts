@@ -1,6 +1,7 @@
-// Tells an election which hosts store a state of an application, even while no replica runs there. A node reads its
-// default folders at its start, and its host report has a Bloom filter of their names. In: the reports of the ring.
-// Out: node ids. A false positive only delays a first start until that node runs its replica too.
+// Tells an election which hosts store a state of an application, even while no replica runs there. The host report of
+// an embedded node has a Bloom filter of the names in its default folders, and of those that it has stored since its
+// start. In: the reports of the ring. Out: node ids. A false positive only delays a first start until that node runs
+// its replica too.
 
 import { createHash } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'

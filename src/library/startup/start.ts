@@ -173,14 +173,8 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     if (problem !== undefined) throw problem
   }
   // A node that cannot read its folder fails below, or stores nothing.
-  const replicas =
-    folder === undefined
-      ? []
-      : await awaitFolderAtStart(
-          folder,
-          storedReplicas(folder).catch(() => []),
-          warn,
-        )
+  const readReplicas = (path: string): Promise<string[]> => storedReplicas(path).catch(() => [])
+  const replicas = new Set(folder === undefined ? [] : await awaitFolderAtStart(folder, readReplicas(folder), warn))
   const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
   const setup = {
     ...setupOf(configuration, options),
@@ -206,6 +200,8 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     'end',
     handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
+  applicationDiskOf(cluster).onStored = name =>
+    engineControlOf(cluster).reportHost?.(hostReportOf(marker, replicas.add(name)))
   memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
   const [{ crypto }, { encryption }] = [configuration, options]
@@ -420,6 +416,7 @@ async function onRing(
   cluster.context.nodePauses = connection?.pauses
   healthSourceOf(cluster).monitor = connection?.monitor
   engineControlOf(cluster).peers = connection?.peers
+  engineControlOf(cluster).reportHost = text => connection?.reportHost?.(text)
   await new Promise<void>((resolve, reject) => {
     cluster.once('ring', () => resolve())
     cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))

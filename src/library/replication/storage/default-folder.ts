@@ -23,6 +23,8 @@ export interface ApplicationDisk {
   nodeFolder: string | undefined
   readonly list: ListNames
   filesAt(path: string): StorageFiles
+  /** Tells the ring that this host stores the state of that name, in any directory. A daemon cannot. */
+  onStored?: (name: string) => void
 }
 
 export const APPLICATION_DISK = new FeatureKey<ApplicationDisk>()

@@ -1,11 +1,12 @@
-// Embedded nodes on loopback, of which only one has the stored state of an application, and opens it last.
+// Nodes of which only one has the stored state of an application, and opens it last.
 
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { type Cluster, replicate, restoreBackup, startNode } from '../../../../src/index.js'
-import { filterOfNames } from '../../../../src/library/replication/stored-hosts.js'
+import { filterOfNames, readHostReports } from '../../../../src/library/replication/stored-hosts.js'
+import { createTestCluster } from '../../../../src/testing/test-cluster.js'
 import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
@@ -13,7 +14,7 @@ import { unless } from '../../../support/requirements.js'
 
 const IDS = [1, 2, 3]
 
-async function open(cluster: Cluster, name = 'register') {
+async function open(cluster: Cluster, name = 'register', options = {}) {
   const machine = {
     value: '',
     apply(command: Uint8Array) {
@@ -22,7 +23,7 @@ async function open(cluster: Cluster, name = 'register') {
     snapshot: () => Buffer.from(machine.value),
     restore: (snapshot: Uint8Array) => machine.apply(snapshot),
   }
-  return { machine, replica: await replicate(cluster, name, machine) }
+  return { machine, replica: await replicate(cluster, name, machine, options) }
 }
 
 describe('a host that stores a state of an application', { skip: unless('loopback network') }, () => {
@@ -73,6 +74,41 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
     await replica.sync()
     assert.equal(machine.value, 'saved')
   })
+
+  it('reports a state that it has stored since its start', async () => {
+    const nodes = await (await newCluster()).start()
+    const [holder] = await Promise.all(
+      nodes.map((cluster, i) => open(cluster, 'register', i === 0 ? { fsync: false } : { memoryOnly: true })),
+    )
+    await holder!.replica.submit('saved')
+    const filters = async () => [...(await readHostReports(nodes[2]!))].filter(([, report]) => report.replicas)
+    await eventually(async () => (await filters()).length > 0)
+    assert.deepEqual(
+      (await filters()).map(([nodeId, report]) => [nodeId, report.replicas]),
+      [[1, filterOfNames(['register'])]],
+    )
+  })
+})
+
+describe('a replica that has stored a state, and is closed while its node runs', () => {
+  for (const hasRestarted of [false, true]) {
+    it(`keeps two empty replicas from creating another${hasRestarted ? ', even after a restart of the node' : ''}`, async t => {
+      const cluster = await createTestCluster()
+      t.after(() => cluster.close())
+      const inMemory = await Promise.all([2, 3].map(id => open(cluster.node(id), 'register', { memoryOnly: true })))
+      const stored = await open(cluster.node(1), 'register', { fsync: false })
+      await cluster.advanceUntil(stored.replica.submit('saved'))
+      await cluster.advanceUntil(Promise.all([stored, ...inMemory].map(({ replica }) => replica.close())))
+      if (hasRestarted) await cluster.restart(1)
+
+      const [empty] = await Promise.all([2, 3].map(id => open(cluster.node(id), 'register', { fsync: false })))
+      await assert.rejects(cluster.advanceUntil(empty!.replica.submit('lost')), /node 1 may store one/)
+      await open(cluster.node(1), 'register', { fsync: false })
+      await cluster.advanceUntil(empty!.replica.active())
+      await empty!.replica.sync()
+      assert.equal(empty!.machine.value, 'saved')
+    })
+  }
 })
 
 describe('the filter of stored replicas', () => {

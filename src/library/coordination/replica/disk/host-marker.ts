@@ -8,6 +8,7 @@ import { replaceDurably } from '../../../../base/sys/durable-files.js'
 import { PACKAGE_VERSION } from '../../../../base/version.js'
 import { hostReportText } from '../../../../base/wire/host-report.js'
 import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
+import { replicaNameOf } from '../../../replication/storage/default-folder.js'
 import { isStateFile } from '../../../replication/storage/file-names.js'
 import { filterOfNames } from '../../../replication/stored-hosts.js'
 
@@ -35,16 +36,16 @@ export async function readMarker(defaultFolder: string): Promise<HostMarker | un
     if (!isAbsence(error)) return { folders: [], wasDurable: false }
   }
   // Release 0.1.0 wrote no marker.
-  return (await mayHoldState(defaultFolder)) ? { folders: [defaultFolder], wasDurable: false } : undefined
+  return (await mayHoldState(defaultFolder, 'services')) ? { folders: [defaultFolder], wasDurable: false } : undefined
 }
 
-/** The report that a daemon or an embedded node sends to the ring. `replicas` have a state in its folder. */
-export function hostReportOf(marker: HostMarker | undefined, replicas: readonly string[] = []): string {
+/** The report that a daemon or an embedded node sends to the ring. `replicas` have a state on this host. */
+export function hostReportOf(marker: HostMarker | undefined, replicas: Iterable<string> = []): string {
   return hostReportText({
     version: PACKAGE_VERSION,
     supportedLevel: FEATURE_LEVEL,
     hasStoredState: marker !== undefined,
-    replicas: filterOfNames(replicas),
+    replicas: filterOfNames([...replicas]),
   })
 }
 
@@ -60,10 +61,12 @@ export async function writeMarker(defaultFolder: string, marker: HostMarker): Pr
   }
 }
 
-/** False only if the node's folder is known to have no state of any service. */
-export async function mayHoldState(folder: string): Promise<boolean> {
+/** False only if the node's folder is known to have no state of any service, or by default of any replica. */
+export async function mayHoldState(folder: string, of: 'services' | 'any' = 'any'): Promise<boolean> {
   try {
-    const names = (await hostDisk.readdir(folder)).filter(name => name !== 'lost+found')
+    const names = (await hostDisk.readdir(folder)).filter(
+      name => name !== 'lost+found' && (of === 'any' || replicaNameOf(name) === undefined),
+    )
     return (await Promise.all(names.map(name => mayHoldLog(join(folder, name))))).includes(true)
   } catch (error) {
     return mayHide(folder, error)

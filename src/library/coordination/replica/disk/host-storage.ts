@@ -82,7 +82,7 @@ export class HostStorage {
   async missingVolume(folder: string): Promise<Error | undefined> {
     const mount = this.#marker?.mounts?.[folder]
     if (typeof mount !== 'string' || (await mountPointOf(folder)).length >= mount.length) return undefined
-    if (await mayHoldState(folder)) return undefined
+    if (await mayHoldState(folder, 'services')) return undefined
     const advice = `mount it or, to discard its state, remove ${markerPath(this.#defaultFolder)}`
     return new ReplicaFilesError(CsError.NOT_EXIST, `${folder} cannot be used: ${mount} is not mounted; ${advice}`)
   }

@@ -86,6 +86,6 @@ function waitForUnopened({ configured, reports, storingNodes }: ChoiceInput): No
   // Without this rule, if a backup is restored on 1 and the applications of 2 and 3 start first, they would serve an
   // empty state.
   // rule: stored-application-blocks-new-state
-  if (unread.length > 0) return waitOn('unread', unread)
+  if (unread.length > 0) return { kind: 'none', blockingReason: { kind: 'unread', nodes: unread, isLikely: true } }
   return undefined
 }

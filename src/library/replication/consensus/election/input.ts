@@ -98,6 +98,8 @@ export interface BlockingReason {
   readonly nodes: readonly number[]
   /** The subset of `nodes` with a replica that has not answered, if there are any. Only for reports. */
   readonly silent?: readonly number[]
+  /** True if the evidence can be wrong. Only for reports. */
+  readonly isLikely?: true
 }
 
 export function waitOn(kind: BlockingReason['kind'], nodes: readonly number[]): NoChoice {
