@@ -43,7 +43,7 @@ export interface AlgorithmOptions<Result> {
     | 'mayBeOfOtherCluster'
   >
   /** Set for an application whose state machine declares a version. */
-  readonly versions?: Pick<MachineVersions, 'supported' | 'held'> | undefined
+  readonly versions?: Pick<MachineVersions, 'supported' | 'held' | 'loggedTimeMs'> | undefined
   /** Set for an application. */
   readonly name?: string
   readonly directory?: ReplicaDirectory | undefined

@@ -77,7 +77,7 @@ export async function finalizeReplicas(
     return watches.get(replica)?.() ? undefined : 'the switch is not on a majority of the disks'
   })
   if (unfinished.length === 0) return behind.map(([name]) => name)
-  const advice = 'some services may have switched, so do not roll back, and finalize again'
+  const advice = 'the switch may have happened in part or in full, so do not roll back, and finalize again'
   throw new ClusterError(CsError.TIMEOUT, `the upgrade is not finalized (${toLines(unfinished).join('; ')}); ${advice}`)
 }
 

@@ -120,7 +120,8 @@ export async function replicate<Result>(
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   await predecessorLeft(cluster, name)
   const { quorum, hasMajority, path, fsync } = await guaranteesOf(cluster, name, options)
-  const versions = declaredVersions(machine, options, hasMajority)
+  const declared = declaredVersions(machine, options, hasMajority)
+  const versions = declared && { ...declared, loggedTimeMs: (): number => adapted.timeMs }
   const configured = hasMajority ? await WantedVoters.of(cluster, name, options.followConfiguration) : undefined
   const openDirectory = async (): Promise<ReplicaDirectory | undefined> =>
     path === undefined ? undefined : openReplicaDirectory(cluster, name, path, fsync)
@@ -247,9 +248,9 @@ export class Replica<Result> {
     return this.#driver.diskError
   }
 
-  /** With a majority as quorum: why commits are blocked; undefined while they are not. */
+  /** With a majority as quorum: why commits are blocked; undefined while they are not, and once it is closed. */
   get blockingReason(): ReplicaObstacle | undefined {
-    return this.#driver.algorithm.blockingReason
+    return this.#driver.isClosed ? undefined : this.#driver.algorithm.blockingReason
   }
 
   /**
@@ -299,9 +300,10 @@ export class Replica<Result> {
   }
 
   /**
-   * Raises the log to this state machine's `supportedVersion`, in spite of holds and of voters that have never run a
-   * replica. No replica can return to older code afterwards. Resolves when this replica has that version. Rejects with
-   * CS_ERR_TRY_AGAIN, and changes nothing, if a replica runs older code, or a voter is down or has stopped its replica.
+   * Raises the log to this state machine's `supportedVersion`, in spite of holds and, with `fsync`, of voters that have
+   * never run a replica. No replica can return to older code afterwards. Resolves when this replica has that version.
+   * Rejects with CS_ERR_TRY_AGAIN, and changes nothing, if a replica runs older code, or a voter is down or has stopped
+   * its replica.
    */
   async finalizeUpgrade(): Promise<void> {
     if (!this.#machine.declaresVersion) {

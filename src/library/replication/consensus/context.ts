@@ -234,6 +234,8 @@ export interface MachineVersions {
   readonly release: string
   /** For the time stamps of a versioned log. */
   readonly clock: LocalClock
+  /** The highest time stamp that this replica has applied. A witness has none. */
+  readonly loggedTimeMs?: () => number
 }
 
 export interface ConsensusOptions {

@@ -124,12 +124,13 @@ export class LogChanges {
     // This runs for every receipt, and the allowed level depends on the free space, which is slow to compute.
     if (!mayBecomeDurable && !isUpgrade(features.level, supportedLevelOf(options))) return
     if (!mayBecomeDurable && !isUpgrade(features.level, allowedLevelOf(options))) return
-    const reports = group.reportsOfAll
-    if (reports === undefined) {
-      // After a rolling restart only a witness may have all reports. An application's RELEASE has all that counts.
-      if (options.versions !== undefined) this.#proposeUpgrade(unblockedLevel(this.#context), [])
+    // After a rolling restart only a witness may have all reports. An application's RELEASE has all that counts.
+    if (options.service === undefined) {
+      this.#proposeUpgrade(unblockedLevel(this.#context), [])
       return
     }
+    const reports = group.reportsOfAll
+    if (reports === undefined) return
     const level = commonLevel(this.#context, voters, reports)
     this.#proposeUpgrade(level, mayBecomeDurable ? durableDirectoryIds(level, voters, reports) : [])
   }

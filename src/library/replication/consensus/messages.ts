@@ -27,7 +27,7 @@
 //   RESUME         54  counter u32, previous counter u32
 //   RESUME_REQUEST 55  counter u32, donor 12
 //   RECOVERIES     56  state id 8, histories (8 each)
-//   CLOCK          62  milliseconds since 1970 f64, asks u32
+//   CLOCK          62  milliseconds since 1970 f64, asks u32, is behind u32
 //   VERIFY         70  request u32
 //
 // Older releases ignore unknown flags, unknown types, and messages with optional fields that they do not know.
@@ -279,6 +279,8 @@ export interface ClockMessage extends Header {
   readonly timeMs: number
   /** The others reply with their clocks. */
   readonly asks: boolean
+  /** The sender knows that its clock is behind. */
+  readonly isBehind: boolean
 }
 
 /** Asks the followers for a digest of their state after the entries that precede this message. */
@@ -353,6 +355,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
     case GroupMessage.CLOCK:
       fields.u53(message.timeMs)
       fields.u32(message.asks ? 1 : 0)
+      fields.u32(message.isBehind ? 1 : 0)
       break
     case GroupMessage.LEAVE:
       fields.u32(message.isSure ? 1 : 0)
@@ -506,7 +509,7 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
     case GroupMessage.DECODED:
       return { type, ...header, counter: fields.u32(), offset: fields.u53() }
     case GroupMessage.CLOCK:
-      return { type, ...header, timeMs: fields.u53(), asks: fields.u32() !== 0 }
+      return { type, ...header, timeMs: fields.u53(), asks: fields.u32() !== 0, isBehind: fields.u32() !== 0 }
     case GroupMessage.READY:
       return { type, ...header }
     case GroupMessage.LEAVE:

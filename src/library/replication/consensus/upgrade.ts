@@ -13,7 +13,7 @@ import { hasDirectory, type StatusReport } from './status/report.js'
  * - `held`: the operator holds the level on a member.
  * - `behind`: a replica runs, but does not follow the log.
  * - `down`: a voter is not in the ring.
- * - `stopped`: a voter has a directory, and no running replica.
+ * - `stopped`: a voter has no running replica, but a directory, or an application's log records no directories.
  * - `no replica`: a voter has neither. For a service, its daemon is also older, reports no level, or has had a server.
  */
 export type LevelLimit = { readonly nodeId: number; readonly level: number } & (
@@ -175,6 +175,9 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
     // rule: stopped-voter-keeps-level
     if (nodesWithoutDirectory([nodeId], kernel.log.directoryIds).length === 0)
       return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
+    // Without recorded directories, a voter between `close()` and its restart looks like one that never had a replica.
+    // rule: unrecorded-voter-may-return
+    if (service === undefined && !kernel.log.isDurable) return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
     const host = service?.hosts?.areKnown ? service.hosts.of(nodeId) : undefined
     // The daemon counts only if its host has no stored state. Otherwise an old server on 3 that restarts beside a new
     // daemon would be refused.

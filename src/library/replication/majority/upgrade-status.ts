@@ -146,7 +146,8 @@ function limitText(core: ConsensusCore, limit: LevelLimit): string {
     case 'down':
       return `${node} is down`
     case 'stopped':
-      return `${node} has a directory, but its replica is not running`
+      if (core.kernel.log.isDurable || isService) return `${node} has a directory, but its replica is not running`
+      return `${node} is a voter without a running replica, so start its replica or a witness, or remove its vote`
     case 'no replica': {
       if (!isService) return `${node} is a voter, but runs no replica`
       const host = core.options.service?.hosts?.of(limit.nodeId)

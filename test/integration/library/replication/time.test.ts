@@ -54,6 +54,69 @@ describe('the time of a command', () => {
     })
   }
 
+  it('ignores a clock that is ahead while its replica is alone', async t => {
+    const site = await VersionedSite.create(t)
+    ownClock(site, 3, 5 * HOUR_MS)
+    await site.start([1, 1, 1])
+    for (const restarts of [false, true]) {
+      await site.does(site.on(1).replica.close())
+      // It then has heard only one other clock.
+      if (restarts) await site.deploy([3], 1)
+      await site.does(site.on(2).replica.close())
+      await site.test.advance(2500)
+      const [sentAt, alone] = [site.test.now(), site.on(3).replica.submit('alone')]
+      await site.test.advance(100)
+      await site.start([1, 1])
+      assert.ok(Math.abs((await site.does(alone)).timeMs! - sentAt) < 500)
+      await assertTimely(site, 1)
+    }
+  })
+
+  it('ignores a clock that is ahead if its replica has heard no other', async t => {
+    const site = await VersionedSite.create(t)
+    ownClock(site, 3, 5 * HOUR_MS)
+    await site.start([1, 1, 1])
+    for (const nodeId of [1, 2]) await site.does(site.on(nodeId).replica.close())
+    await site.open(3, 1)
+    await site.test.advance(2500)
+    const early = site.on(3).replica.submit('early')
+    await site.start([1])
+    assert.ok(Math.abs((await site.does(early)).timeMs! - site.test.now()) < 5000)
+    await assertTimely(site, 3)
+  })
+
+  for (const [restarted, idleMs] of [
+    [[1], 90_000],
+    [[1, 2], 0],
+    [[2, 1], 0],
+  ] as const) {
+    it(`ignores a clock that is behind after a restart of ${restarted}, while the third replica is away`, async t => {
+      const site = await VersionedSite.create(t)
+      ownClock(site, 2, -60_000)
+      await site.start([1, 1, 1])
+      await assertTimely(site, 1)
+      await site.does(site.on(3).replica.close())
+      await site.test.advance(idleMs)
+      for (const nodeId of restarted) await site.does(site.on(nodeId).replica.close())
+      for (const nodeId of restarted) await site.open(nodeId, 1)
+      for (const nodeId of [1, 2]) await assertTimely(site, nodeId)
+    })
+  }
+
+  it('ignores a clock that drifts', async t => {
+    const site = await VersionedSite.create(t)
+    const { context } = site.test.node(1)
+    const { timers } = context
+    const began = timers.now()
+    const driftMs = () => (timers.now() - began) / 50
+    ownClock(site, 1)
+    context.timers.now = () => timers.now() + driftMs()
+    context.timers.timeOfDay = () => timers.timeOfDay() + driftMs()
+    await site.start([1, 1, 1])
+    await site.test.advance(125_000)
+    await assertTimely(site, 1)
+  })
+
   it('follows a correction of all clocks, but never goes back, even across a restart', async t => {
     const site = await VersionedSite.create(t)
     const clocks = [1, 2, 3].map(nodeId => ownClock(site, nodeId))

@@ -14,7 +14,11 @@ async function history(site: VersionedSite): Promise<string> {
 const tooOld = (site: VersionedSite, nodeId: number, version: number): Promise<unknown> =>
   site.open(nodeId, version).then(replica => site.does(replica.active()))
 
-for (const [storage, options] of Object.entries({ 'on disk': {}, 'in memory': { memoryOnly: true } })) {
+for (const [storage, options] of Object.entries({
+  'on disk': {},
+  'without fsync': { fsync: false },
+  'in memory': { memoryOnly: true },
+})) {
   describe(`the version of a log ${storage}`, () => {
     it('starts at the highest that all members support, and no replica restores an earlier one', async t => {
       const site = await VersionedSite.create(t, 3, options)
@@ -68,9 +72,23 @@ for (const [storage, options] of Object.entries({ 'on disk': {}, 'in memory': { 
       await site.submit(1, 'b')
       await assert.rejects(tooOld(site, 1, 1), /the state has version 2, and .* has supportedVersion 1\./)
       await assert.rejects(tooOld(site, 1, 0), /the state has version 2, and .* declares no supportedVersion/)
+      assert.equal(site.on(1).replica.blockingReason, undefined)
       await site.submit(2, 'c')
       await site.deploy([1], 2)
       assert.equal(await history(site), 'a1 b2 c2')
+    })
+
+    it('waits for a voter whose replica is stopped, even if the others have restarted since', async t => {
+      const site = await VersionedSite.create(t, 5, options)
+      await site.start([1, 1, 1, 1, 1])
+      await site.does(site.on(5).replica.close())
+      await site.deploy([1, 2, 3, 4], 2)
+      await assert.rejects(site.does(site.on(1).replica.finalizeUpgrade()), {
+        code: 'CS_ERR_TRY_AGAIN',
+        message: /node 5 (has a directory, but its replica is not running|is a voter without a running replica)/,
+      })
+      await site.deploy([5], 1)
+      assert.deepEqual(site.versions, [1, 1, 1, 1, 1])
     })
 
     it('waits for a voter that is down, even at a finalize', async t => {
@@ -104,15 +122,6 @@ describe('the version of a log', () => {
     await site.start([2, 2, 2], { holdVersion: 1 })
     assert.equal(await history(site), 'a0 b1 c2')
     assert.deepEqual(site.on(2).ledger.lines, before)
-  })
-
-  it('waits for a voter whose replica is stopped', async t => {
-    const site = await VersionedSite.create(t)
-    await site.start([1, 1, 1])
-    await site.deploy([1, 2], 2)
-    await site.does(site.on(3).replica.close())
-    await assert.rejects(site.does(site.on(1).replica.finalizeUpgrade()), /node 3 has a directory, but its replica/)
-    assert.deepEqual(site.versions, [1, 1])
   })
 
   it('waits for a running replica that has no vote', async t => {
