@@ -12,12 +12,15 @@ const LEAST_WAIT_MS = 250
 
 type Machine = Pick<ApplicationMachine<unknown>, 'hasChanged' | 'calls'>
 
+function ignore(): void {}
+
 export class LastSnapshot {
   readonly #machine: Machine
   readonly #directory: ReplicaDirectory
   readonly #timers: Timers
   #isStarted = false
   #isAwaited = false
+  #isSkipped = false
   /** Set from the start of a snapshot until its outcome is logged. */
   #image: LastImage | undefined
 
@@ -34,12 +37,17 @@ export class LastSnapshot {
     const machine = this.#machine
     const { activity } = control
     if (activity === 'loading' || activity === 'restoring' || activity === 'catching up') {
-      if (machine.hasChanged) this.#image = { state: 'failed', error: new Error(`it was still ${activity}`) }
+      this.#image = { state: 'failed', error: new Error(`it was still ${activity}`) }
+      this.#isSkipped = true
       return
     }
     // rule: close-stores-snapshot
     const needsImage = machine.hasChanged || !control.isApplied
     this.#image = this.#directory.seal(needsImage)
+    // Commands wait behind this call until the close. Otherwise this replica could acknowledge one that its snapshot
+    // lacks, and apply it again with the code of the next deployment.
+    // rule: no-command-after-last-snapshot
+    control.inspect(() => new Promise(ignore), ignore, ignore)
     // A sealed directory stores nothing more, so the others must not wait for it.
     control.depart()
   }
@@ -63,7 +71,7 @@ export class LastSnapshot {
   report(): void {
     const image = this.#image
     this.#image = undefined
-    if (image === undefined || image.state === 'stored') return
+    if (image === undefined || image.state === 'stored' || (this.#isSkipped && !this.#machine.hasChanged)) return
     const reason = this.#isAwaited ? (image.error?.message ?? 'its disk is stuck') : 'handOverMs is 0'
     this.#machine.calls.log(
       this.#isAwaited ? 'warning' : 'notice',

@@ -16,7 +16,10 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/replication/snapshots', {
     'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],
-    'stores no command that follows': [['entries follow the last image', skip('no-entry-after-last-image')]],
+    'stores no command that follows': [
+      ['entries follow the last image', skip('no-entry-after-last-image')],
+      ['commands follow the last snapshot', skip('no-command-after-last-snapshot')],
+    ],
     'on the donor is replaced': [
       ['only the lowest holder offers', set('next-holder-replaces-failed-donor', 'holders.find(keepsState)')],
       ['a failed snapshot closes its replica', force('failed-snapshot-closes-no-replica', false)],

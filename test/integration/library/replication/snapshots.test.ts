@@ -98,7 +98,7 @@ describe('a clean close', () => {
     for (const { machine } of await openAll()) assert.deepEqual([machine.items.length, machine.applied], [18, 0])
   })
 
-  it('stores no command that follows its snapshot', async t => {
+  it('applies and stores no command that follows its snapshot', async t => {
     const { test, all, open } = await site(t, () => Object.assign(new ChunkedList(), { releases: true }))
     await all[2].submit('a')
     const [chunks, pass] = gate()
@@ -109,6 +109,7 @@ describe('a clean close', () => {
     await all[0].submit('b')
     pass()
     await test.advanceUntil(closed)
+    assert.deepEqual(all[2].machine.items, ['a'])
     await test.partition([3])
     const { machine } = await open(3)
     await test.advance(1000)
