@@ -118,7 +118,7 @@ await runNamed(
     },
     {
       name: 'nodes',
-      what: 'whole nodes: the clients and checkers of `services` and `sessions` on the real engine, with random settings',
+      what: 'whole nodes: the clients and checkers of `services` and `sessions` on the real engine, and deployments of an application',
       file: 'dist/test/support/whole-nodes/campaign.js',
       usage: HISTORIES_USAGE,
     },

@@ -41,7 +41,7 @@ export function abortableCommand<Result>(
   return abortable(
     signal,
     () => submit(act),
-    aborted => abortedWriteError(aborted, !withdrawal.withdraw()),
+    aborted => abortedWriteError(aborted, /* rule: sent-command-may-be-applied */ !withdrawal.withdraw()),
   )
 }
 

@@ -35,6 +35,14 @@ describe('a history of whole nodes', () => {
     assert.deepEqual(stories[0], stories[1])
   })
 
+  it('with an application raises its version, and is the same for the same seed', async () => {
+    const stories: string[][] = [[], []]
+    const focus: Focus = { application: { mode: 'defaults', firstRelease: 1, procedures: ['deployment'] } }
+    for (const story of stories) await new WholeNodeHistory(1, line => story.push(line), focus).run()
+    assert.ok(stories[0]!.some(line => line.includes('has version 2')))
+    assert.deepEqual(stories[0], stories[1])
+  })
+
   it('starts on the directories of each earlier release', async () => {
     for (const [i, oldDirectories] of OLD_DIRECTORIES.entries()) {
       const history = new WholeNodeHistory(i + 1, undefined, { oldDirectories, procedures: ['crashes'] })

@@ -10,10 +10,13 @@ import type { Tell } from '../coordination/history/stage.js'
 import { SharingHistory } from '../coordination/sharing-history.js'
 import { SessionHistory } from '../sessions/history.js'
 import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
+import { ApplicationHistory } from './applications/history.js'
 import { OperationHistory } from './operations/history.js'
 import { RecoveryHistory } from './recoveries.js'
 
-/** The share of histories whose nodes set only the required options. */
+/** The share of histories in which an application runs `replicate()`. */
+const APPLICATIONS = 0.15
+/** The share of the others whose nodes set only the required options. */
 const DEFAULTS = 0.15
 /** The share of the others in which an operator restarts, repairs and rebuilds the cluster. */
 const OPERATIONS = 0.25
@@ -58,11 +61,15 @@ const DEFAULT_FAULTS: readonly FaultName[] = [
 ]
 
 export class WholeNodeHistory {
-  readonly #history: SharingHistory | SessionHistory | RecoveryHistory | OperationHistory
+  readonly #history: SharingHistory | SessionHistory | RecoveryHistory | OperationHistory | ApplicationHistory
 
   /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const isUnfocused = Object.keys(focus).length === 0
+    if (focus.application !== undefined || (isUnfocused && new Prng(seed, 'applications').chance(APPLICATIONS))) {
+      this.#history = new ApplicationHistory(seed, tell, focus)
+      return
+    }
     const defaults = new Prng(seed, 'defaults')
     const isDrawn = defaults.chance(DEFAULTS) && isUnfocused
     if (focus.usesDefaults ?? isDrawn) {

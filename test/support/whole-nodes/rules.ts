@@ -3,6 +3,7 @@
 import type { FaultName, Focus } from '../coordination/history/setup.js'
 import type { BrokenRule } from '../mutants/broken-rules.js'
 import { type Change, force, rewrite, set, skip } from '../mutants/edits.js'
+import { APPLICATION_RULES } from './applications/rules.js'
 import { OPERATION_RULES } from './operations/rules.js'
 
 type Row = readonly [words: string, change: Change, fault: RegExp, faults: readonly FaultName[], focus?: Focus]
@@ -163,4 +164,5 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
     },
   },
   ...OPERATION_RULES,
+  ...APPLICATION_RULES,
 ]

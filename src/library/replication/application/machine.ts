@@ -47,7 +47,9 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   }
 
   #restoreHeader(header: SnapshotHeader): void {
+    // rule: restore-keeps-tally
     this.outcomes.tally = header.tally
+    // rule: restore-keeps-time
     this.timeMs = header.timeMs
   }
 
@@ -65,7 +67,8 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   #metaOf(entry: EntryMeta): CommandMeta {
     if (!this.declaresVersion) return new UnversionedMeta(entry)
     const { nodeId, pid, index, own } = entry
-    const { version } = this
+    // rule: command-has-version-of-log
+    const version = this.version
     return { nodeId, pid, index, own, version, timeMs: version === 0 ? undefined : this.timeMs }
   }
 
@@ -80,6 +83,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
       else outcomes.returned(entry)
       return result
     } catch (error) {
+      // rule: throw-is-recorded
       outcomes.threw(entry.index, this.version)
       throw error
     } finally {
@@ -152,7 +156,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     copy.then(release, release)
     calls.await('snapshot', released)
     const watched = unlessStalled(copy, released, this.#host.timers, () => chunks)
-    return Object.assign(watched.then(taken, failed), { released })
+    return Object.assign(watched.then(taken, failed), /* rule: commands-wait-for-release */ { released })
   }
 
   /** Like `readSnapshot`, for the bytes that `verify` compares. */

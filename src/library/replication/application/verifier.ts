@@ -179,6 +179,7 @@ function verdictOn(own: Reply, all: readonly Reply[], members: readonly Member[]
   }
   const stateOf = (reply: Reply): string => `${reply.index} ${reply.hash}`
   const groups = [...new Set(replies.map(stateOf))].map(state => replies.filter(reply => stateOf(reply) === state))
+  // rule: verify-compares-states
   if (groups.length > 1) {
     const text = `the replicas '${name}' have different states after command ${index}: ${groups.map(nodesOf).join('; ')}`
     const advice = 'Check that apply is deterministic. If equal states can have different snapshots, add digest()'

@@ -16,6 +16,7 @@ export class DigestRequests {
 
   /** `length` and `committed` are those of the log when the request is read. */
   add(request: DigestRequest, length: number, committed: number): void {
+    // rule: digest-waits-for-commit
     if (length === committed) this.#due(request)
     else if (this.#waiting.length < WAITING_MAX) this.#waiting.push({ request, length })
   }

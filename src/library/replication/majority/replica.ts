@@ -863,6 +863,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   refused(number: number): void {
+    // rule: outdated-command-fails
     this.#takeWaiting(number)?.reject(new CommandOutdatedError())
   }
 

@@ -263,25 +263,29 @@ export class Deployment {
     if (!isServer) this.#addClient(host, cluster)
   }
 
+  /** The view that the host's keeper has of a directory. */
+  mount(host: Host, files: SimulatedFiles): StorageFiles {
+    const { prng } = this.#options
+    const syncMs = this.#setup.engine?.syncMs
+    if (syncMs === undefined) return files.mount(true)
+    const { process } = host.keeper!
+    const work = (): unknown =>
+      this.#scheduler.now < host.disksHangUntil
+        ? this.#scheduler.at(host.disksHangUntil, process, work)
+        : files.work(prng, 1)
+    return files.mount(false, () => this.#scheduler.after(prng.exponential(syncMs), process, work))
+  }
+
   #mountDisks(host: Host, cluster: Cluster): void {
     const { disks, nodeId } = host
     const { prng } = this.#options
-    const syncMs = this.#setup.engine?.syncMs
-    const mount = (files: SimulatedFiles): StorageFiles => {
-      if (syncMs === undefined) return files.mount(true)
-      const { process } = host.keeper!
-      const work = (): unknown =>
-        this.#scheduler.now < host.disksHangUntil
-          ? this.#scheduler.at(host.disksHangUntil, process, work)
-          : files.work(prng, 1)
-      return files.mount(false, () => this.#scheduler.after(prng.exponential(syncMs), process, work))
-    }
-    storageOf(cluster).isResponsibleFor = () => syncMs !== undefined
+    storageOf(cluster).isResponsibleFor = () => this.#setup.engine !== undefined
     storageOf(cluster).open = (service, name, batchMs) => {
       const files = disks.get(service) ?? new SimulatedFiles()
       disks.set(service, files)
       const self = { nodeId, pid: process.pid, incarnation: prng.int(FIRST_WITNESS) }
-      return ReplicaDirectory.open(mount(files), { name, self, isSynced: true, replacesDamaged: true, batchMs })
+      const options = { name, self, isSynced: true, replacesDamaged: true, batchMs }
+      return ReplicaDirectory.open(this.mount(host, files), options)
     }
   }
 

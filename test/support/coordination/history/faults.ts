@@ -45,7 +45,7 @@ export class Faults {
       setup.engine !== undefined && (setup.engine.isTargeted || prng.chance(share))
     const atEvent = isLikely(TRIGGERED) ? await this.#stage.nextEvent() : undefined
     const host = atEvent !== undefined && isLikely(0.7) ? atEvent : prng.pick(deployment.hosts)
-    this.#maybeStepClock()
+    this.maybeStepClock()
     if (setup.changesVoters && prng.chance(0.3)) this.#changeVoters()
     const faults: Readonly<Record<FaultName, () => Promise<void>>> = {
       block: () => this.#block(host.client?.process),
@@ -97,7 +97,7 @@ export class Faults {
     return deployment.hosts.filter(({ nodeId }) => nodeId === (setup.wrongClockNode ?? nodeId))
   }
 
-  #maybeStepClock(): void {
+  maybeStepClock(): void {
     const { prng, setup } = this.#stage
     if (setup.hasWrongClocks && prng.chance(0.5)) this.#stepClock(prng.pick(this.#wrongClockHosts))
   }
@@ -462,7 +462,7 @@ export class Faults {
     for (const host of deployment.hosts) this.#restarting.add(host)
     for (const host of hosts) deployment.cutPower(host)
     stopped()
-    this.#maybeStepClock()
+    this.maybeStepClock()
     await scheduler.sleep(prng.pick([1000, 8000]))
     for (const host of hosts) await deployment.start(host)
     this.#restarting.clear()

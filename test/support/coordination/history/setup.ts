@@ -24,6 +24,32 @@ export const PROCEDURES = [
 ] as const
 export type ProcedureName = (typeof PROCEDURES)[number]
 
+/** The faults of ../../whole-nodes/applications/. */
+export const MISHAPS = [
+  ...['crash', 'close', 'partition', 'pause', 'loss'],
+  ...['emptyDisks', 'hungDisks', 'failingSnapshots'],
+] as const
+
+/** The settings of a history whose nodes run `replicate()`. */
+export interface ApplicationSetup {
+  /** Its options. With `witness`, the replicas have `fsync: false`. */
+  readonly mode: 'defaults' | 'memory' | 'witness' | 'fixed voters' | 'non-voter'
+  /** The node that runs the witness, in that mode. */
+  readonly witness: number
+  /** The `supportedVersion` of the first code, or 0 for none. */
+  readonly firstRelease: number
+  /** `apply` returns a promise. */
+  readonly isAsync: boolean
+  /** `membersChanged` changes the state. */
+  readonly followsMembers: boolean
+  /** Some commands throw on all replicas. */
+  readonly refusesCommands: boolean
+  /** The mean time between two compactions on any node. */
+  readonly compactionMs: number
+  readonly procedures: readonly ('deployment' | 'mishaps' | 'difference')[]
+  readonly mishaps: readonly (typeof MISHAPS)[number][]
+}
+
 /** The settings of a history on the real engine. */
 export interface EngineSetup {
   /**
@@ -96,6 +122,8 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   readonly procedures?: readonly ProcedureName[]
   /** For the same: the nodes start on these directories of an earlier release. */
   readonly oldDirectories?: string
+  /** For ../../whole-nodes/applications/. */
+  readonly application?: Partial<ApplicationSetup>
   /** For ../../sessions/site.ts. */
   readonly isTolerable?: boolean
   /** The clients only make transfers, with `lock.map()` or with `client.map()`. `sets` has a lock for each account. */
