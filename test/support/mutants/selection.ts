@@ -6,6 +6,7 @@ import { ADDRESS_MUTATIONS } from './address-rules.js'
 import type { BrokenRule } from './broken-rules.js'
 import { CLIENT_MUTATIONS } from './client-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
+import { DIFFERENCE_MUTATIONS } from './difference-rules.js'
 import { DURABILITY_MUTATIONS, type TestedMutation } from './durability-rules.js'
 import { FAST_PATH_MUTATIONS } from './fast-path-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
@@ -37,6 +38,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...CLOCK_MUTATIONS,
   ...VERSION_MUTATIONS,
   ...JOB_MUTATIONS,
+  ...DIFFERENCE_MUTATIONS,
   ...ROLE_MUTATIONS,
   ...CLIENT_MUTATIONS,
   ...SICK_NODE_MUTATIONS,
