@@ -128,7 +128,8 @@ export class WantedVoters implements ChangingList {
 
   #agreesWith(replicas: readonly Member[]): boolean {
     const [differing, silent] = this.#dissenters(replicas)
-    if (differing.length > 0) this.#warn(differing, 'another value of followConfiguration. Give all the same')
+    if (differing.length > 0)
+      this.#warn(differing, 'another value of followConfiguration. Use one value on all replicas')
     if (silent.length > 0) this.#ask(silent)
     else this.#missing = undefined
     return differing.length + silent.length === 0

@@ -198,6 +198,7 @@ describe('a state on disk', () => {
     const [first, ...others] = [await nodes.open(1, GUARANTEES.unsynced), await nodes.open(2), await nodes.open(3)]
     await nodes.test.heal()
     for (const other of others) await refused(nodes, other, /fsync: false/)
+    await nodes.test.advance(5000)
     assert.equal(first!.replica.state, 'waiting')
     await nodes.write([first!, ...(await nodes.openAll([2, 3], GUARANTEES.unsynced))], 'b', 'ab')
   })
