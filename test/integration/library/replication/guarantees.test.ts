@@ -193,13 +193,15 @@ describe('a state on disk', () => {
     const nodes = await DiaryNodes.start(t)
     const before = await nodes.openAll([1, 2, 3], GUARANTEES.unsynced)
     await nodes.write(before, 'a', 'a')
-    await nodes.does(before.map(({ replica }) => replica.close()))
+    // Node 1 closes last, so it has the best log.
+    await nodes.closeAll(before.toReversed())
     await nodes.test.partition([1], [2], [3])
     const [first, ...others] = [await nodes.open(1, GUARANTEES.unsynced), await nodes.open(2), await nodes.open(3)]
     await nodes.test.heal()
     for (const other of others) await refused(nodes, other, /fsync: false/)
     await nodes.test.advance(5000)
     assert.equal(first!.replica.state, 'waiting')
+    assert.deepEqual(first!.replica.established, [])
     await nodes.write([first!, ...(await nodes.openAll([2, 3], GUARANTEES.unsynced))], 'b', 'ab')
   })
 
