@@ -13,9 +13,6 @@ export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
     'refuse one side, which can then join': [
       ['a durable state starts beside a witness', skip('witness-prevents-durable-state')],
     ],
-    'does not continue on the votes': [
-      ['a state starts beside a replica that must close', skip('misfit-blocks-start')],
-    ],
     'in the default folder is named by every call': [
       ['the default folder is ignored', skip('default-folder-is-not-ignored')],
     ],
@@ -25,6 +22,9 @@ export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
     'stops last and starts late': [
       ['a majority changes the durability', set('durability-changes-with-all-voters', '[]')],
     ],
+  }),
+  ...caughtIn('unit/library/replication/consensus/election/durability', {
+    'starts no state': [['a state starts beside a replica that must close', skip('misfit-blocks-start')]],
   }),
   ...caughtIn('integration/library/replication/defaults', {
     'needs a directory or memoryOnly': [['the state is in memory by default', rewrite('replica-needs-disk', 'return')]],
