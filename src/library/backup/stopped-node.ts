@@ -53,10 +53,12 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   if (kept !== undefined) return backupKeptState(path, kept)
   const directories = await withFileErrors(`cannot back up ${stateDir}`, () => findDirectories(resolve(stateDir)))
   const lastWrites = new Map<string, number>()
+  const parts = [WARNING]
   const info = await writeBackupFile(path, async sink => {
     await checkStopped(directories.values())
     sink.start([...directories.keys()])
-    for (const [service, directory] of directories) lastWrites.set(service, await addState(sink, service, directory))
+    for (const [service, directory] of directories)
+      lastWrites.set(service, await addState(sink, service, directory, parts))
     await checkStopped(directories.values())
     return Math.max(...lastWrites.values()) || clock()
   })
@@ -64,7 +66,6 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
     time > 0 ? `${service} ${dateOf(time).toISOString()}` : [],
   )
   const absent = RESTORED_SERVICES.filter(service => !directories.has(service))
-  const parts = [WARNING]
   if (times.length > 0) parts.push(`last writes: ${times.join(', ')}`)
   if (absent.length > 0)
     parts.push(`the node has no state of these services, so they restore empty: ${absent.join(', ')}`)
@@ -95,7 +96,7 @@ function keptStateAt(prefix: string): KeptState | undefined {
 async function backupKeptState(path: string, { service, prefix, files }: KeptState): Promise<StoppedNodeBackupInfo> {
   const info = await writeBackupFile(path, async sink => {
     sink.start([service])
-    return (await addState(sink, service, prefix, files)) || clock()
+    return (await addState(sink, service, prefix, [], files)) || clock()
   })
   const what = info.replicas.length > 0 ? `the replica '${info.replicas[0]}'` : `the service '${service}'`
   const warning =
@@ -144,6 +145,7 @@ async function addState(
   sink: SnapshotSink,
   service: string,
   directory: string,
+  warnings: string[],
   files: StorageFiles = new DirectoryFiles(directory),
 ): Promise<number> {
   const newer = (level: number): Error => newerBackup(files.path, `it has feature level ${level}`)
@@ -152,7 +154,10 @@ async function addState(
   }
   const replica = replicaOfEntry(service)
   if (replica !== undefined) {
-    const snapshot = replicaSnapshot(replica, await readStoredReplica(files).catch(unreadable))
+    const stored = await readStoredReplica(files).catch(unreadable)
+    // A refusal could withhold the last copy of the state.
+    if (stored.isOutvoted) warnings.push(`the replica '${replica}' differs from a majority, so prefer another node`)
+    const snapshot = replicaSnapshot(replica, stored)
     if (!isReplicaLevel(snapshot.featureLevel)) throw newer(snapshot.featureLevel)
     await sink.add(snapshot, pacedChunks(snapshot.state))
     return 0

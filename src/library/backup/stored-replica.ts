@@ -7,8 +7,8 @@ import type { ReplicaBackup } from '../replication/majority/restored.js'
 import type { StorageFiles } from '../replication/storage/files.js'
 import { readFiles } from '../replication/storage/read-files.js'
 
-export async function readStoredReplica(files: StorageFiles): Promise<ReplicaBackup> {
-  const { image, entries } = (await readFiles(files)).saved
+export async function readStoredReplica(files: StorageFiles): Promise<ReplicaBackup & { isOutvoted: boolean }> {
+  const { image, entries, isOutvoted = false } = (await readFiles(files)).saved
   if (image === undefined) throw new Error('it has not received the state yet')
   const log = decodeHistory(image.history)
   const { features, committedMembers: members } = log
@@ -18,5 +18,6 @@ export async function readStoredReplica(files: StorageFiles): Promise<ReplicaBac
     if (log.point.length !== index) throw new RangeError('the stored log does not match its length')
   }
   const later = log.commit().map(({ entry, index }) => ({ level: features.levelOf(index), entry }))
-  return { excerpt: { level, members, entries: later }, state: viewOf(image.state), restoredAt: features.restoredAt }
+  const excerpt = { level, members, entries: later }
+  return { excerpt, state: viewOf(image.state), restoredAt: features.restoredAt, isOutvoted }
 }

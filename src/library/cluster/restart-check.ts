@@ -53,7 +53,13 @@ export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): 
   const ofServices = serverStopVerdicts(cluster.context.serverSocket, nodeId).then(
     async served => served ?? Promise.all((await checkedServices(cluster)).map(judge)),
   )
-  return (await Promise.all([ofServices, ...checkedApplications(cluster).map(judge)])).flat()
+  // A replica that has stopped here is missing already, and cannot probe whether the others can spare another.
+  const stopped = listReplicas(cluster).flatMap(({ name: service, hasMajority, open, fault }): StopVerdict[] =>
+    hasMajority && open === undefined && nodeId !== cluster.nodeId
+      ? [{ service, majority: 'unknown', reason: `on node ${cluster.nodeId}, ${fault}` }]
+      : [],
+  )
+  return (await Promise.all([ofServices, ...checkedApplications(cluster).map(judge), stopped])).flat()
 }
 
 async function checkedServices(cluster: ClusterHandle): Promise<readonly CheckedReplica[]> {

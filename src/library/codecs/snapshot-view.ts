@@ -8,6 +8,8 @@ export const STEP_BYTES = 128 * 1024
 export interface SnapshotView {
   /** The exact sum of the chunks' lengths. */
   readonly byteLength: number
+  /** Which commands in this state threw on this replica. It is stored beside an image, and never sent. */
+  readonly outcomes?: Uint8Array | undefined
   /**
    * Does one step, and returns the next chunk, which may be empty and is valid until the next call. Returns undefined
    * after the last chunk.
@@ -66,9 +68,11 @@ export function viewOf(...parts: readonly (Uint8Array | SnapshotView)[]): Snapsh
     for (const part of parts) yield* chunksOf(part)
   }
   const byteLength = parts.reduce((sum, part) => sum + part.byteLength, 0)
-  return viewOfChunks(byteLength, chunks(), () => {
+  const view = viewOfChunks(byteLength, chunks(), () => {
     for (const part of parts) if ('close' in part) part.close()
   })
+  const last = parts.at(-1)
+  return last !== undefined && 'outcomes' in last ? { ...view, outcomes: last.outcomes } : view
 }
 
 /** Reads a whole view in one step, and closes it. */

@@ -1,5 +1,6 @@
 // The replicas of `replicate()` in this process, for readiness, stop checks, backups and the other operations.
 
+import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
 import { FeatureKey } from '../core/context.js'
 import { ClosedError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -46,7 +47,11 @@ export function followedVoters({ wanted, driver }: ApplicationReplica): readonly
 }
 
 export function whyStopped({ error }: StoppedReplica): string {
-  return error === undefined ? 'it is restarting after an outage' : `it has stopped: ${error.message}`
+  return error === undefined ? 'it is restarting after an outage' : `it has stopped: ${causeOf(error)}`
+}
+
+function causeOf({ message }: Error): string {
+  return message.replace(ERROR_SENTENCES.halted, '')
 }
 
 export function whyHung({ machine }: ApplicationReplica): string | undefined {
@@ -111,7 +116,7 @@ export class Registration {
     const effect = 'This node is not ready until the replica is opened again, or closed.'
     cluster.context.alert(
       'error',
-      `The replica '${this.#name}' has stopped: ${error.message.replace(/\.$/, '')}. ${effect}`,
+      `The replica '${this.#name}' has stopped: ${causeOf(error).replace(/\.$/, '')}. ${effect}`,
     )
   }
 

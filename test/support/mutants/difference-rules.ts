@@ -11,8 +11,11 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('integration/library/replication/differences', {
     'all emit stateLost': [['a replica stops unannounced', force('stop-follows-announcement', true)]],
-    'sends no snapshot to a member': [['a snapshot is sent uncompared', force('snapshot-waits-for-comparison', true)]],
-    'before any report, and a close': [['a close hides a difference', force('close-compares-first', true)]],
+    'sends no snapshot to a member': [
+      ['a snapshot is sent uncompared', set('snapshot-waits-for-comparison', '() => true')],
+    ],
+    'before any report, and a close': [['a close hides a difference', skip('image-keeps-outcomes')]],
+    'give no state to a third': [['a disputed state is sent', force('disputed-state-is-not-sent', false)]],
     'at its restart, in a directory without': [
       ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],
     ],

@@ -37,7 +37,8 @@ export function withBackupPause<Result>(
     Required<Pick<LogMachine<Result>, 'restoreInSteps'>> &
     ServiceMachine & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
-): Required<Omit<LogMachine<Result | Promise<Result>, GivenSnapshot>, 'stamped' | 'stateBegan'>> & ServiceMachine {
+): Required<Omit<LogMachine<Result | Promise<Result>, GivenSnapshot>, 'stamped' | 'stateBegan' | 'expectOutcomes'>> &
+  ServiceMachine {
   /** The end of the pause; 0 when there is none. */
   let until = 0
   /**

@@ -1,6 +1,6 @@
 // Compares which commands threw with the other replicas of an application, for the life of one driver. In: the outcomes
 // of this replica, and the notices of the others. Out: reports, log messages, `stateLost`, and the stop of a replica
-// that differs from a majority. differences.ts decides. While no command throws, nothing is sent.
+// that differs from a majority. differences.ts decides. While no command throws, only a transfer causes reports.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
@@ -38,7 +38,7 @@ export interface ReplicaDifference {
 }
 
 interface HeldSnapshot {
-  /** The last command in it that may have thrown on some replica. */
+  /** The last command that was applied when it was taken, or a later one. */
   readonly index: number
   readonly release: SnapshotRelease
   readonly timer: Timer
@@ -56,15 +56,13 @@ export class ReplicaComparison {
   #driver: ReplicaDriver<unknown> | undefined
   #finding: Finding | undefined
   /** What the others know of this replica. Undefined if the next report must be whole. */
-  #sent: (Pick<Report, 'history' | 'epoch'> & { readonly to: number; readonly finding: string }) | undefined
+  #sent: (Pick<Report, 'history' | 'epoch'> & { readonly to: number; readonly facts: string }) | undefined
   /** When the next report may be sent, and when the last one was. */
   #nextReportAt = Number.NEGATIVE_INFINITY
   #lastReportAt = Number.NEGATIVE_INFINITY
   #isInFlight = false
   #timer: Timer | undefined
   readonly #held: HeldSnapshot[] = []
-  /** The indexes up to which a quorum has answered, and up to which snapshots have waited in vain, in this epoch. */
-  #progress = { epoch: -1, answered: -1, waited: -1 }
   readonly #announcements = new Set<string>()
   /** The nodes whose replicas differed from a majority, and have not started again. */
   readonly #outvoted = new Set<number>()
@@ -184,7 +182,6 @@ export class ReplicaComparison {
         return
       }
       this.#report(history)
-      this.#noteAnswers()
     }
     this.#releaseSnapshots()
   }
@@ -208,7 +205,8 @@ export class ReplicaComparison {
     const command = isExact ? `command ${index}` : `command ${index} or an earlier one`
     const text = `differ among ${nodesInWords(nodes)}: apply has thrown for ${command} on some of them only`
     this.difference = { index, nodes, text }
-    if (index !== previous?.index) this.#alert(`The replicas '${this.#name}' ${text}. ${REPAIR}.`)
+    const isNew = index !== previous?.index || nodes.some(node => !previous.nodes.includes(node))
+    if (isNew) this.#alert(`The replicas '${this.#name}' ${text}. ${REPAIR}.`)
   }
 
   #announced({ nodeId }: Member, { index, hasAcknowledged }: Finding): void {
@@ -234,18 +232,19 @@ export class ReplicaComparison {
     const isLost = this.#isInFlight && now >= this.#nextReportAt
     if (isLost || this.#sent?.history !== history || this.#sent.epoch !== epoch) this.#sent = undefined
     const reported = this.#sent?.to ?? -1
-    const finding = JSON.stringify(this.#finding ?? null)
-    const isDue = (wanted > reported && to > reported) || finding !== (this.#sent?.finding ?? 'null')
+    const asked = this.#held.at(-1)?.index ?? 0
+    const facts = JSON.stringify([this.#finding, asked])
+    const isDue = (wanted > reported && to > reported) || facts !== (this.#sent?.facts ?? '[null,0]')
     // Each further millisecond may acknowledge a command with the wrong state.
     const isUrgent = this.#finding?.isOutvoted === true && !this.#isInFlight
     if (isDue && (isUrgent || now >= this.#nextReportAt)) {
       const range = rangeAfter(outcomes, reported)
       const isWhole = range.from === outcomes.from
-      this.#sent = { history, epoch, to, finding }
+      this.#sent = { history, epoch, to, facts }
       this.#isInFlight = true
       this.#lastReportAt = now
       this.#nextReportAt = now + RESEND_MS
-      const bytes = encodeReport({ history, epoch, range, isWhole, finding: this.#finding })
+      const bytes = encodeReport({ history, epoch, range, isWhole, asked, finding: this.#finding })
       this.#driver!.presence.notify(bytes, COMPARISON_NOTICE).catch(() => {})
     } else if (isLost) this.#isInFlight = false
     outcomes.isWatched = wanted > (this.#sent?.to ?? -1)
@@ -254,18 +253,7 @@ export class ReplicaComparison {
     if (now < this.#nextReportAt) this.#reviewAfter(this.#nextReportAt - now)
   }
 
-  // Snapshots. One of version 0 hides which commands threw, and any may pass a wrong state on to another replica.
-
-  /** The last applied command that may have thrown on some replica, or -1. */
-  get #doubtfulIndex(): number {
-    return Math.min(this.#outcomes.to, this.#differences.wanted)
-  }
-
-  get #current(): { answered: number; waited: number } {
-    const { epoch } = this.#outcomes
-    if (this.#progress.epoch !== epoch) this.#progress = { epoch, answered: -1, waited: -1 }
-    return this.#progress
-  }
+  // Snapshots for another replica or a backup, which could pass a wrong state on.
 
   /** True if waiting longer would show nothing new about the commands up to this one. */
   #isAnswered(index: number): boolean {
@@ -281,57 +269,29 @@ export class ReplicaComparison {
   /** True if this replica differs from another, and no majority is known to be on its side. */
   get #isDisputed(): boolean {
     const finding = this.#finding
-    return finding !== undefined && !this.#differences.isConfirmed(this.#self.nodeId, this.#voters, finding.index)
+    if (finding === undefined) return false
+    return finding.isOutvoted || !this.#differences.isConfirmed(this.#self.nodeId, this.#voters, finding.index)
   }
 
-  #noteAnswers(): void {
-    const index = this.#doubtfulIndex
-    const progress = this.#current
-    // The dispute must outlast the other replica. Otherwise the second of two would store a snapshot at a full stop.
-    if (this.#isDisputed) progress.answered = Math.min(progress.answered, this.#finding!.index - 1)
-    else if (index > progress.answered && this.#driver!.algorithm.state === 'active' && this.#isAnswered(index))
-      progress.answered = index
-  }
-
-  /**
-   * Why a snapshot up to this command could hide a difference. A replica that closes then stores none, and compares
-   * again after its next start. For example, 3 throws, is partitioned at once, and closes.
-   */
-  #doubtAbout(index: number): string | undefined {
-    if (this.#isDisputed) return `it differs from the replica on ${nodesInWords(this.#finding!.nodes)}`
-    // With a quorum, only a frozen replica or release 0.5.0 has not answered.
-    const isCompared = index <= this.#current.answered || this.#driver?.algorithm.state === 'active'
-    return /* rule: close-compares-first */ isCompared
-      ? undefined
-      : 'it has no quorum with which to compare the commands that threw'
-  }
-
+  /** It asks for reports even if nothing has thrown here, because a command may have thrown on all the others. */
   #hold(release: SnapshotRelease): void {
-    const index = this.#doubtfulIndex
-    // rule: snapshot-waits-for-comparison
-    if (index <= this.#current.answered && this.#held.length === 0) {
-      release(this.#doubtAbout(index))
-      return
-    }
-    const timer = this.#cluster.context.timers.after(SNAPSHOT_WAIT_MS, () => {
-      const progress = this.#current
-      progress.waited = Math.max(progress.waited, index)
-      this.#releaseSnapshots()
-    })
-    this.#held.push({ index, release, timer })
-    this.#reviewAfter(0)
+    const timer = this.#cluster.context.timers.after(SNAPSHOT_WAIT_MS, () => this.#releaseFirst())
+    this.#held.push({ index: this.#outcomes.to, release, timer })
+    this.#releaseSnapshots()
+    if (this.#held.length > 0) this.#reviewAfter(0)
   }
 
   #releaseSnapshots(): void {
-    const { answered, waited } = this.#current
-    const isFree = ({ index }: HeldSnapshot): boolean => index <= Math.max(answered, waited) || this.#isAnswered(index)
-    while (!this.#finding?.isOutvoted && this.#held.length > 0 && isFree(this.#held[0]!)) this.#releaseFirst()
+    // rule: snapshot-waits-for-comparison
+    const isFree = ({ index }: HeldSnapshot): boolean => index === 0 || this.#isAnswered(index)
+    while (this.#held.length > 0 && isFree(this.#held[0]!)) this.#releaseFirst()
   }
 
   #releaseFirst(): void {
-    const { index, timer, release } = this.#held.shift()!
+    const { timer, release } = this.#held.shift()!
     timer.cancel()
-    release(this.#doubtAbout(index))
+    const isRefused = /* rule: disputed-state-is-not-sent */ this.#isDisputed
+    release(isRefused ? new Error(`it differs from the replica on ${nodesInWords(this.#finding!.nodes)}`) : undefined)
   }
 
   #close(): void {

@@ -41,6 +41,7 @@ interface Peer extends Member {
   readonly epoch: number
   readonly outcomes: Outcomes
   history: string
+  asked: number
   finding: Finding | undefined
   isOutvoted: boolean
   mismatch: Mismatch | undefined
@@ -62,17 +63,18 @@ export class Differences {
   }
 
   /** A report that does not continue the previous one is dropped. Its sender repeats everything for a new member. */
-  hear(from: Member, { history, epoch, range, isWhole, finding }: Report): void {
+  hear(from: Member, { history, epoch, range, isWhole, asked, finding }: Report): void {
     let peer = this.#all.get(keyOf(from))
     if (peer?.epoch !== epoch) {
       if (!isWhole) return
-      const facts = { history, finding, isOutvoted: false, mismatch: undefined, compared: -1 }
+      const facts = { history, asked, finding, isOutvoted: false, mismatch: undefined, compared: -1 }
       peer = { nodeId: from.nodeId, pid: from.pid, epoch, outcomes: new Outcomes(), ...facts }
       this.#all.set(keyOf(from), peer)
     }
     if (isWhole) peer.outcomes.restart(range.from, range.tally)
     if (range.from <= peer.outcomes.to) peer.outcomes.extend(range)
     peer.history = history
+    peer.asked = asked
     peer.finding = finding
     peer.isOutvoted ||= finding?.isOutvoted === true
   }
@@ -102,12 +104,13 @@ export class Differences {
     return this.#all.size + this.#peers.length > 0
   }
 
-  /** The index up to which the replicas need each other's outcomes, or -1 if no command is known to have thrown. */
+  /** The index up to which the replicas need each other's outcomes, or -1 if none does. */
   get wanted(): number {
     const own = this.#own
     const records = this.#peers.map(({ outcomes }) => outcomes)
     if (own.thrown.length > 0 || own.tally !== 0) records.push(own)
-    return Math.max(-1, ...records.map(({ thrown, from }) => thrown.at(-1) ?? from))
+    const asked = this.#peers.map(peer => peer.asked)
+    return Math.max(-1, ...asked, ...records.map(({ thrown, from }) => thrown.at(-1) ?? from))
   }
 
   /** `others` are all other replicas that run. */

@@ -5,7 +5,7 @@ import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
 import { machineVersionOf } from '../consensus/feature-rules.js'
 import type { EntryMeta, GivenSnapshot, LogMachine, MachineReading, ReplicasChange } from '../machine/types.js'
-import { type CallName, CallWatch, type MachineHost } from './call-watch.js'
+import { type CallName, CallWatch, HANG_MS, type MachineHost } from './call-watch.js'
 import { chunksInSlices, copySnapshot, isChunks, unlessStalled, unversionedChunksError } from './chunks.js'
 import { Outcomes, tallyAt } from './outcomes.js'
 import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader } from './snapshot-format.js'
@@ -32,6 +32,7 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   #needsVersion = false
   /** No snapshot has been restored yet. */
   #isInitial = true
+  #expectedOutcomes: Uint8Array | undefined
   #isClosed = false
 
   constructor(machine: StateMachine<Result, Snapshot>, host: MachineHost) {
@@ -165,13 +166,23 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     const copy = (digest: unknown): Promise<Value> =>
       use([new Uint8Array(argumentBytes('the result of digest', digest))])
     const given = this.#machine.digest({ version: this.version })
-    return isPromise(given) ? this.#observe('digest', Promise.resolve(given)).then(copy) : copy(given)
+    if (!isPromise(given)) return copy(given)
+    // Commands wait on all replicas at once. A digest only reads, so they can continue without it.
+    const limited = new Promise((resolve, reject) => {
+      const expire = (): void => reject(new Error(`its digest() has not finished within ${HANG_MS / 1000} s`))
+      const timer = this.#host.timers.after(HANG_MS, expire).unref()
+      Promise.resolve(given)
+        .then(resolve, reject)
+        .finally(() => timer.cancel())
+    })
+    return this.#observe('digest', limited).then(copy)
   }
 
   openSnapshot(): MachineReading<SnapshotView> {
     // Commands may change the header before the last chunk.
     const header = this.#header
-    return this.readSnapshot(chunks => chunks.encode(header))
+    const outcomes = this.outcomes.encode()
+    return this.readSnapshot(chunks => Object.assign(chunks.encode(header), { outcomes }))
   }
 
   snapshot(): GivenSnapshot {
@@ -186,6 +197,8 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     if (this.version === 0 && this.#needsVersion) throw unversionedChunksError()
     const { header, state, chunks } = decodeSnapshot(snapshot, this.version)
     this.#restoreHeader(header)
+    if (this.#expectedOutcomes !== undefined) this.outcomes.resume(this.#expectedOutcomes)
+    this.#expectedOutcomes = undefined
     const wasInitial = this.#isInitial && !this.hasChanged
     this.#isInitial = false
     this.hasChanged = false
@@ -210,6 +223,10 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
 
   stateBegan(index: number): void {
     this.outcomes.restart(index, 0)
+  }
+
+  expectOutcomes(outcomes: Uint8Array | undefined): void {
+    this.#expectedOutcomes = outcomes
   }
 
   membersChanged(change: ReplicasChange): unknown {

@@ -2,8 +2,8 @@
 // ../presence.ts, where release 0.5.0 ignores them. Little-endian.
 //
 //   kind u32, and then
-//   REPORT  1  history as text, epoch f64, from f64, to f64, tally u32, untallied f64, flags u32, mismatch f64,
-//              differing nodes, and the thrown commands as LEB128 distances, the first one from `from`
+//   REPORT  1  history as text, epoch f64, asked f64, flags u32, mismatch f64, differing nodes, and a range: from f64,
+//              to f64, untallied f64, tally u32, and the thrown commands as LEB128 distances, the first one from `from`
 //   DIGEST  2  asker (node u32, process u32), request u32, history as text, index f64, hash as text, error as text
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
@@ -34,6 +34,8 @@ export interface Report {
   readonly range: OutcomeRange
   /** The range is all that the sender knows. Otherwise it continues that of the previous report. */
   readonly isWhole: boolean
+  /** The sender holds a snapshot back until the others have reported up to this command; or 0. */
+  readonly asked: number
   readonly finding: Finding | undefined
 }
 
@@ -49,13 +51,12 @@ export interface Digest {
   readonly error: string
 }
 
-export function encodeReport({ history, epoch, range, isWhole, finding }: Omit<Report, 'kind'>): Uint8Array {
+export function encodeReport({ history, epoch, range, isWhole, asked, finding }: Omit<Report, 'kind'>): Uint8Array {
   const fields = new FieldWriter()
   fields.u32(REPORT)
   fields.text(history)
-  for (const number of [epoch, range.from, range.to]) fields.u53(number)
-  fields.u32(range.tally)
-  fields.u53(range.untallied)
+  fields.u53(epoch)
+  fields.u53(asked)
   fields.u32(
     (isWhole ? Flag.WHOLE : 0) |
       (finding?.isExact ? Flag.EXACT : 0) |
@@ -64,6 +65,14 @@ export function encodeReport({ history, epoch, range, isWhole, finding }: Omit<R
   )
   fields.u53(finding?.index ?? 0)
   fields.list(finding?.nodes ?? [], node => fields.u32(node))
+  writeRange(fields, range)
+  return fields.finish()
+}
+
+/** Ends a notice, or the record that is stored beside an image. */
+export function writeRange(fields: FieldWriter, range: OutcomeRange): void {
+  for (const number of [range.from, range.to, range.untallied]) fields.u53(number)
+  fields.u32(range.tally)
   const bytes: number[] = []
   let previous = range.from
   for (const index of range.thrown) {
@@ -73,7 +82,6 @@ export function encodeReport({ history, epoch, range, isWhole, finding }: Omit<R
     previous = index
   }
   fields.raw(Uint8Array.from(bytes))
-  return fields.finish()
 }
 
 export function encodeDigest({ asker, request, history, index, hash, error }: Omit<Digest, 'kind'>): Uint8Array {
@@ -95,8 +103,7 @@ export function decodeNotice(bytes: Uint8Array): Report | Digest | undefined {
 }
 
 function readReport(fields: FieldReader): Report | undefined {
-  const [history, epoch] = [fields.text(), fields.u53()]
-  const range = { from: fields.u53(), to: fields.u53(), tally: fields.u32(), untallied: fields.u53() }
+  const [history, epoch, asked] = [fields.text(), fields.u53(), fields.u53()]
   const flags = fields.u32()
   const finding = {
     index: fields.u53(),
@@ -105,6 +112,23 @@ function readReport(fields: FieldReader): Report | undefined {
     isOutvoted: (flags & Flag.OUTVOTED) !== 0,
     hasAcknowledged: (flags & Flag.ACKNOWLEDGED) !== 0,
   }
+  const range = readRange(fields)
+  const isWhole = (flags & Flag.WHOLE) !== 0
+  return (
+    range && {
+      kind: 'report',
+      history,
+      epoch,
+      range,
+      isWhole,
+      asked,
+      finding: finding.nodes.length > 0 ? finding : undefined,
+    }
+  )
+}
+
+export function readRange(fields: FieldReader): OutcomeRange | undefined {
+  const range = { from: fields.u53(), to: fields.u53(), untallied: fields.u53(), tally: fields.u32() }
   const thrown: number[] = []
   let [index, weight] = [range.from, 1]
   for (const byte of fields.rest()) {
@@ -114,16 +138,7 @@ function readReport(fields: FieldReader): Report | undefined {
     if (index <= (thrown.at(-1) ?? range.from)) return undefined
     thrown.push(index)
   }
-  if (weight !== 1 || !(index <= range.to)) return undefined
-  const isWhole = (flags & Flag.WHOLE) !== 0
-  return {
-    kind: 'report',
-    history,
-    epoch,
-    range: { ...range, thrown },
-    isWhole,
-    finding: finding.nodes.length > 0 ? finding : undefined,
-  }
+  return weight === 1 && index <= range.to ? { ...range, thrown } : undefined
 }
 
 function readDigest(fields: FieldReader): Digest {

@@ -1,7 +1,9 @@
 // Records which commands threw on one replica. In: the outcome of each command, or the reports of another replica. Out:
 // the first command at which two records differ. It knows nothing of members, messages or clocks.
 
+import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { EntryMeta } from '../machine/types.js'
+import { readRange, writeRange } from './notices.js'
 
 /** A record keeps at most this many thrown commands, and then drops the older half. */
 export const THROWN_MAX = 65_536
@@ -50,6 +52,28 @@ export class Outcomes implements OutcomeRange {
     this.#ofNode = []
     this.epoch++
     this.onChange()
+  }
+
+  /** The record to store beside a snapshot of this moment. Undefined if it has no command. */
+  encode(): Uint8Array | undefined {
+    if (this.from === this.to) return undefined
+    const fields = new FieldWriter()
+    fields.u53(this.#lastAcknowledged)
+    writeRange(fields, this)
+    return fields.finish()
+  }
+
+  /**
+   * Continues the record that this replica has stored with the snapshot that it has just restored. Otherwise, after 2
+   * and 3 have restarted from their snapshots, nothing would contradict 1 when it replays its log with other code.
+   */
+  resume(stored: Uint8Array): void {
+    const fields = new FieldReader(stored)
+    const lastAcknowledged = fields.u53()
+    const range = readRange(fields)
+    if (range?.to !== this.to) return
+    Object.assign(this, range)
+    this.#lastAcknowledged = lastAcknowledged
   }
 
   returned({ index, nodeId, own }: EntryMeta): void {

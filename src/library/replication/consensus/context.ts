@@ -47,6 +47,8 @@ export interface ConsensusOutput {
   resultLost(number: number): void
   /** Requests a snapshot of the state machine that includes all entries committed so far. `done` must close a view. */
   snapshot(done: (state: Uint8Array | SnapshotView) => void): void
+  /** The same for a transfer, if that needs more checks than an image. */
+  snapshotToSend?(done: (state: Uint8Array | SnapshotView) => void): void
   /** False while the log must keep its version. The owner calls `hostsChanged` when that may have ended. */
   mayRise?(): boolean
   /**

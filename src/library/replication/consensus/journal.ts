@@ -71,6 +71,8 @@ export interface SavedReplica {
   readonly isUncompared?: boolean | undefined
   /** See `ReplicaStorage.markOutvoted`. */
   readonly isOutvoted?: boolean | undefined
+  /** The `outcomes` of the view from which the image was written. */
+  readonly outcomes?: Uint8Array | undefined
 }
 
 /**

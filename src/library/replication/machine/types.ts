@@ -52,6 +52,8 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   restoreInSteps?(input: SnapshotInput): RestoreSteps
   /** Called before `restore` with the number of commands in the snapshot, and with 0 when a new state starts. */
   stateBegan?(index: number): void
+  /** The `outcomes` of the snapshot that the next `restore` gets, if that is this replica's own image. */
+  expectOutcomes?(outcomes: Uint8Array | undefined): void
   membersChanged?(change: ReplicasChange): void
   /** The level, with any version, of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
@@ -105,8 +107,8 @@ export interface DigestRequest {
   readonly history: string
 }
 
-/** `doubt` says why the snapshot could hide that this replica differs from the others. */
-export type SnapshotRelease = (doubt: string | undefined) => void
+/** With a `refusal`, the snapshot may have a wrong state, and must be dropped. */
+export type SnapshotRelease = (refusal: Error | undefined) => void
 
 export interface ReplicaOutput {
   /** Runs while direct reports are expected, and adapts to their delay. */
@@ -125,7 +127,7 @@ export interface ReplicaOutput {
   discarded(lost: Discarded): void
   /** This replica cannot continue, for example because `restore` threw. */
   failed(error: unknown): void
-  /** A snapshot is stored or sent only after `release`. Calls are released in order, at the latest at the close. */
+  /** A snapshot leaves this replica only after `release`. Calls are released in order, at the latest at the close. */
   holdSnapshot?(release: SnapshotRelease): void
   /** The log is committed up to the place of this request, and no further. */
   digestRequested?(request: DigestRequest): void

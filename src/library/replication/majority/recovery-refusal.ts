@@ -3,7 +3,8 @@
 
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import { keepsState } from '../consensus/replica-id.js'
+import { keepsState, sameReplica } from '../consensus/replica-id.js'
+import { type StatusReport, standsAs } from '../consensus/status/report.js'
 
 /**
  * Services run wherever their node does, but an application may be stopped on a running node. Suppose that 1 runs an
@@ -12,10 +13,13 @@ import { keepsState } from '../consensus/replica-id.js'
  */
 export function recoveryRefusal(core: ConsensusCore, ring: readonly number[]): string | undefined {
   const { group, kernel, options, follows } = core
+  // Only the `forceRecovery()` of the replica itself continues with a state that is known to be wrong.
+  const isOutvoted = (report: StatusReport): boolean =>
+    standsAs(report, 'damaged') || (kernel.isOutvoted && sameReplica(report.replica, options.self))
   // During a term the reports are outdated, and this replica has the log.
   const present = follows
     ? [{ replica: options.self, log: kernel.log }]
-    : group.members.flatMap(member => group.reportOf(member) ?? [])
+    : group.members.flatMap(member => group.reportOf(member) ?? []).filter(report => !isOutvoted(report))
   const hasState = present.some(({ replica, log }) => keepsState(replica) && log.point.length > 0)
   // rule: cluster-recovery-needs-state
   if (!hasState) return 'no running replica has its state'

@@ -132,7 +132,6 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #digestRequests = new DigestRequests(request => this.#options.output.digestRequested?.(request))
   /** The number of new states that have started in the log, but not yet in the state machine. */
   #foundings = 0
-  #isDeparting = false
   /** Calls that wait for a log. Undefined once there is one, or after the quorum timeout, when calls fail at once. */
   #early: Set<() => void> | undefined = new Set()
   /** A replica of 0.5.0 has asked whether there is a log. The reply overtakes all other messages. */
@@ -239,6 +238,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       violated: error => this.violated(error),
     })
     const found = directory?.takeFound()
+    options.machine.expectOutcomes?.(found?.saved.outcomes)
     if (found !== undefined) this.#core.resume(found.saved)
     if (!this.isBlank) this.#logFound()
   }
@@ -323,7 +323,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { configuration, recoveryHint } = this.#options
     const { certainty, kernel, rules } = this.#core
     const lists = configuration?.()
-    return toBlockingReason(blockingReason, {
+    const reason = toBlockingReason(blockingReason, {
       recoveryHint,
       loneNodeAdvice: this.#options.loneNodeAdvice,
       reword: this.#options.reword,
@@ -342,6 +342,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       withOtherFolder: this.primary?.withOtherFolder,
       isOutOfSync: rules.allowsTakeoverAt(kernel.log.features.level) && !certainty.isInSync,
     })
+    if (!kernel.isOutvoted) return reason
+    return { ...reason, text: `this replica differs from a majority, so its state does not count; ${reason.text}` }
   }
 
   get #replicas(): readonly Member[] {
@@ -449,7 +451,6 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   depart(): void {
-    this.#isDeparting = true
     this.#core.depart()
     // The last snapshot may be queued.
     this.#machine.run()
@@ -505,14 +506,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       this.#digestRequests.add({ asker, number, history: stateId.join('.') }, point.length, committed)
   }
 
-  /** Passes a snapshot on once the commands in it are compared. A replica that closes drops one that is in doubt. */
+  /** Passes a snapshot on once the commands in it are compared, unless it may be wrong. */
   #whenCompared(done: (state: SnapshotView) => void, failed: (error: unknown) => void): (state: SnapshotView) => void {
     const { output } = this.#options
     if (output.holdSnapshot === undefined) return done
     return state =>
       output.holdSnapshot!(found => {
-        const doubt = this.#core.kernel.isOutvoted ? 'it differs from a majority' : found
-        const refusal = this.#closedBy ?? (this.#isDeparting && doubt !== undefined ? new Error(doubt) : undefined)
+        const refusal = this.#closedBy ?? found
         if (refusal === undefined) done(state)
         else {
           state.close()
@@ -873,15 +873,22 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.inOrder(() => this.#synced(number))
   }
 
+  /** Without `failed`, it is for an image. That needs no comparison first, because it keeps the outcomes. */
   snapshot(done: (state: SnapshotView) => void, failed?: (error: unknown) => void): void {
-    const fail = failed ?? ((error: unknown): void => this.#snapshotFailed(error, done))
-    const hold = this.#whenCompared(done, fail)
-    if (failed === undefined) this.#machine.snapshot(hold, fail)
+    // An image would replace the log, from which corrected code could still rebuild the last state.
+    if (failed === undefined && this.#core.kernel.isOutvoted)
+      done(new FailedSnapshot(new Error('it differs from a majority')))
+    else if (failed === undefined) this.#machine.snapshot(done, error => this.#snapshotFailed(error, done))
     else if (this.#closedBy !== undefined) failed(this.#closedBy)
     else {
-      this.#machine.snapshot(hold, fail)
+      this.#machine.snapshot(this.#whenCompared(done, failed), failed)
       this.#scheduleSteps()
     }
+  }
+
+  snapshotToSend(done: (state: SnapshotView) => void): void {
+    const failed = (error: unknown): void => this.#snapshotFailed(error, done)
+    this.#machine.snapshot(this.#whenCompared(done, failed), failed)
   }
 
   /** The state of an application is intact if its `snapshot` throws, so only that image or transfer fails. */
@@ -928,7 +935,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   receive(byteLength: number): StateReceiver {
-    return this.#machine.receive(byteLength)
+    const receiver = this.#machine.receive(byteLength)
+    const install: StateReceiver['install'] = index => {
+      // A large image may never be loaded, and its outcomes are not those of this snapshot.
+      this.#options.machine.expectOutcomes?.(undefined)
+      receiver.install(index)
+    }
+    return { ...receiver, install }
   }
 
   load(state: StoredState): void {

@@ -19,6 +19,7 @@ export const BlockKind = {
   BATCH: 9,
   PRIMARY: 10,
   PROFILE: 11,
+  OUTCOMES: 12,
 } as const
 export type BlockKindCode = (typeof BlockKind)[keyof typeof BlockKind]
 

@@ -13,11 +13,12 @@ import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
 import { DiskWatch, type DiskWatchOptions, type StallListener } from './disk-watch.js'
-import { fileNumber, listedFiles, logFile, OUTDATED_FILE, stateFile } from './file-names.js'
+import { fileNumber, listedFiles, logFile, mainFileOf, OUTDATED_FILE, stateFile } from './file-names.js'
 import { isNearlyFull, isOutOfSpace, type StorageFiles, writeFile } from './files.js'
 import type { KeptFiles } from './kept-files.js'
 import { LogWriter, type ResumableLog } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
+import { writeOutcomes } from './outcomes-file.js'
 import { type FoundFiles, stillUnreadable } from './read-files.js'
 import type { Identity, Manifest } from './records.js'
 import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
@@ -563,6 +564,8 @@ export class ReplicaDirectory implements ReplicaStorage {
         now: () => this.watch.timers.now(),
         urgentWork: () => this.#fileChange,
       })
+      // rule: image-keeps-outcomes
+      await writeOutcomes(this.#files, turn.number, image)
       if (this.#isObsolete(turn)) return
       // Entries that have waited for the image need the space of the files that it replaces.
       if (this.space !== undefined && this.#logFiles.at(-1) === turn.number) this.#queue.unshift({ turn, bytes })
@@ -647,7 +650,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   async #removeUnlisted(before: number): Promise<void> {
     try {
       for (const name of await this.#files.list()) {
-        if ((fileNumber(name) ?? before) < before && !this.#listed.has(name) && !this.#kept.needs(name))
+        const main = mainFileOf(name)
+        if ((fileNumber(main) ?? before) < before && !this.#listed.has(main) && !this.#kept.needs(name))
           await this.#files.remove(name)
       }
     } catch {

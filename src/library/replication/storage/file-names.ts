@@ -35,6 +35,16 @@ export function stateFile(number: number): string {
   return `state-${number}`
 }
 
+/** Accompanies a state file. No manifest lists it, because release 0.5.0 writes none. */
+export function outcomesFile(number: number): string {
+  return `${stateFile(number)}.outcomes`
+}
+
+/** The state file that a file accompanies, or else the file itself. */
+export function mainFileOf(name: string): string {
+  return name.replace(/\.outcomes$/, '')
+}
+
 export function logFile(number: number): string {
   return `log-${number}`
 }

@@ -4,7 +4,7 @@
 import type { LogBound, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { Term } from '../consensus/term.js'
 import { Damage } from './damage.js'
-import { listedFiles, logFile, MANIFEST_FILE, PROMISE_FILE, stateFile } from './file-names.js'
+import { listedFiles, logFile, MANIFEST_FILE, outcomesFile, PROMISE_FILE, stateFile } from './file-names.js'
 import { eachPart } from './file-window.js'
 import type { StorageFiles } from './files.js'
 import {
@@ -17,6 +17,7 @@ import {
   readLogStart,
 } from './log-file.js'
 import { MirroredRecord } from './mirrored-record.js'
+import { readOutcomes } from './outcomes-file.js'
 import { MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
 import { type SavedFiles, SavedLog } from './saved-log.js'
 import { readImage, readStateChunks } from './state-file.js'
@@ -55,6 +56,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
   const { state, logs, closed, isDamaged, hasDiverged, isCompared, isOutvoted } = manifest.found
   const image = state === 0 ? undefined : await readImage(files, state, inlineBytes)
   const imageLength = image?.length ?? 0
+  const outcomes = image && names.has(outcomesFile(state)) && (await readOutcomes(files, state, image.history))
 
   const savedLog = image && new SavedLog(image, inlineBytes)
   const logNames = /* rule: read-every-listed-log */ logs.map(logFile)
@@ -107,6 +109,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
     isDamaged,
     ...(hasDiverged && { hasDiverged }),
     ...(isOutvoted && { isOutvoted }),
+    ...(outcomes && { outcomes }),
     ...(state > 0 && !isCompared && { isUncompared: true }),
   }
   const stateBytes = image?.stateBytes ?? 0

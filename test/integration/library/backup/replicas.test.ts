@@ -15,6 +15,7 @@ import {
   type StartOptions,
   startNode,
 } from '../../../../src/index.js'
+import { applicationReplicas } from '../../../../src/library/replication/registry.js'
 import { readBackupFile, writeBackupFile } from '../../../support/coordination/whole-backups.js'
 import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
@@ -315,6 +316,15 @@ for (const version of [undefined, 2]) {
 }
 
 describe('the backup of a killed node', { timeout: 280_000 }, () => {
+  it('warns of a replica that differs from a majority', async () => {
+    const source = await hosts([1])
+    const [{ cluster }] = await startAll(source)
+    applicationReplicas(cluster).get('seats')!.driver.algorithm.control!.stopAsOutvoted(new Error('outvoted'))
+    await closeAll()
+    const { warning } = await backupStoppedNode(join(folder, 'outvoted.backup'), { stateDir: source[0]!.stateDir! })
+    assert.match(warning, /the replica 'seats' differs from a majority/)
+  })
+
   it('has the commands after the last snapshot of a replica, each with its version and time', async () => {
     const source = await hosts([1])
     const [first] = await startAll(source, 2, { holdVersion: 1 })

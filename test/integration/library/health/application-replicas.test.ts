@@ -258,6 +258,7 @@ describe('a difference between replicas', () => {
     }
     assert.equal((await checkRestart(3)).isOk, true)
     assert.deepEqual([(await health(1, 3)).status, (await health(1, 2)).status], ['ok', 'critical'])
+    assert.match((await health(3, 2)).text, /replica:seats is unknown: on node 3, it has stopped: its state differs/)
     await open(3)
     await ready(3, 10_000)
     for (const nodeId of [1, 2, 3]) {

@@ -7,6 +7,7 @@ import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../../src/library/re
 import { THROWN_MAX } from '../../../../src/library/replication/application/outcomes.js'
 import { applicationReplicas } from '../../../../src/library/replication/registry.js'
 import { applicationDiskOf } from '../../../../src/library/replication/storage/default-folder.js'
+import { writeFile } from '../../../../src/library/replication/storage/files.js'
 import { createTestCluster } from '../../../../src/testing.js'
 
 const DIRECTORY = '/seats'
@@ -89,6 +90,7 @@ async function siteOf(t: TestContext, nodes: number, shared: Code = {}, options:
 
 const THROWS = { throws: ['odd'] }
 const VERSIONED = { machine: { supportedVersion: 1 } }
+const KINDS = Object.entries({ unversioned: {}, versioned: VERSIONED })
 
 describe('a command that throws on one of three replicas', () => {
   for (const isAsync of [false, true]) {
@@ -181,7 +183,9 @@ describe('a command that throws on one of three replicas', () => {
     await site.openAll({ 3: THROWS })
     await site.submit(3, 'odd')
     await site.close(3)
-    await site.openAll({ 3: THROWS }, [3])
+    await site.open(3, THROWS)
+    await site.settle()
+    await site.reopen(3, THROWS)
     assert.deepEqual(site.loggers(/on node 3 differs from a majority since command 1\./), [1, 2, 3])
     assert.deepEqual(site.app(3).list, ['odd'])
   })
@@ -196,7 +200,67 @@ describe('a command that throws on one of three replicas', () => {
   })
 })
 
+describe('a killed replica that replays a command with other code than the others have applied it', () => {
+  async function deployed(t: TestContext, code: Code, before: Code, after: Code) {
+    const site = await siteOf(t, 3, code)
+    await site.openAll({ 1: before, 2: before, 3: before })
+    for (const command of ['a', 'odd', 'b']) await site.submit(2, command)
+    await site.settle()
+    for (const nodeId of [2, 3, 2, 3]) {
+      await site.reopen(nodeId, after)
+      await site.submit(2, 'c')
+    }
+    return site
+  }
+
+  for (const [kind, code] of KINDS) {
+    for (const [change, before, after] of [
+      ['a new throw', {}, THROWS],
+      ['a throw less', THROWS, {}],
+    ] as const) {
+      it(`stops, although the others have restarted from snapshots (${kind}, ${change})`, async t => {
+        const site = await deployed(t, code, before, after)
+        await site.test.restart(1)
+        await site.open(1, after)
+        await site.settle()
+        assert.deepEqual([site.stopped(), site.loggers(/node 1 differs .* since command 2\./)], [[1], [1, 2, 3]])
+        await site.reopen(3, after)
+        await site.reopen(1, after)
+        assert.equal((await site.verify(1)).compared.length, 3)
+        assert.equal(site.app(1).list.includes('odd'), after === THROWS)
+        assert.deepEqual([site.stopped(), site.loggers(/without a snapshot/)], [[], []])
+        assert.equal((await site.files(2)).filter(name => name.endsWith('.outcomes')).length, 1)
+      })
+
+      it(`gives its state to no empty replica (${kind}, ${change})`, async t => {
+        const site = await deployed(t, code, before, after)
+        await site.test.kill(1, 2, 3)
+        for (const nodeId of [1, 2, 3]) await site.test.restart(nodeId)
+        const files = applicationDiskOf(site.test.node(3)).filesAt(DIRECTORY)
+        for (const name of await files.list()) await files.remove(name)
+        await Promise.all([1, 2, 3].map(nodeId => site.open(nodeId, after)))
+        await site.test.advance(10_000)
+        assert.deepEqual([site.stopped(), site.loggers(/differ among nodes 1 2/)], [[], [1, 2]])
+        assert.deepEqual([site.app(3).restores, site.app(3).list], [0, []])
+      })
+    }
+  }
+})
+
 describe('a command that throws on a majority of the replicas', () => {
+  it('is reported as lost if the submitter has stored a snapshot before any report', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 2: THROWS, 3: THROWS })
+    const mocks = [2, 3].map(nodeId => t.mock.method(site.entry(nodeId).driver.presence, 'notify', async () => {}))
+    await site.submit(1, 'odd')
+    await site.close(1)
+    site.assertNoDifference()
+    for (const { mock } of mocks) mock.restore()
+    await site.open(1)
+    await site.test.advance(5000)
+    assert.deepEqual([site.stopped(), site.losses.sort()], [[1], [1, 2, 3]])
+  })
+
   it('stops its submitter, which has acknowledged it, and all emit stateLost', async t => {
     const site = await siteOf(t, 3)
     await site.openAll({ 2: THROWS, 3: THROWS })
@@ -236,8 +300,8 @@ describe('replicas that differ without a majority on either side', () => {
     for (const command of ['a', 'odd', 'b']) await site.submit(1, command)
     await site.settle()
     assert.deepEqual([site.stopped(), site.loggers(/differ among nodes 1 2: .* command 2 on/)], [[], [1, 2]])
-    // Neither hides the difference in a snapshot when it closes.
     for (const nodeId of [1, 2]) await site.close(nodeId)
+    assert.deepEqual(site.loggers(/without a snapshot/), [])
     await site.openAll({ 2: THROWS })
     for (const nodeId of [1, 2]) assert.equal(site.entry(nodeId).comparison.difference?.index, 2)
   })
@@ -264,15 +328,31 @@ describe('replicas that differ without a majority on either side', () => {
     assert.deepEqual(site.entry(3).comparison.difference?.nodes, [2, 3])
   })
 
-  for (const [kind, code] of Object.entries({ unversioned: {}, versioned: VERSIONED })) {
+  it('give no state to a third replica until one of them has closed', async t => {
+    const site = await siteOf(t, 3, {}, IN_MEMORY)
+    await site.openAll({ 1: THROWS })
+    await site.close(3)
+    await site.submit(2, 'odd')
+    await site.open(3)
+    await site.test.advance(10_000)
+    assert.deepEqual([site.app(3).restores, await site.submit(2, 'a')], [0, 2])
+    await site.close(1)
+    await site.test.advanceUntil(site.app(3).replica.active())
+    assert.deepEqual(site.app(3).list, ['odd', 'a'])
+  })
+
+  for (const [kind, code] of KINDS) {
     it(`are not decided by a replica that has received a snapshot (${kind})`, async t => {
       const site = await siteOf(t, 3, code, IN_MEMORY)
       await site.openAll({ 1: THROWS })
       await site.close(3)
+      // Node 2 is too slow to prevent the transfer.
+      const { mock } = t.mock.method(site.entry(2).driver.presence, 'notify', async () => {})
       await site.submit(2, 'odd')
       await site.openAll({}, [3])
+      mock.restore()
       await site.submit(2, 'no')
-      await site.settle()
+      await site.test.advance(5000)
       assert.deepEqual([site.stopped(), site.loggers(/differ among .* command 1 on/)], [[], [1, 2, 3]])
       if (code !== VERSIONED) return
       // Node 3 has inherited the tally of 1.
@@ -338,7 +418,14 @@ describe('a replica that was outvoted', () => {
       await site.test.advance(5000)
       assert.equal(site.app(3).replica.state, 'waiting')
     }
+    assert.match(site.app(3).replica.blockingReason!.text, /^this replica differs from a majority/)
+    assert.doesNotMatch(
+      JSON.stringify(await site.test.advanceUntil(site.test.node(3).forceRecovery())),
+      /replica:seats/,
+    )
+    assert.equal(site.app(3).replica.state, 'waiting')
     assert.ok(site.app(3).replica.forceRecovery())
+    await site.test.advanceUntil(site.app(3).replica.active())
     assert.equal(await site.submit(3, 'b'), 2)
     await site.reopen(3, THROWS)
     assert.deepEqual(site.app(3).list, ['a', 'b'])
@@ -359,7 +446,7 @@ describe('a replica that was outvoted', () => {
 })
 
 describe('commands that throw on all replicas', () => {
-  for (const [kind, code] of Object.entries({ unversioned: {}, versioned: VERSIONED })) {
+  for (const [kind, code] of KINDS) {
     it(`cause no difference through restarts, kills and partitions (${kind})`, async t => {
       const site = await siteOf(t, 3, code)
       const load = async (nodeId: number): Promise<void> => {
@@ -385,9 +472,33 @@ describe('commands that throw on all replicas', () => {
       await site.openAll()
       assert.equal((await site.verify(1)).index, 4500)
       assert.deepEqual(site.loggers(/without a snapshot/), [])
+      for (const nodeId of [1, 2, 3]) assert.doesNotMatch((await site.files(nodeId)).join(), /kept/)
       site.assertNoDifference()
     })
   }
+
+  it('do not prevent the snapshot of a replica that closes without a quorum', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll()
+    for (const command of ['odd', 'no', 'no']) await site.submit(3, command)
+    await site.test.kill(1, 2)
+    await site.close(3)
+    await site.open(3, THROWS)
+    await site.settle()
+    assert.deepEqual([site.app(3).list, site.loggers(/without a snapshot/)], [['odd'], []])
+  })
+
+  it('cause no difference if the record beside a snapshot is damaged', async t => {
+    const site = await siteOf(t, 3, VERSIONED)
+    await site.openAll()
+    for (const command of ['a', 'no']) await site.submit(1, command)
+    await site.close(3)
+    const name = (await site.files(3)).find(each => each.endsWith('.outcomes'))!
+    await writeFile(applicationDiskOf(site.test.node(3)).filesAt(DIRECTORY), name, [new Uint8Array(40)])
+    await site.openAll({}, [3])
+    assert.equal((await site.verify(3)).compared.length, 3)
+    site.assertNoDifference()
+  })
 
   it('cause no difference with a replica whose history a forced recovery has replaced', async t => {
     const site = await siteOf(t, 3)
@@ -428,15 +539,21 @@ describe('commands that throw on all replicas', () => {
     assert.deepEqual(site.loggers(new RegExp(`node 2 differs .* command ${2000 * batches + 2}\\.`)), [1, 2, 3])
   })
 
-  it('delay a snapshot only briefly if the other replicas send no reports', async t => {
-    const site = await siteOf(t, 3)
+  it('delay a transfer only briefly if the other replicas send no reports', async t => {
+    const site = await siteOf(t, 3, {}, IN_MEMORY)
     await site.openAll()
-    for (const nodeId of [2, 3]) t.mock.method(site.entry(nodeId).driver.presence, 'notify', async () => {})
     await site.submit(1, 'no')
-    const began = site.test.now()
-    await site.close(1)
-    assert.ok(site.test.now() - began < 2 * SNAPSHOT_WAIT_MS)
-    assert.deepEqual(site.loggers(/without a snapshot/), [])
+    const transferMs = async (): Promise<number> => {
+      await site.close(3)
+      const began = site.test.now()
+      await site.open(3)
+      await site.test.advanceUntil(site.app(3).replica.active())
+      return site.test.now() - began
+    }
+    assert.ok((await transferMs()) < SNAPSHOT_WAIT_MS / 2)
+    t.mock.method(site.entry(2).driver.presence, 'notify', async () => {})
+    await site.submit(1, 'a')
+    assert.ok((await transferMs()) < 2 * SNAPSHOT_WAIT_MS)
     site.assertNoDifference()
   })
 })
@@ -492,6 +609,13 @@ describe('verify', () => {
     isBroken = true
     for (const nodeId of [1, 2]) await assert.rejects(site.verify(nodeId), /node 2 has failed: broken/)
     assert.equal(await site.submit(1, 'a'), 1)
+  })
+
+  it('lets commands continue if a digest never settles', async t => {
+    const site = await siteOf(t, 3, { machine: { digest: () => new Promise(() => {}) } })
+    await site.openAll()
+    await assert.rejects(site.verify(1), /digest\(\) has not finished within 10 s/)
+    assert.equal(await site.submit(2, 'a'), 1)
   })
 
   it('includes a replica that is still receiving the state', async t => {

@@ -242,7 +242,8 @@ export class Donor {
       return
     }
     const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
-    output.snapshot(state => {
+    const take = output.snapshotToSend ?? output.snapshot
+    take.call(output, state => {
       if (state instanceof FailedSnapshot) {
         sent.drop(counter)
         this.#failed.backoff.failed()

@@ -20,7 +20,7 @@ function outcomesOf(thrown: readonly number[], to: number, { from = 0, tally = 0
 }
 
 const reportOf = (range: Outcomes, history = 'h') =>
-  ({ kind: 'report', history, epoch: range.epoch, range, isWhole: true, finding: undefined }) as const
+  ({ kind: 'report', history, epoch: range.epoch, range, isWhole: true, asked: 0, finding: undefined }) as const
 const at = (nodeId: number, index: number, more = {}) => ({
   nodeId,
   pid: 1,
@@ -100,7 +100,7 @@ describe('the decision to stop a replica', () => {
 describe('a report of thrown commands', () => {
   const range = rangeAfter(outcomesOf([5, 6, 300, 2 ** 40], 2 ** 41), 5)
   const finding = { index: 6, isExact: true, nodes: [2], isOutvoted: true, hasAcknowledged: false }
-  const report = { kind: 'report', history: 'h', epoch: 2, range, isWhole: false, finding } as const
+  const report = { kind: 'report', history: 'h', epoch: 2, range, isWhole: false, asked: 7, finding } as const
 
   it('is decoded as it was sent', () => {
     assert.deepEqual(decodeNotice(encodeReport(report)), report)
