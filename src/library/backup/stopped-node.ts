@@ -51,7 +51,8 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   checkText('stateDir', stateDir)
   const kept = keptStateAt(resolve(stateDir))
   if (kept !== undefined) return backupKeptState(path, kept)
-  const directories = await withFileErrors(`cannot back up ${stateDir}`, () => findDirectories(resolve(stateDir)))
+  const found = await withFileErrors(`cannot back up ${stateDir}`, () => findDirectories(resolve(stateDir)))
+  const { directories, uncovered } = found
   const lastWrites = new Map<string, number>()
   const parts = [WARNING]
   const info = await writeBackupFile(path, async sink => {
@@ -69,7 +70,7 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   if (times.length > 0) parts.push(`last writes: ${times.join(', ')}`)
   if (absent.length > 0)
     parts.push(`the node has no state of these services, so they restore empty: ${absent.join(', ')}`)
-  return { ...info, uncovered: [], warning: parts.join('; ') }
+  return { ...info, uncovered, warning: parts.join('; ') }
 }
 
 interface KeptState {
@@ -105,8 +106,12 @@ async function backupKeptState(path: string, { service, prefix, files }: KeptSta
   return { ...info, uncovered: [], warning }
 }
 
-/** The directories that have a state, by their names in the backup. */
-async function findDirectories(folder: string): Promise<ReadonlyMap<string, string>> {
+interface FoundDirectories extends Pick<BackupInfo, 'uncovered'> {
+  /** Those that have a state, by their names in the backup. */
+  readonly directories: ReadonlyMap<string, string>
+}
+
+async function findDirectories(folder: string): Promise<FoundDirectories> {
   const nodes: string[] = []
   for (const name of await disk.readdir(folder)) {
     if (/^services-.*-\d+$/.test(name) && (await disk.stat(join(folder, name))).isDirectory) nodes.push(name)
@@ -120,7 +125,8 @@ async function findDirectories(folder: string): Promise<ReadonlyMap<string, stri
     if (await mayHaveState(directory)) directories.set(entryNameIn(name)!, await disk.realpath(directory))
   }
   if (directories.size === 0) throw refused(CsError.NOT_EXIST, folder, 'it has no stored state')
-  return directories
+  const empty = ofReplicas.map(name => replicaNameOf(name)!).filter(name => !directories.has(entryNameOf(name)))
+  return { directories, uncovered: empty.map(name => ({ name, reason: 'this node has not received its state' })) }
 }
 
 /** Also true if the files of a state are missing, so that `load` reports the damage. */

@@ -15,7 +15,7 @@ export interface RestoredImage {
   readonly image: ImageSource
 }
 
-/** What a backup keeps of an application's log: its level and members at the snapshot, and the entries after that. */
+/** The part of an application's log in a backup: its level and members at the snapshot, and the entries after that. */
 export interface LogExcerpt {
   readonly level: number
   readonly members: readonly ReplicaId[]
