@@ -186,8 +186,10 @@ class GuideRun {
     assert.equal(compared.length, this.#hosts.length, 'the number of replicas that were compared')
   }
 
+  /** From the first log line of each node. Before that, the program loads its modules, whatever the state's size. */
   get longestBlockMs(): number {
-    const lines = this.#children.flatMap(({ stderr }) => stderr.match(/(?<=^loop blocked: )\d+/gm) ?? [])
+    const logs = this.#children.map(({ stderr }) => stderr.slice(stderr.indexOf('notice: ')))
+    const lines = logs.flatMap(log => log.match(/(?<=^loop blocked: )\d+/gm) ?? [])
     return Math.max(0, ...lines.map(Number))
   }
 

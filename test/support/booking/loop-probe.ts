@@ -1,19 +1,17 @@
-// Preloaded into a program with `--import`. Out: a line on standard error for each new maximum of the CPU time that the
-// event loop has used between two timers. Unlike the elapsed time, that does not grow on a busy machine.
+// Preloaded into a program with `--import`. Out: a line on standard error whenever the event loop has used much CPU
+// time between two timers. Unlike the elapsed time, that excludes the time that other programs take.
 
 import { isMainThread } from 'node:worker_threads'
 import { threadCpuMs } from '../../../bench/readings.js'
 
 const SAMPLE_MS = 2
+const REPORTED_MS = 20
 
 if (isMainThread) {
-  let [last, longest] = [threadCpuMs(), 0]
+  let last = threadCpuMs()
   setInterval(() => {
     const now = threadCpuMs()
-    if (now - last > longest) {
-      longest = now - last
-      console.error(`loop blocked: ${Math.round(longest)} ms`)
-    }
+    if (now - last >= REPORTED_MS) console.error(`loop blocked: ${Math.round(now - last)} ms`)
     last = now
   }, SAMPLE_MS).unref()
 }
