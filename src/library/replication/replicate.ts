@@ -116,7 +116,7 @@ export async function replicate<Result>(
     log: (level, text) =>
       cluster.context[level === 'notice' ? 'log' : 'alert'](level, `The replica '${name}' ${text}.`),
   })
-  await adapted.checkSnapshot()
+  await adapted.checkSnapshot(options.holdVersion)
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   await predecessorLeft(cluster, name)
   const { quorum, hasMajority, path, fsync } = await guaranteesOf(cluster, name, options)

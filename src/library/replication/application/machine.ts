@@ -16,6 +16,11 @@ const OTHER_INITIAL_STATE =
   'replaces its initial state by a different one, with which the replicas have started. The initial state must be ' +
   'equal on all nodes. To start with data, submit it as commands, or use restoreBackup'
 
+const NEEDS_WHOLE_STATE = 'needs a snapshot function that returns the whole state at version 0, and no chunks'
+const UNVERSIONED_STATE =
+  'the state has version 0, because it began beside a replica without supportedVersion, a witness of release 0.5.0 ' +
+  `or holdVersion: 0. Such a state ${NEEDS_WHOLE_STATE}`
+
 export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnapshot> {
   /** The version of the commands that are applied now. */
   version = 0
@@ -107,11 +112,12 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
    * Rejects a `snapshot` that returns the wrong type now, rather than at the first state transfer. One that throws is
    * accepted, because it may work later.
    */
-  async checkSnapshot(): Promise<void> {
+  async checkSnapshot(holdVersion?: number): Promise<void> {
     const { supportedVersion = 0 } = this.#machine
     this.#needsVersion = await this.#givesChunks(0)
     if (supportedVersion > 0) await this.#givesChunks(supportedVersion)
     else if (this.#needsVersion) throw unversionedChunksError()
+    if (holdVersion === 0 && this.#needsVersion) throw new TypeError(`holdVersion: 0 ${NEEDS_WHOLE_STATE}`)
   }
 
   async #givesChunks(version: number): Promise<boolean> {
@@ -191,10 +197,6 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   }
 
   restore(snapshot: Uint8Array, index?: number): unknown {
-    // The first version needs an image of version 0 on every replica, so all would stop to commit at the rise. This
-    // stops the deployment at its first node instead.
-    // rule: unversioned-state-needs-whole-snapshot
-    if (this.version === 0 && this.#needsVersion) throw unversionedChunksError()
     const { header, state, chunks } = decodeSnapshot(snapshot, this.version)
     this.#restoreHeader(header)
     if (this.#expectedOutcomes !== undefined) this.outcomes.resume(this.#expectedOutcomes)
@@ -221,7 +223,12 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     }
   }
 
+  /** Throws if the state machine could never store this state, whether it creates or restores it. */
   stateBegan(index: number): void {
+    // The first version needs an image of version 0 on every replica, so all would stop to commit at the rise. This
+    // stops the deployment at its first node instead.
+    // rule: unversioned-state-needs-whole-snapshot
+    if (this.version === 0 && this.#needsVersion) throw new TypeError(UNVERSIONED_STATE)
     this.outcomes.restart(index, 0)
   }
 

@@ -153,7 +153,11 @@ export class MachineQueue<Result> {
     this.inOrder(() => {
       this.#index = 0
       this.#parts = new CommandParts()
-      this.#machine.stateBegan?.(0)
+      this.#calls.call(
+        () => this.#machine.stateBegan?.(0),
+        () => {},
+        error => this.#owner.failed(error),
+      )
     })
   }
 
@@ -289,9 +293,11 @@ export class MachineQueue<Result> {
       const fields = new FieldReader(state)
       const index = fields.u53()
       const parts = CommandParts.read(fields)
-      this.#machine.stateBegan?.(index)
       this.#calls.call(
-        () => this.#machine.restore(fields.rest(), index),
+        () => {
+          this.#machine.stateBegan?.(index)
+          return this.#machine.restore(fields.rest(), index)
+        },
         () => {
           this.#index = index
           this.#parts = parts

@@ -73,6 +73,7 @@ for (const [storage, options] of Object.entries({
       await assert.rejects(tooOld(site, 1, 1), /the state has version 2, and .* has supportedVersion 1\./)
       await assert.rejects(tooOld(site, 1, 0), /the state has version 2, and .* declares no supportedVersion/)
       assert.equal(site.on(1).replica.blockingReason, undefined)
+      assert.doesNotMatch(site.logs.join('\n'), /has stopped: .*has stopped/)
       await site.submit(2, 'c')
       await site.deploy([1], 2)
       assert.equal(await history(site), 'a1 b2 c2')
@@ -89,6 +90,23 @@ for (const [storage, options] of Object.entries({
       })
       await site.deploy([5], 1)
       assert.deepEqual(site.versions, [1, 1, 1, 1, 1])
+    })
+
+    it('is not created at version 0 by code that needs a version, which starts once all have one', async t => {
+      const site = await VersionedSite.create(t, 3, options)
+      const machine = { supportedVersion: 1, apply: () => {}, snapshot: () => ['chunk'], restore: () => {} }
+      const open = (nodeId: number, more = {}) =>
+        site.does(replicate(site.test.node(nodeId), 'ledger', machine, { ...options, ...more }))
+      await assert.rejects(open(1, { holdVersion: 0 }), /holdVersion: 0 needs .* the whole state at version 0/)
+      const unversioned = await site.open(3, 0)
+      const founder = await open(1)
+      const refusal = assert.rejects(founder.active(), /the state has version 0, .* without supportedVersion/)
+      const second = await open(2)
+      await site.does(refusal)
+      await site.does(Promise.all([unversioned.close(), second.close()]))
+      const replicas = [await open(1), await open(2), await open(3)]
+      await site.does(Promise.all(replicas.map(replica => replica.submit('a'))))
+      for (const { version } of replicas) assert.equal(version, 1)
     })
 
     it('waits for a voter that is down, even at a finalize', async t => {

@@ -118,7 +118,7 @@ describe("an application's snapshot", () => {
   it('is not restored at version 0 by code that could not store it again', async () => {
     const { machine } = adapt({ snapshot: () => ['a'] }, 0)
     await machine.checkSnapshot()
-    assert.throws(() => machine.restore(new Uint8Array()), /return the whole state at version 0/)
+    assert.throws(() => machine.stateBegan(0), /returns the whole state at version 0/)
   })
 })
 
