@@ -15,6 +15,7 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
       ['a snapshot is sent uncompared', set('snapshot-waits-for-comparison', '() => true')],
     ],
     'before any report, and a close': [['a close hides a difference', skip('image-keeps-outcomes')]],
+    'replaces its large image': [['a received state gets the old record', skip('transfer-drops-stored-outcomes')]],
     'give no state to a third': [['a disputed state is sent', force('disputed-state-is-not-sent', false)]],
     'at its restart, in a directory without': [
       ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],

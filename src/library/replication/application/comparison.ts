@@ -15,7 +15,7 @@ import type { MajorityControl, ReplicaOutput, SnapshotRelease } from '../machine
 import { COMPARISON_NOTICE } from '../presence.js'
 import { Differences, firstOf, sortedNodes } from './differences.js'
 import type { ApplicationMachine } from './machine.js'
-import { decodeNotice, encodeReport, type Finding, type Report } from './notices.js'
+import { decodeNotice, encodeOutcomeReport, type OutcomeFinding, type OutcomeReport } from './notices.js'
 import { type Outcomes, rangeAfter } from './outcomes.js'
 import { Verifier } from './verifier.js'
 
@@ -54,9 +54,9 @@ export class ReplicaComparison {
   readonly #outcomes: Outcomes
   readonly #differences: Differences
   #driver: ReplicaDriver<unknown> | undefined
-  #finding: Finding | undefined
+  #finding: OutcomeFinding | undefined
   /** What the others know of this replica. Undefined if the next report must be whole. */
-  #sent: (Pick<Report, 'history' | 'epoch'> & { readonly to: number; readonly facts: string }) | undefined
+  #sent: (Pick<OutcomeReport, 'history' | 'epoch'> & { readonly to: number; readonly facts: string }) | undefined
   /** When the next report may be sent, and when the last one was. */
   #nextReportAt = Number.NEGATIVE_INFINITY
   #lastReportAt = Number.NEGATIVE_INFINITY
@@ -169,7 +169,7 @@ export class ReplicaComparison {
   }
 
   /** `returned` is the finding in a report of this replica that has just been delivered. */
-  #review(returned?: Finding): void {
+  #review(returned?: OutcomeFinding): void {
     const history = this.#control?.appliedHistory
     if (history !== undefined) {
       this.#differences.compare(history)
@@ -209,7 +209,7 @@ export class ReplicaComparison {
     if (isNew) this.#alert(`The replicas '${this.#name}' ${text}. ${REPAIR}.`)
   }
 
-  #announced({ nodeId }: Member, { index, hasAcknowledged }: Finding): void {
+  #announced({ nodeId }: Member, { index, hasAcknowledged }: OutcomeFinding): void {
     const cluster = this.#cluster
     const loss = hasAcknowledged ? ' It has acknowledged that command or later ones, whose effects may be lost.' : ''
     const message = `The replica '${this.#name}' on node ${nodeId} differs from a majority since command ${index}.${loss}`
@@ -244,7 +244,7 @@ export class ReplicaComparison {
       this.#isInFlight = true
       this.#lastReportAt = now
       this.#nextReportAt = now + RESEND_MS
-      const bytes = encodeReport({ history, epoch, range, isWhole, asked, finding: this.#finding })
+      const bytes = encodeOutcomeReport({ history, epoch, range, isWhole, asked, finding: this.#finding })
       this.#driver!.presence.notify(bytes, COMPARISON_NOTICE).catch(() => {})
     } else if (isLost) this.#isInFlight = false
     outcomes.isWatched = wanted > (this.#sent?.to ?? -1)

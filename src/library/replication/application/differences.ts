@@ -4,7 +4,7 @@
 import type { Member } from '../../core/events.js'
 import { keyOf } from '../../core/members.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
-import type { Finding, Report } from './notices.js'
+import type { OutcomeFinding, OutcomeReport } from './notices.js'
 import { firstMismatch, type Mismatch, Outcomes } from './outcomes.js'
 
 /** What a replica knows of another one. */
@@ -42,7 +42,7 @@ interface Peer extends Member {
   readonly outcomes: Outcomes
   history: string
   asked: number
-  finding: Finding | undefined
+  finding: OutcomeFinding | undefined
   isOutvoted: boolean
   mismatch: Mismatch | undefined
   /** The index up to which its outcomes are known to equal those of this replica, or -1. */
@@ -63,7 +63,7 @@ export class Differences {
   }
 
   /** A report that does not continue the previous one is dropped. Its sender repeats everything for a new member. */
-  hear(from: Member, { history, epoch, range, isWhole, asked, finding }: Report): void {
+  hear(from: Member, { history, epoch, range, isWhole, asked, finding }: OutcomeReport): void {
     let peer = this.#all.get(keyOf(from))
     if (peer?.epoch !== epoch) {
       if (!isWhole) return
@@ -118,7 +118,7 @@ export class Differences {
     nodeId: number,
     voters: readonly number[],
     others: readonly Member[],
-  ): Omit<Finding, 'hasAcknowledged'> | undefined {
+  ): Omit<OutcomeFinding, 'hasAcknowledged'> | undefined {
     const differing = this.#peers.filter(({ mismatch }) => mismatch !== undefined)
     if (differing.length === 0) return undefined
     const opinions = others.map(other => differing.find(peer => keyOf(peer) === keyOf(other)) ?? other)
@@ -128,7 +128,7 @@ export class Differences {
   }
 
   /** The findings of the other replicas, each with the node of its sender among `nodes`. */
-  get reported(): readonly Finding[] {
+  get reported(): readonly OutcomeFinding[] {
     return this.#peers.flatMap(({ finding, nodeId }) =>
       finding ? { ...finding, nodes: [nodeId, ...finding.nodes] } : [],
     )

@@ -15,7 +15,7 @@ const DIGEST = 2
 const Flag = { WHOLE: 1, EXACT: 2, OUTVOTED: 4, ACKNOWLEDGED: 8 } as const
 
 /** What a replica has concluded from the reports of the others. */
-export interface Finding {
+export interface OutcomeFinding {
   /** The first command at which it differs from another replica, or from the majority if it is outvoted. */
   readonly index: number
   readonly isExact: boolean
@@ -26,7 +26,7 @@ export interface Finding {
   readonly hasAcknowledged: boolean
 }
 
-export interface Report {
+export interface OutcomeReport {
   readonly kind: 'report'
   /** The state id. Another history may have other commands at the same indexes. */
   readonly history: string
@@ -36,7 +36,7 @@ export interface Report {
   readonly isWhole: boolean
   /** The sender holds a snapshot back until the others have reported up to this command; or 0. */
   readonly asked: number
-  readonly finding: Finding | undefined
+  readonly finding: OutcomeFinding | undefined
 }
 
 /** The reply to a request of `verify`. */
@@ -51,7 +51,14 @@ export interface Digest {
   readonly error: string
 }
 
-export function encodeReport({ history, epoch, range, isWhole, asked, finding }: Omit<Report, 'kind'>): Uint8Array {
+export function encodeOutcomeReport({
+  history,
+  epoch,
+  range,
+  isWhole,
+  asked,
+  finding,
+}: Omit<OutcomeReport, 'kind'>): Uint8Array {
   const fields = new FieldWriter()
   fields.u32(REPORT)
   fields.text(history)
@@ -95,14 +102,14 @@ export function encodeDigest({ asker, request, history, index, hash, error }: Om
 }
 
 /** Returns undefined if the bytes are not a valid notice. */
-export function decodeNotice(bytes: Uint8Array): Report | Digest | undefined {
+export function decodeNotice(bytes: Uint8Array): OutcomeReport | Digest | undefined {
   const fields = new FieldReader(bytes)
   const kind = fields.u32()
   const notice = kind === REPORT ? readReport(fields) : kind === DIGEST ? readDigest(fields) : undefined
   return fields.isWhole ? notice : undefined
 }
 
-function readReport(fields: FieldReader): Report | undefined {
+function readReport(fields: FieldReader): OutcomeReport | undefined {
   const [history, epoch, asked] = [fields.text(), fields.u53(), fields.u53()]
   const flags = fields.u32()
   const finding = {

@@ -938,6 +938,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const receiver = this.#machine.receive(byteLength)
     const install: StateReceiver['install'] = index => {
       // A large image may never be loaded, and its outcomes are not those of this snapshot.
+      // rule: transfer-drops-stored-outcomes
       this.#options.machine.expectOutcomes?.(undefined)
       receiver.install(index)
     }

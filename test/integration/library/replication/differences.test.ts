@@ -245,6 +245,45 @@ describe('a killed replica that replays a command with other code than the other
       })
     }
   }
+
+  it('stops beside images that are too large to be read at once', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll()
+    await site.submit(2, 'a'.repeat(400_000))
+    await site.reopen(1)
+    await site.submit(2, 'odd')
+    for (const nodeId of [2, 3]) await site.reopen(nodeId, THROWS)
+    await site.test.restart(1)
+    await site.open(1, THROWS)
+    await site.settle()
+    assert.deepEqual(site.stopped(), [1])
+    await site.reopen(1, THROWS)
+    assert.equal((await site.verify(1)).compared.length, 3)
+  })
+
+  it('does not apply its stored record to the snapshot that replaces its large image', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 1: THROWS })
+    await site.submit(2, 'a'.repeat(400_000))
+    const mocks = [2, 3].map(nodeId => t.mock.method(site.entry(nodeId).driver.presence, 'notify', async () => {}))
+    await site.submit(2, 'odd')
+    await site.close(1)
+    for (const { mock } of mocks) mock.restore()
+    await site.open(1)
+    await site.test.advance(5000)
+    assert.deepEqual(site.stopped(), [1])
+    // The image is read once to verify it. The second read, which loads it, is slower than the transfer.
+    const files = Object.getPrototypeOf(applicationDiskOf(site.test.node(1)).filesAt(DIRECTORY))
+    const { openReader } = files
+    let reads = 0
+    t.mock.method(files, 'openReader', async function (this: unknown, name: string) {
+      const reader = await openReader.call(this, name)
+      if (/^state-\d+$/.test(name) && ++reads === 2) await site.test.sleep(500)
+      return reader
+    })
+    await site.reopen(1)
+    assert.deepEqual([site.stopped(), site.app(1).list.at(-1), site.app(1).restores], [[], 'odd', 1])
+  })
 })
 
 describe('a command that throws on a majority of the replicas', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Differences, outvotedAt } from '../../../../../src/library/replication/application/differences.js'
-import { decodeNotice, encodeReport } from '../../../../../src/library/replication/application/notices.js'
+import { decodeNotice, encodeOutcomeReport } from '../../../../../src/library/replication/application/notices.js'
 import {
   firstMismatch,
   Outcomes,
@@ -103,13 +103,13 @@ describe('a report of thrown commands', () => {
   const report = { kind: 'report', history: 'h', epoch: 2, range, isWhole: false, asked: 7, finding } as const
 
   it('is decoded as it was sent', () => {
-    assert.deepEqual(decodeNotice(encodeReport(report)), report)
+    assert.deepEqual(decodeNotice(encodeOutcomeReport(report)), report)
   })
 
   it('is dropped if it is malformed', () => {
-    const bytes = encodeReport(report)
+    const bytes = encodeOutcomeReport(report)
     for (const length of [0, 4, 30, bytes.length - 1]) assert.equal(decodeNotice(bytes.subarray(0, length)), undefined)
     assert.equal(decodeNotice(Uint8Array.of(...bytes, 0)), undefined)
-    assert.equal(decodeNotice(encodeReport({ ...report, range: { ...range, to: 7 } })), undefined)
+    assert.equal(decodeNotice(encodeOutcomeReport({ ...report, range: { ...range, to: 7 } })), undefined)
   })
 })
