@@ -26,7 +26,7 @@ export type ProcedureName = (typeof PROCEDURES)[number]
 
 /** The faults of ../../whole-nodes/applications/. */
 export const MISHAPS = [
-  ...['crash', 'close', 'partition', 'pause', 'loss'],
+  ...['crash', 'blackout', 'close', 'partition', 'pause', 'loss'],
   ...['emptyDisks', 'hungDisks', 'failingSnapshots'],
 ] as const
 

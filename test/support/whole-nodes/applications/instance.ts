@@ -109,6 +109,7 @@ export class Instance {
       this.pending.delete(id)
     }
     this.#ledger.settled(name, id, result, this.machine.state.isWrong)
+    this.#stage.occurred('acknowledgements', this.client.host.nodeId)
     return id
   }
 

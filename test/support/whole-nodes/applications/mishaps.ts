@@ -46,6 +46,17 @@ async function crash(deployer: Deployer): Promise<void> {
   await startAgain(deployer, sites)
 }
 
+/** All nodes lose power just after an acknowledgement. */
+async function blackout(deployer: Deployer): Promise<void> {
+  const { stage, application } = deployer
+  if (!application.isDurable) return
+  await deployer.stir()
+  await deployer.atEvent(['acknowledgements'], EVENT_MS)
+  stage.fault('blackouts', 'all nodes lose power')
+  for (const { host } of application.sites) stage.deployment.cutPower(host)
+  await startAgain(deployer, application.sites)
+}
+
 async function close(deployer: Deployer): Promise<void> {
   const sites = await victims(deployer)
   await deployer.stop(sites)
@@ -109,4 +120,14 @@ async function failingSnapshots({ stage, application }: Deployer): Promise<void>
   }
 }
 
-export const MISHAPS = { crash, close, partition, pause, loss, emptyDisks, hungDisks, failingSnapshots } as const
+export const MISHAPS = {
+  crash,
+  blackout,
+  close,
+  partition,
+  pause,
+  loss,
+  emptyDisks,
+  hungDisks,
+  failingSnapshots,
+} as const

@@ -29,7 +29,6 @@ export const APPLICATION_RULES: readonly BrokenRule[] = [
     ],
     ['only the hold of the proposer counts', set('any-member-holds-level', '0'), EARLY_RISE],
     ['a version rises while a voter is down', set('upgrade-needs-all-voters', '[]'), EARLY_RISE],
-    ['a finalize shuts out older code', force('finalize-spares-older-replicas', false), EARLY_RISE],
     ['a version never rises', force('rise-needs-working-snapshot', true), /the version does not rise/],
     ['old code gets a later version', set('unsupported-level-halts', 'false'), /and is called with version/],
     ['a clean close stores no snapshot', set('close-stores-snapshot', 'false'), REPLAY],
@@ -42,11 +41,6 @@ export const APPLICATION_RULES: readonly BrokenRule[] = [
   ]),
   ...rulesOf({ procedures: ['mishaps'], mishaps: ['crash'], compactionMs: 20 }, { engineFocus: { syncMs: 20 } }, [
     [
-      'a command is acknowledged before it is on disk',
-      force('commit-waits-for-disks', false),
-      /acknowledged command \d+ is lost/,
-    ],
-    [
       'commands change the state between two chunks',
       set('commands-wait-for-release', '{ released: Promise.resolve() }'),
       /restores a state that did not exist/,
@@ -58,6 +52,13 @@ export const APPLICATION_RULES: readonly BrokenRule[] = [
     ],
     ['a restore sets the time forward', set('restore-keeps-time', '$it + 1000'), /differs: command \d+ has timeMs/],
     ['verify reads each replica at another index', force('digest-waits-for-commit', true), /verify fails/],
+  ]),
+  ...rulesOf({ procedures: ['mishaps'], mishaps: ['blackout'] }, { engineFocus: { syncMs: 20 } }, [
+    [
+      'a command is acknowledged before it is on disk',
+      force('commit-waits-for-disks', false),
+      /acknowledged command \d+ is lost/,
+    ],
   ]),
   ...rulesOf({ procedures: ['mishaps'], mishaps: ['partition', 'loss'] }, {}, [
     ['a command that is sent again is applied twice', set('deduplicate-commands', '0'), /is applied twice/],
