@@ -20,6 +20,7 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
       ['entries follow the last image', skip('no-entry-after-last-image')],
       ['commands follow the last snapshot', skip('no-command-after-last-snapshot')],
     ],
+    'that is too old for it': [['an empty log replaces one that is not read', skip('unread-log-is-not-replaced')]],
     'on the donor is replaced': [
       ['only the lowest holder offers', set('next-holder-replaces-failed-donor', 'holders.find(keepsState)')],
       ['a failed snapshot closes its replica', force('failed-snapshot-closes-no-replica', false)],

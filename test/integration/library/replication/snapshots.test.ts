@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { HANG_MS } from '../../../../src/library/replication/application/call-watch.js'
 import type { RestoreMeta, Snapshot, SnapshotMeta } from '../../../../src/library/replication/application/types.js'
 import { type ReplicaOptions, replicate } from '../../../../src/library/replication/replicate.js'
+import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
@@ -249,6 +250,30 @@ describe('a snapshot in chunks', () => {
     for (const { machine } of await openAll()) {
       assert.deepEqual([machine.items.map(item => item.length), machine.applied], [[1, 1 << 20, 1], 1])
     }
+  })
+})
+
+describe('a compaction', () => {
+  it('leaves the directory of a replica that is too old for it unchanged', async t => {
+    const { test, all, open } = await site(t, () => Object.assign(new List(), { supportedVersion: 2 }))
+    await all[0].submit('a')
+    await test.advanceUntil(all[0].replica.close())
+    await test.partition([1])
+    const { takeFound } = ReplicaDirectory.prototype
+    const compacting = t.mock.method(ReplicaDirectory.prototype, 'takeFound', function (this: ReplicaDirectory) {
+      queueMicrotask(() => this.compact())
+      return takeFound.call(this)
+    })
+    const opening = open(1, 'list', Object.assign(new List(), { supportedVersion: 1 }))
+    await assert.rejects(
+      opening.then(({ replica }) => test.advanceUntil(replica.active())),
+      /the state has version 2/,
+    )
+    compacting.mock.restore()
+    await test.advance(1000)
+    const { machine } = await open(1)
+    await test.advance(1000)
+    assert.deepEqual(machine.items, ['a'])
   })
 })
 

@@ -135,7 +135,12 @@ export class Kernel {
     const { promised, image, deferred, entries } = saved
     const log = image === undefined ? new ReplicaLog() : decodeHistory(image.history)
     if (image !== undefined) {
-      if (this.#haltsAtLevelOf(log)) return false
+      if (this.#haltsAtLevelOf(log)) {
+        // Otherwise an image of the empty log in memory could replace the stored one before the replica has closed.
+        // rule: unread-log-is-not-replaced
+        journal.detach(this.#log)
+        return false
+      }
       if (deferred === undefined) {
         output.levelChanged?.(log.features.levelOf(log.committed))
         output.restore(image.state, log.committed)
