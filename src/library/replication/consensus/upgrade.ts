@@ -51,6 +51,7 @@ export function supportedLevelOf({ service, versions }: ConsensusOptions): numbe
 function heldLevelOf(options: ConsensusOptions): number {
   const { service, versions } = options
   const supported = supportedLevelOf(options)
+  // rule: hold-limits-level
   const held = versions?.held === undefined ? service?.maxLevel?.() : levelWithVersion(versions.held)
   return Math.min(supported, held ?? supported)
 }
@@ -167,6 +168,7 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
   const mayReturn = rules.allowsTakeoverAt(kernel.log.features.level)
   const excluded = options.excluded?.() ?? []
   // Only the application restarts its replica, so one that is merely busy must not be refused, even without a vote.
+  // rule: absent-voter-limits-level
   const awaited = [...voters, ...(mayReturn ? options.voters : []), ...(service === undefined ? excluded : [])]
   return withoutMember(context, awaited).map((nodeId): LevelLimit => {
     if (excluded.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }

@@ -27,8 +27,8 @@ export const APPLICATION_RULES: readonly BrokenRule[] = [
       set('command-has-version-of-log', 'nodeId === 1 ? Math.min($it, 1) : $it'),
       /the version goes back/,
     ],
-    ['only the hold of the proposer counts', set('any-member-holds-level', '0'), EARLY_RISE],
-    ['a version rises while a voter is down', set('upgrade-needs-all-voters', '[]'), EARLY_RISE],
+    ['a version rises under a hold', set('hold-limits-level', 'undefined'), EARLY_RISE],
+    ['a version rises while a voter is down', set('absent-voter-limits-level', '[]'), EARLY_RISE],
     ['a version never rises', force('rise-needs-working-snapshot', true), /the version does not rise/],
     ['old code gets a later version', set('unsupported-level-halts', 'false'), /and is called with version/],
     ['a clean close stores no snapshot', set('close-stores-snapshot', 'false'), REPLAY],
@@ -51,7 +51,7 @@ export const APPLICATION_RULES: readonly BrokenRule[] = [
       /does not serve after the faults have ended/,
     ],
     ['a restore sets the time forward', set('restore-keeps-time', '$it + 1000'), /differs: command \d+ has timeMs/],
-    ['verify reads each replica at another index', force('digest-waits-for-commit', true), /verify fails/],
+    ['verify reads each replica at another index', force('digest-waits-for-commit', true), /verify fails/, 16],
   ]),
   ...rulesOf({ procedures: ['mishaps'], mishaps: ['blackout'] }, { engineFocus: { syncMs: 20 } }, [
     [
