@@ -27,7 +27,7 @@ const SLOW_FILES = {
   'mutations/availability-search': 35,
   'mutations/coordination': 40,
   'mutations/sessions': 40,
-  'mutations/whole-nodes': 150,
+  'mutations/whole-nodes': 200,
   'integration/base/sys/disk': 8,
   'integration/base/sys/exit-by-signal': 8,
   'integration/cli/amf': 15,
