@@ -12,7 +12,7 @@ import { clock, dateOf } from '../coordination/common/clock.js'
 import type { MapTable } from '../coordination/maps/state.js'
 import { serviceFolderName } from '../coordination/replica/disk/service-directories.js'
 import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/replica/level-hold.js'
-import { FEATURE_LEVEL, supportsLevel, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, isReplicaLevel, supportsLevel, V0_1_LEVEL } from '../replication/consensus/feature-rules.js'
 import { restoredApplicationImage, restoredImage } from '../replication/majority/restored.js'
 import { defaultFolderIn } from '../replication/storage/default-folder.js'
 import { IDENTITY_FILE } from '../replication/storage/file-names.js'
@@ -20,7 +20,7 @@ import { writeRestoredDirectory } from '../replication/storage/open.js'
 import { type BackupContent, newerBackup, readBackupFile, type SavedSnapshot } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, restoredState } from './machines.js'
-import { isReplicaLevel, readSavedReplica, replicaOfEntry } from './saved-replicas.js'
+import { readSavedReplica, replicaOfEntry } from './saved-replicas.js'
 
 /** The third argument of `restoreBackup`. */
 export interface RestoreOptions {

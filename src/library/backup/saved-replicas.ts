@@ -7,7 +7,6 @@
 import { decodeWith, encodeWith, type FieldCodec, listOf, REST, recordOf, sized, U32 } from '../codecs/codecs.js'
 import { viewOf } from '../codecs/snapshot-view.js'
 import type { ServiceSnapshot } from '../coordination/lifecycle/backup-snapshots.js'
-import { BASE_LEVEL, featureLevelOf } from '../replication/consensus/feature-rules.js'
 import { ENTRY_LEAST_BYTES, readEntry, writeEntry } from '../replication/consensus/log.js'
 import { REPLICA_ID_BYTES, readReplicaId, writeReplicaId } from '../replication/consensus/replica-id.js'
 import type { LogExcerpt, ReplicaBackup } from '../replication/majority/restored.js'
@@ -32,11 +31,6 @@ export function entryNameOf(replica: string): string {
 /** Undefined for the entry of a service. */
 export function replicaOfEntry(entryName: string): string | undefined {
   return entryName.startsWith(PREFIX) ? entryName.slice(PREFIX.length) : undefined
-}
-
-/** True if this release can run a log of that level. Only `replicate()` knows whether it supports the version. */
-export function isReplicaLevel(level: number): boolean {
-  return featureLevelOf(level) === BASE_LEVEL
 }
 
 export function replicaSnapshot(name: string, { excerpt, state, restoredAt }: ReplicaBackup): ServiceSnapshot {

@@ -12,6 +12,7 @@ import { serviceFolderName } from '../coordination/replica/disk/service-director
 import { loadStoredState } from '../coordination/replica/disk/stored-state.js'
 import { checkText } from '../core/validation/arguments.js'
 import { checkOptions } from '../core/validation/options.js'
+import { isReplicaLevel } from '../replication/consensus/feature-rules.js'
 import { replicaNameOf } from '../replication/storage/default-folder.js'
 import { IDENTITY_FILE, keptNumber, MANIFEST_FILE } from '../replication/storage/file-names.js'
 import { DirectoryFiles, type StorageFiles } from '../replication/storage/files.js'
@@ -21,7 +22,7 @@ import { filesKept } from '../replication/storage/set-aside.js'
 import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
-import { entryNameOf, isReplicaLevel, replicaOfEntry, replicaSnapshot } from './saved-replicas.js'
+import { entryNameOf, replicaOfEntry, replicaSnapshot } from './saved-replicas.js'
 import { readStoredReplica } from './stored-replica.js'
 
 /** The options of `backupStoppedNode`. */

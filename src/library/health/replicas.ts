@@ -100,7 +100,7 @@ function applicationOf(replica: ApplicationReplica, ring: readonly number[]): Ap
     index,
     voters,
     absentVoters: voters.filter(voter => ring.includes(voter) && !running.includes(voter)),
-    snapshotError: machine.calls.snapshotError?.message,
+    snapshotError: machine.calls.snapshotError && 'its snapshot() has failed, and the log has the error',
     applyTimes: durationsOf(machine.calls.applyTimes),
     snapshotTimes: durationsOf(machine.calls.snapshotTimes),
     pendingMs: machine.calls.pending?.ms ?? 0,

@@ -1,8 +1,9 @@
 // The replicas of `replicate()` in this process, for readiness, stop checks, backups and the other operations.
 
+import { CsError } from '../../base/cs-errors.js'
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
 import { FeatureKey } from '../core/context.js'
-import { ClosedError } from '../core/errors.js'
+import { ClosedError, ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicaComparison } from './application/comparison.js'
 import type { ApplicationMachine } from './application/machine.js'
@@ -46,7 +47,10 @@ export function followedVoters({ wanted, driver }: ApplicationReplica): readonly
   return wanted?.followedBy(driver.algorithm.established)
 }
 
+/** The status port shows this to anyone, so it omits an error of the application, which may quote its data. */
 export function whyStopped({ error }: StoppedReplica): string {
+  if (error instanceof ClusterError && error.number === CsError.FAILED_OPERATION)
+    return 'it has stopped: its state machine has failed, and the log has the error'
   return error === undefined ? 'it is restarting after an outage' : `it has stopped: ${causeOf(error)}`
 }
 

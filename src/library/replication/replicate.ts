@@ -80,8 +80,8 @@ export interface SubmitOptions extends CallOptions {
  * Runs a replica of your own state machine. All replicas of that name apply the same commands in the same order.
  * Resolves when this one has joined; await its `active()` for the state.
  *
- * By default, a command is acknowledged when a majority has it on disk, so it survives partitions and the failure of all
- * nodes. The state is in `directory`, or else in the node's `stateDir`; with neither, pass `memoryOnly`. With
+ * By default, a command is acknowledged when a majority has it on disk, so it survives partitions and the failure of
+ * all nodes. The state is in `directory`, or else in the node's `stateDir`; with neither, pass `memoryOnly`. With
  * `quorum: 0`, every side of a partition accepts commands, and all but one side lose theirs when they merge.
  *
  * The state machine must start with the same state on all nodes. Load initial data with commands, or restore a backup.

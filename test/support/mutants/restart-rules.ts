@@ -24,6 +24,9 @@ export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
       ['a hung replica permits a restart', set('restart-discounts-hung-replica', 'true')],
       ['a hung replica permits a stop', skip('stop-discounts-hung-replica')],
     ],
+    'checks its condition again': [
+      ['a late request is not checked', set('election-checks-guarded-recovery', 'undefined')],
+    ],
     'if no present one has the state': [['an empty replica is recovered', skip('cluster-recovery-needs-state')]],
     'if a voter in the ring does not run it': [
       ['a stopped application is overruled', skip('cluster-recovery-needs-present-voters')],

@@ -76,7 +76,7 @@ export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>, mayRefu
     const isEarly = blockedMs < (algorithm.blockingReason?.kind === 'answers' ? ANSWER_MS : wasActive ? ELECTION_MS : 0)
     const isRefused = mayRefuse && algorithm.control?.recoveryRefusal !== undefined
     if (isRefused && !isForced && blockedMs >= ANSWER_MS && algorithm.blockingReason !== undefined) return false
-    if (!isEarly && !isRefused && algorithm.forceRecovery?.()) isForced = true
+    if (!isEarly && !isRefused && algorithm.forceRecovery?.(mayRefuse)) isForced = true
     await driver.timers.pause(RETRY_MS)
     blockedMs += RETRY_MS
   }

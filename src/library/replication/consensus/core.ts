@@ -53,7 +53,7 @@ import { Certainty } from './status/certainty.js'
 import { statusReportOf } from './status/codec.js'
 import { ownStatus, reportedLevels } from './status/own-status.js'
 import { AnnouncedRecoveries, announcedRecoveriesOf } from './status/recoveries.js'
-import { remembers, type StatusReport } from './status/report.js'
+import { type RecoveryRequest, remembers, type StatusReport } from './status/report.js'
 import { compareTerms, type Term } from './term.js'
 import { withStamp } from './time-stamps.js'
 import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
@@ -374,13 +374,13 @@ export class ConsensusCore implements ReplicaContext {
   /**
    * Forced recovery: continues with the best available log, or creates a new state, with the present nodes as voters.
    * Entries that absent nodes have committed are lost when those nodes return. The request applies to this ring only,
-   * because the next may have other nodes. Returns false if no recovery is needed. With `isTakeover`, this replica is
+   * because the next may have other nodes. Returns false if no recovery is needed. In a takeover, this replica is
    * known to have all committed entries, and only the holders become voters. Without forced recovery, the replicas
    * would wait forever once a majority has lost its state.
    */
-  forceRecovery(isTakeover = false): boolean {
-    if ((this.blockingReason === undefined && !isTakeover) || !this.isCertain) return false
-    this.reportStatus({ recovery: isTakeover ? 'takeover' : 'forced' })
+  forceRecovery(recovery: RecoveryRequest = 'forced'): boolean {
+    if ((this.blockingReason === undefined && recovery !== 'takeover') || !this.isCertain) return false
+    this.reportStatus({ recovery })
     return true
   }
 

@@ -215,3 +215,8 @@ export function isUpgrade(from: number, to: number): boolean {
 export function isUnreleasedLevel(level: number): boolean {
   return level > BASE_LEVEL && level < V0_1_LEVEL
 }
+
+/** True if this release can run an application's log of that level, at some version. */
+export function isReplicaLevel(level: number): boolean {
+  return featureLevelOf(level) === BASE_LEVEL
+}

@@ -347,7 +347,8 @@ export interface ReplicationAlgorithm<Result> {
   useDirectReceipts?(): void
   /** How many further direct receipts may stay unread until the next event. Only an event can lower it. */
   readonly idleReceipts?: number
-  forceRecovery?(): boolean
+  /** With `isGuarded`, it has no effect while there is a `recoveryRefusal`. */
+  forceRecovery?(isGuarded?: boolean): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
 }
 

@@ -198,7 +198,7 @@ export class QuorumFollower {
     // The election may need no takeover once it has the report that this replica is in sync.
     const report = core.group.reportOf(self)
     if (!core.follows && (report === undefined || !assures(report, 'isInSync'))) return
-    if (core.forceRecovery(true)) this.#requested = core.round
+    if (core.forceRecovery('takeover')) this.#requested = core.round
   }
 
   /**

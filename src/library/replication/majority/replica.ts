@@ -22,6 +22,7 @@ import type {
   WriteLoss,
 } from '../consensus/context.js'
 import { ConsensusCore } from '../consensus/core.js'
+import { recoveryRefusal } from '../consensus/election/recovery-refusal.js'
 import { BASE_LEVEL, isUpgrade, isVersioned, machineVersionOf } from '../consensus/feature-rules.js'
 import type { HandoverState } from '../consensus/handover.js'
 import { InvariantError } from '../consensus/invariant.js'
@@ -56,7 +57,6 @@ import { encodeLogNotice, OtherMembers } from './other-members.js'
 import { PrimaryVoters, votingIdOf } from './primary-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
-import { recoveryRefusal } from './recovery-refusal.js'
 import { SnapshotTrial } from './snapshot-trial.js'
 import { isOnDisk, nodesReaching, replicaHealth } from './status.js'
 import { switchObstacle, upgradeState, whyRefused } from './upgrade-status.js'
@@ -596,8 +596,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return error !== undefined
   }
 
-  forceRecovery(): boolean {
-    const isRecoveryForced = !this.#isClosed && this.#core.forceRecovery()
+  forceRecovery(isGuarded = false): boolean {
+    const isRecoveryForced = !this.#isClosed && this.#core.forceRecovery(isGuarded ? 'guarded' : 'forced')
     if (isRecoveryForced) this.primary?.forceRecovery()
     this.#options.output.wake()
     return isRecoveryForced

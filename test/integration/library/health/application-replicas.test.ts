@@ -341,6 +341,17 @@ describe("the cluster's forced recovery", () => {
     assert.deepEqual(empty.seats, ['A1'])
   })
 
+  it('checks its condition again when the request arrives', async t => {
+    const { cluster, open, openAll } = await site(t)
+    await openAll([2, 3])
+    await cluster.kill(2, 3)
+    const empty = await open(1)
+    await cluster.advance(3000)
+    assert.equal(applicationReplicas(cluster.node(1)).get('seats')!.driver.algorithm.forceRecovery!(true), true)
+    await cluster.advance(5000)
+    assert.equal(empty.replica.state, 'waiting')
+  })
+
   it('leaves a replica alone if a voter in the ring does not run it', async t => {
     const { cluster, run, open, openAll, logged } = await site(t)
     const apps = await openAll([1, 2, 3])

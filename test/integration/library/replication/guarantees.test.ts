@@ -177,6 +177,8 @@ describe('a state on disk', () => {
       const before = await nodes.openAll([1, 2, 3], own)
       await nodes.write(before, 'a', 'a')
       await nodes.closeAll(before)
+      // Until its restart, the node reports its directory, for which replicas without fsync would wait.
+      await nodes.test.restart(1)
       const optimistic = await nodes.openAll([1], GUARANTEES.optimistic)
       await nodes.write(optimistic, 'x', 'x')
       const after = await nodes.openAll([2, 3], own)

@@ -8,6 +8,7 @@ import { nextTerm, type Term } from '../term.js'
 import { chooseLog } from './choice.js'
 import { durabilityConflict, unlessDurabilityDiffers } from './durability.js'
 import type { BlockingReason, ChoiceInput } from './input.js'
+import { recoveryRefusal } from './recovery-refusal.js'
 import { termRequestOf, type WinningChoice } from './term-request.js'
 
 /**
@@ -68,7 +69,7 @@ export class Election {
   }
 
   get isForced(): boolean {
-    return this.#requested === 'forced'
+    return this.#recovery === 'forced'
   }
 
   /** The reports received so far. */
@@ -81,7 +82,7 @@ export class Election {
     // The new view repeats a forced recovery. Otherwise that would have no effect if 1 has the best log and has joined
     // last. A forced recovery needs no majority, so it waits for silent members again.
     // rule: new-view-keeps-forced-recovery
-    if (election.isForced) this.#context.reportStatus({ recovery: 'forced' })
+    if (election.isForced) this.#context.reportStatus({ recovery: election.#requested! })
     else this.#repeated = election
   }
 
@@ -109,7 +110,7 @@ export class Election {
   }
 
   recover(recovery: RecoveryRequest): void {
-    if (!this.isForced) this.#requested = recovery
+    if (this.#requested !== 'forced') this.#requested = recovery
     this.review()
   }
 
@@ -192,6 +193,12 @@ export class Election {
 
   /** A takeover counts once a replica that is in sync has reported. A stale new member may get the request first. */
   get #recovery(): RecoveryRequest | undefined {
+    if (this.#requested === 'guarded') {
+      // The only replica with the state may have left while the request was in flight.
+      // rule: election-checks-guarded-recovery
+      const refusal = recoveryRefusal(this.#context, this.#context.totemNodes ?? this.#context.nodes)
+      return refusal === undefined ? 'forced' : undefined
+    }
     if (this.#requested !== 'takeover') return this.#requested
     // rule: takeover-needs-report
     return this.reports.some(report => assures(report, 'isInSync')) ? 'takeover' : undefined

@@ -47,6 +47,7 @@ const FLAGS = {
   wasDurable: 65536,
   isCommitted: 131072,
   hasTransfer: 262144,
+  isGuarded: 524288,
 } as const
 type Flag = keyof typeof FLAGS
 const FLAG_NAMES = Object.keys(FLAGS) as readonly Flag[]
@@ -102,8 +103,8 @@ export function statusReportOf(
   announced: Pick<ReportedLog, 'historyRoot' | 'histories'>,
 ): StatusReport {
   const { seen, directoryId, promised, supportedLevel, heldBack, hasUnreadState, wasDurable } = status
-  const { inTerm, hasTransfer, asks, answered, forcesRecovery, isTakeover } = status
-  const recovery = isTakeover ? 'takeover' : 'forced'
+  const { inTerm, hasTransfer, asks, answered, forcesRecovery, isTakeover, isGuarded } = status
+  const recovery = isTakeover ? 'takeover' : isGuarded ? 'guarded' : 'forced'
   return {
     replica,
     standing: standingOf(status),

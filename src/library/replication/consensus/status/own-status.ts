@@ -58,5 +58,6 @@ export function ownStatus(
     answered,
     forcesRecovery: recovery !== undefined,
     isTakeover: recovery === 'takeover',
+    isGuarded: recovery === 'guarded',
   }
 }

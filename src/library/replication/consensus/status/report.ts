@@ -99,9 +99,10 @@ export interface StatusRequest {
 
 /**
  * A request to continue with the replicas that are present. An administrator forces one, and accepts a loss. A replica
- * that is in sync takes over, and loses nothing.
+ * that is in sync takes over, and loses nothing. A `guarded` request is forced, unless election/recovery-refusal.ts
+ * has a reason against it.
  */
-export type RecoveryRequest = 'forced' | 'takeover'
+export type RecoveryRequest = 'forced' | 'guarded' | 'takeover'
 
 function partsOf({ standing }: StatusReport): readonly ReplicaStanding[] {
   return standing.kind === 'mixed' ? standing.parts : [standing]

@@ -38,6 +38,7 @@ const SAMPLES: readonly AnyGroupMessage[] = [
     isUnused: true,
     hasRestarted: false,
     isTakeover: true,
+    isGuarded: false,
     isBecomingDurable: false,
     isRecovering: false,
     isDamaged: true,

@@ -1,18 +1,18 @@
-// Decides whether the forced recovery of a whole cluster may include an application's replica. In: the consensus core,
+// Decides whether the forced recovery of a whole cluster may include an application's replica. In: the replica,
 // and the nodes of the ring. Out: a reason, if the recovery could discard a state that is within reach.
 
-import { nodesInWords } from '../../core/members.js'
-import type { ConsensusCore } from '../consensus/core.js'
-import { keepsState, sameReplica } from '../consensus/replica-id.js'
-import { type StatusReport, standsAs } from '../consensus/status/report.js'
+import { nodesInWords } from '../../../core/members.js'
+import type { ReplicaContext } from '../context.js'
+import { keepsState, sameReplica } from '../replica-id.js'
+import { type StatusReport, standsAs } from '../status/report.js'
 
 /**
  * Services run wherever their node does, but an application may be stopped on a running node. Suppose that 1 runs an
  * empty or outdated replica, and the applications of 2 and 3 are stopped. A recovery would continue from 1 in a later
  * era, and the intact directories of 2 and 3 would lose against it.
  */
-export function recoveryRefusal(core: ConsensusCore, ring: readonly number[]): string | undefined {
-  const { group, kernel, options, follows } = core
+export function recoveryRefusal(context: ReplicaContext, ring: readonly number[]): string | undefined {
+  const { group, kernel, options, follows } = context
   // Only the `forceRecovery()` of the replica itself continues with a state that is known to be wrong.
   const isOutvoted = (report: StatusReport): boolean =>
     standsAs(report, 'damaged') || (kernel.isOutvoted && sameReplica(report.replica, options.self))
