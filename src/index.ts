@@ -149,7 +149,6 @@ export type {
   SnapshotMeta,
   StateMachine,
 } from './library/replication/application/types.js'
-export type { Verification } from './library/replication/application/verifier.js'
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'
 export type { Discarded, ReplicaState, ReplicasChange } from './library/replication/machine/types.js'
@@ -161,6 +160,7 @@ export {
   type SubmitOptions,
 } from './library/replication/replicate.js'
 export type { UncoveredReplica } from './library/replication/uncovered.js'
+export type { Verification } from './library/replication/verifier.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
 export { connect } from './library/startup/connect.js'
 export type { JoinClusterOptions } from './library/startup/join.js'

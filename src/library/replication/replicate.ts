@@ -12,10 +12,8 @@ import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/validati
 import { CALL_CHECKS, type CallOptions } from '../core/validation/call-options.js'
 import { checkOptions } from '../core/validation/options.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
-import { ReplicaComparison } from './application/comparison.js'
 import { ApplicationMachine } from './application/machine.js'
 import type { Snapshot, StateMachine } from './application/types.js'
-import type { Verification } from './application/verifier.js'
 import { declaredVersions } from './application/versions.js'
 import { checkReplicate, checkSubmitOptions } from './arguments.js'
 import { abortableCommand, submitCommand } from './commands.js'
@@ -25,10 +23,12 @@ import { guaranteesOf } from './guarantees.js'
 import { LastSnapshot } from './last-snapshot.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, ReplicaState } from './machine/types.js'
+import { ReplicaComparison } from './outcome-comparison.js'
 import { Registration } from './registry.js'
 import { predecessorLeft, RestartingDriver } from './restarting-driver.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
+import type { Verification } from './verifier.js'
 import { WantedVoters } from './wanted-voters.js'
 
 /** A replica with any result type. */
@@ -331,7 +331,7 @@ export class Replica<Result> {
     return abortable(options?.signal, async () => {
       // This also waits for the driver that follows an outage.
       await this.sync()
-      return this.#comparison.verifier.verify()
+      return this.#comparison.verifier.verify(options?.signal)
     })
   }
 

@@ -14,10 +14,10 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
     'sends no snapshot to a member': [
       ['a snapshot is sent uncompared', set('snapshot-waits-for-comparison', '() => true')],
     ],
-    'before any report, and a close': [['a close hides a difference', skip('image-keeps-outcomes')]],
+    'although the others have restarted': [['a close hides a difference', skip('image-keeps-outcomes')]],
     'replaces its large image': [['a received state gets the old record', skip('transfer-drops-stored-outcomes')]],
     'give no state to a third': [['a disputed state is sent', force('disputed-state-is-not-sent', false)]],
-    'at its restart, in a directory without': [
+    'gets the state of the majority at its restart': [
       ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],
     ],
     'continues alone only after a forced': [['an outvoted log competes', skip('outvoted-log-does-not-compete')]],

@@ -1,5 +1,5 @@
 // Decides whether a replica differs from the others, and whether it must stop. In: its own outcomes, and the reports of
-// the other replicas. Out: its finding. It does no I/O; comparison.ts sends the reports, and acts on the result.
+// the other replicas. Out: its finding. It does no I/O; ../outcome-comparison.ts sends the reports, and acts.
 
 import type { Member } from '../../core/events.js'
 import { keyOf } from '../../core/members.js'
@@ -7,7 +7,7 @@ import { countVoters, majorityOf } from '../consensus/voters.js'
 import type { OutcomeFinding, OutcomeReport } from './notices.js'
 import { firstMismatch, type Mismatch, Outcomes } from './outcomes.js'
 
-/** What a replica knows of another one. */
+/** Another replica, as this one sees it. */
 export interface Opinion extends Member {
   /** Where the two first differ, if they are known to. */
   readonly mismatch?: Mismatch | undefined

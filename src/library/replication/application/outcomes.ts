@@ -84,8 +84,8 @@ export class Outcomes implements OutcomeRange {
   }
 
   /**
-   * True if this replica has acknowledged that command, or a later one. With `hasReplayed`, also if its node has
-   * submitted that command: a process that was killed may have acknowledged it.
+   * True if this replica has acknowledged that command, or a later one. With `hasReplayed`, it suffices that its node
+   * has submitted that command: a process that was killed may have acknowledged it.
    */
   hasAcknowledged(index: number, hasReplayed: boolean): boolean {
     return this.#lastAcknowledged >= index || (hasReplayed && this.#ofNode.includes(index))

@@ -176,7 +176,9 @@ export class MachineQueue<Result> {
     }
     // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {
-      this.#owner.failed(new Error('it is too slow: more than 64 MiB of commands are queued'))
+      this.#owner.failed(
+        new Error('it is too slow: more than 64 MiB of commands are queued behind its apply() or snapshot()'),
+      )
     }
   }
 

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { type ReplicaOptions, replicate, type StateMachine, witness } from '../../../../src/index.js'
-import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../../src/library/replication/application/comparison.js'
 import { THROWN_MAX } from '../../../../src/library/replication/application/outcomes.js'
+import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../../src/library/replication/outcome-comparison.js'
 import { applicationReplicas } from '../../../../src/library/replication/registry.js'
 import { applicationDiskOf } from '../../../../src/library/replication/storage/default-folder.js'
 import { writeFile } from '../../../../src/library/replication/storage/files.js'
@@ -685,6 +685,18 @@ describe('verify', () => {
     await closed
     await site.test.partition([3])
     await assert.rejects(site.verify(3), { name: 'NoQuorumError' })
+  })
+
+  it('asks for no digest once its signal has aborted', async t => {
+    const digest = t.mock.fn(() => 'same')
+    const site = await siteOf(t, 3, { machine: { digest } })
+    await site.openAll()
+    const controller = new AbortController()
+    const aborted = assert.rejects(site.app(1).replica.verify({ signal: controller.signal }), /enough/)
+    controller.abort(new Error('enough'))
+    await site.settle()
+    await aborted
+    assert.equal(digest.mock.callCount(), 0)
   })
 
   it('needs a majority as quorum', async t => {

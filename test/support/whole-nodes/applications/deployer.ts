@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { CsError } from '../../../../src/base/cs-errors.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
-import type { Verification } from '../../../../src/library/replication/application/verifier.js'
+import type { Verification } from '../../../../src/library/replication/verifier.js'
 import type { Host } from '../../coordination/history/deployment.js'
 import type { Stage } from '../../coordination/history/stage.js'
 import type { Operator } from '../operations/operator.js'

@@ -1,22 +1,23 @@
 // Compares which commands threw with the other replicas of an application, for the life of one driver. In: the outcomes
 // of this replica, and the notices of the others. Out: reports, log messages, `stateLost`, and the stop of a replica
-// that differs from a majority. differences.ts decides. While no command throws, only a transfer causes reports.
+// that differs from a majority. application/differences.ts decides. While no command throws, only a transfer or a
+// backup causes reports.
 
-import { CsError } from '../../../base/cs-errors.js'
-import { ERROR_SENTENCES } from '../../../base/wire/released-sentences.js'
-import { invokeCallback } from '../../core/callbacks.js'
-import { ClusterError, withCondition } from '../../core/errors.js'
-import type { GroupEvent, Member } from '../../core/events.js'
-import type { ClusterHandle } from '../../core/handle.js'
-import { nodesInWords, sameMember } from '../../core/members.js'
-import type { Timer } from '../../core/timers.js'
-import type { ReplicaDriver } from '../driver.js'
-import type { MajorityControl, ReplicaOutput, SnapshotRelease } from '../machine/types.js'
-import { COMPARISON_NOTICE } from '../presence.js'
-import { Differences, firstOf, sortedNodes } from './differences.js'
-import type { ApplicationMachine } from './machine.js'
-import { decodeNotice, encodeOutcomeReport, type OutcomeFinding, type OutcomeReport } from './notices.js'
-import { type Outcomes, rangeAfter } from './outcomes.js'
+import { CsError } from '../../base/cs-errors.js'
+import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
+import { invokeCallback } from '../core/callbacks.js'
+import { ClusterError, withCondition } from '../core/errors.js'
+import type { GroupEvent, Member } from '../core/events.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { nodesInWords, sameMember } from '../core/members.js'
+import type { Timer } from '../core/timers.js'
+import { Differences, firstOf, sortedNodes } from './application/differences.js'
+import type { ApplicationMachine } from './application/machine.js'
+import { decodeNotice, encodeOutcomeReport, type OutcomeFinding, type OutcomeReport } from './application/notices.js'
+import { type Outcomes, rangeAfter } from './application/outcomes.js'
+import type { ReplicaDriver } from './driver.js'
+import type { MajorityControl, ReplicaOutput, SnapshotRelease } from './machine/types.js'
+import { COMPARISON_NOTICE } from './presence.js'
 import { Verifier } from './verifier.js'
 
 /** The least time between two reports. Ordinary rejections can be thousands a second. */
@@ -55,7 +56,7 @@ export class ReplicaComparison {
   readonly #differences: Differences
   #driver: ReplicaDriver<unknown> | undefined
   #finding: OutcomeFinding | undefined
-  /** What the others know of this replica. Undefined if the next report must be whole. */
+  /** The last report to the others. Undefined if the next report must be whole. */
   #sent: (Pick<OutcomeReport, 'history' | 'epoch'> & { readonly to: number; readonly facts: string }) | undefined
   /** When the next report may be sent, and when the last one was. */
   #nextReportAt = Number.NEGATIVE_INFINITY

@@ -2,18 +2,18 @@
 // place of the log, and their replies. Out: a hash of this replica's state there, and the result of the comparison.
 
 import { createHash, randomInt } from 'node:crypto'
-import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError } from '../../core/errors.js'
-import type { Member } from '../../core/events.js'
-import { includesMember, keyOf, nodesInWords, sameMember } from '../../core/members.js'
-import { U32_MAX } from '../../core/validation/arguments.js'
-import { syncReplica } from '../commands.js'
-import type { ReplicaDriver } from '../driver.js'
-import type { DigestRequest, MachineReading } from '../machine/types.js'
-import { COMPARISON_NOTICE } from '../presence.js'
-import { sortedNodes } from './differences.js'
-import type { ApplicationMachine } from './machine.js'
-import { type Digest, encodeDigest } from './notices.js'
+import { CsError } from '../../base/cs-errors.js'
+import { ClusterError } from '../core/errors.js'
+import type { Member } from '../core/events.js'
+import { includesMember, keyOf, nodesInWords, sameMember } from '../core/members.js'
+import { U32_MAX } from '../core/validation/arguments.js'
+import { sortedNodes } from './application/differences.js'
+import type { ApplicationMachine } from './application/machine.js'
+import { type Digest, encodeDigest } from './application/notices.js'
+import { syncReplica } from './commands.js'
+import type { ReplicaDriver } from './driver.js'
+import type { DigestRequest, MachineReading } from './machine/types.js'
+import { COMPARISON_NOTICE } from './presence.js'
 
 /**
  * How long `verify` waits for a replica that receives the state, and for the replies. It adds twice the time that this
@@ -64,7 +64,7 @@ export class Verifier {
   }
 
   /** Call this after a `sync`. */
-  async verify(): Promise<Verification> {
+  async verify(signal: AbortSignal | undefined): Promise<Verification> {
     const driver = this.#driver
     const { algorithm, timers } = driver
     const until = timers.now() + VERIFY_WAIT_MS
@@ -72,6 +72,7 @@ export class Verifier {
       await timers.pause(POLL_MS)
     // A change of the membership may drop a request, or the reply of this replica.
     for (;;) {
+      signal?.throwIfAborted()
       const replies = await this.#ask()
       const own = replies.find(reply => sameMember(reply, this.#self))
       if (own !== undefined) return verdictOn(own, replies, algorithm.members, driver.name)
