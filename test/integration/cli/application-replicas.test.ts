@@ -75,7 +75,8 @@ describe("an application's replicas on real nodes", { skip: unless('loopback net
     const rooms = await replicate(node, 'rooms', { ...machine(), membersChanged })
     await eventually('the failure', () => rooms.state === 'closed')
     const { replicas } = (await (await fetch(`http://${address}/usage.json`)).json()) as { replicas: object[] }
-    assert.match(JSON.stringify(replicas[0]), /"name":"rooms","isReady":false,"problem":"it has stopped: .*no rooms/)
+    assert.match(JSON.stringify(replicas[0]), /"name":"rooms","isReady":false,"problem":"it has stopped: /)
+    assert.doesNotMatch(JSON.stringify(replicas), /no rooms/)
     assert.deepEqual(replicas[1], { name: 'seats', isReady: true, isDurable: true, index: 1, lag: 0, voters: [1] })
   })
 

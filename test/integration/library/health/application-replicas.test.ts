@@ -178,8 +178,11 @@ describe('a replica that has ended with an error', () => {
 
   it('fails readiness and health, logs why once, and lets its node restart', async t => {
     const { readiness, ready, health, metrics, checkRestart, logged } = await withFailure(t)
-    assert.match(await readiness(1), /^replica:seats: it has stopped: .*out of seats$/)
-    await assert.rejects(ready(1), /out of seats/)
+    assert.match(
+      await readiness(1),
+      /^replica:seats: it has stopped: its state machine has failed, and the log has the error$/,
+    )
+    await assert.rejects(ready(1), /its state machine has failed/)
     assert.match(await metrics(1), /^corosync_replica_ready\{name="replica:seats"\} 0$/m)
     assert.match((await health(1)).text, /^CRITICAL: replica:seats: it has stopped: [^\n]*$/)
     assert.match((await health(2)).text, /^WARNING: replica:seats: it does not run on node 1/)

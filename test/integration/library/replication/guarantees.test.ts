@@ -219,6 +219,8 @@ describe('a state on disk', () => {
     before.push(...(await nodes.openAll([2, 3], { directory: 'own' })))
     await nodes.does([before[0]!.replica.addVoter(2), before[0]!.replica.addVoter(3)])
     await nodes.closeAll(before)
+    // Until its restart, the node reports its directory, and the others would create no state.
+    await nodes.test.restart(1)
     const running = await nodes.openAll([2, 3], GUARANTEES.memory)
     await nodes.write(running, 'x', 'x')
     await nodes.test.partition([1])
