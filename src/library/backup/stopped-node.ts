@@ -108,7 +108,7 @@ async function backupKeptState(path: string, { service, prefix, files }: KeptSta
 }
 
 interface FoundDirectories extends Pick<BackupInfo, 'uncovered'> {
-  /** Those that have a state, by their names in the backup. */
+  /** The replicas that have a state, by their names in the backup. */
   readonly directories: ReadonlyMap<string, string>
 }
 

@@ -25,7 +25,7 @@ export interface StoppedReplica {
   readonly machine: ApplicationMachine<unknown>
   readonly hasMajority: boolean
   readonly comparison: ReplicaComparison
-  /** Why it has ended. Undefined while it restarts after an outage. */
+  /** Why it has closed. Undefined while it restarts after an outage. */
   readonly error: Error | undefined
 }
 

@@ -60,8 +60,8 @@ export function copySnapshot(
 
 export function unversionedChunksError(): TypeError {
   return new TypeError(
-    'snapshot may return chunks only if meta.version is at least 1: ' +
-      'declare supportedVersion, and return the whole state at version 0',
+    'the result of snapshot must be bytes or a string while meta.version is 0; ' +
+      'to return chunks, declare supportedVersion',
   )
 }
 

@@ -14,7 +14,7 @@ const REPORT = 1
 const DIGEST = 2
 const Flag = { WHOLE: 1, EXACT: 2, OUTVOTED: 4, ACKNOWLEDGED: 8 } as const
 
-/** What a replica has concluded from the reports of the others. */
+/** The conclusion of a replica from the reports of the others. */
 export interface OutcomeFinding {
   /** The first command at which it differs from another replica, or from the majority if it is outvoted. */
   readonly index: number

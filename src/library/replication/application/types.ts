@@ -30,7 +30,7 @@ export interface RestoreMeta extends MachineMeta {
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
-/** What `snapshot` returns: the whole state, or its chunks. */
+/** The result of `snapshot`: the whole state, or its chunks. */
 export type Snapshot = Bytes | PromiseLike<Bytes> | Iterable<Bytes> | AsyncIterable<Bytes>
 
 /**
@@ -65,6 +65,6 @@ export interface StateMachine<Result, Saved = Uint8Array> {
    * replica, so it may change the state, for example to release the locks of replicas that left.
    */
   membersChanged?(change: ReplicasChange, meta: MachineMeta): void
-  /** What `verify` compares instead of the snapshot. Add it if equal states can have different snapshots. */
+  /** Bytes that `verify` compares instead of the snapshot. Add it if equal states can have different snapshots. */
   digest?(meta: MachineMeta): Bytes | PromiseLike<Bytes>
 }

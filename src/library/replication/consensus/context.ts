@@ -49,7 +49,7 @@ export interface ConsensusOutput {
   snapshot(done: (state: Uint8Array | SnapshotView) => void): void
   /** The same for a transfer, if that needs more checks than an image. */
   snapshotToSend?(done: (state: Uint8Array | SnapshotView) => void): void
-  /** False while the log must keep its version. The owner calls `hostsChanged` when that may have ended. */
+  /** False while the log must keep its version. The owner calls `hostsChanged` when that may have changed. */
   mayRise?(): boolean
   /**
    * The state is too large to transfer. Called on the donor and on the replicas that wait for the state. Commits
