@@ -22,6 +22,7 @@ if (RESTORE) await restoreBackup(RESTORE, { ...options, config })
 const cluster = await (nodeId === undefined
   ? joinCluster({ ...options, member: NODES.split(','), address: ADDRESS, port: config.port })
   : startNode({ ...options, config }))
+cluster.once('end', error => error && process.exit(1)) // For example, this node was removed.
 const seats = new Seats(Number(RELEASE)).setMaxListeners(0)
 const replica = await replicate(cluster, 'seats', seats, {
   ...(HOLD_VERSION && { holdVersion: Number(HOLD_VERSION) }),

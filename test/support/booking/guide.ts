@@ -140,7 +140,7 @@ class GuideRun {
     await this.#hosts[1]!.administer('/remove?1')
     const { child } = this.#hosts.shift()!
     await child.until(/This node stops: node 1 was removed/, this.#site.stallMs)
-    await child.stop()
+    await child.ended
     await this.#kill(this.#hosts.slice(0, (this.#hosts.length - 1) >> 1), NEW)
   }
 

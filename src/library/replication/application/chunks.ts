@@ -2,7 +2,7 @@
 // the result of `snapshot`, or the chunks for `restore`. Out: a copy of that result, or an async iterable.
 
 import type { Timer } from '../../core/timers.js'
-import { argumentBytes, isPromise } from '../../core/validation/arguments.js'
+import { ArgumentError, argumentBytes, isPromise } from '../../core/validation/arguments.js'
 import { MAX_SNAPSHOT_BYTES } from '../consensus/transfer/transfer.js'
 import type { CallWatch, MachineHost } from './call-watch.js'
 import { SnapshotChunks } from './snapshot-format.js'
@@ -59,9 +59,8 @@ export function copySnapshot(
 }
 
 export function unversionedChunksError(): TypeError {
-  return new TypeError(
-    'the result of snapshot must be bytes or a string while meta.version is 0; ' +
-      'to return chunks, declare supportedVersion',
+  return new ArgumentError(
+    'the result of snapshot must be bytes or a string at version 0, not an iterable: chunks need supportedVersion',
   )
 }
 
