@@ -52,8 +52,15 @@ export async function checkFinalize(
 ): Promise<void> {
   // A node that was just partitioned still sees all voters, so this waits for the new ring.
   await Promise.all(replicas.map(([, { driver }]) => driver?.presence.reachAll()))
-  const refused = await lastingReasons(cluster, replicas, CHECK_MS, whyNotFinalize)
-  if (refused.length > 0) throw finalizeRefusal(toLines(refused).join('; '))
+  const check = async (timeoutMs: number, reasonOf: typeof whyNotFinalize): Promise<void> => {
+    const refused = await lastingReasons(cluster, replicas, timeoutMs, reasonOf)
+    if (refused.length > 0) throw finalizeRefusal(toLines(refused).join('; '))
+  }
+  await check(CHECK_MS, whyNotFinalize)
+  const behind = replicas.filter(([, replica]) => !hasSwitched(replica))
+  const trials = new Map(behind.map(([, replica]) => [replica, controlOf(replica)?.tryUpgrade()]))
+  await check(SWITCH_MS, replica => (trials.get(replica)?.() === false ? 'its snapshot() has not finished' : undefined))
+  await check(CHECK_MS, whyNotFinalize)
 }
 
 /** Resolves with the replicas that have switched, once that is committed and stored. */

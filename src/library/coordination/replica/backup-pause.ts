@@ -37,7 +37,9 @@ export function withBackupPause<Result>(
     Required<Pick<LogMachine<Result>, 'restoreInSteps'>> &
     ServiceMachine & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
-): Required<Omit<LogMachine<Result | Promise<Result>, GivenSnapshot>, 'stamped' | 'stateBegan' | 'expectOutcomes'>> &
+): Required<
+  Omit<LogMachine<Result | Promise<Result>, GivenSnapshot>, 'stamped' | 'stateBegan' | 'expectOutcomes' | 'trySnapshot'>
+> &
   ServiceMachine {
   /** The end of the pause; 0 when there is none. */
   let until = 0

@@ -133,8 +133,12 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   }
 
   /** Takes a snapshot, and passes a copy to `use`. Call it only through the queue, between two commands. */
-  readSnapshot<Value>(use: (chunks: SnapshotChunks) => Value | PromiseLike<Value>): MachineReading<Value> {
-    const { calls, version } = this
+  readSnapshot<Value>(
+    use: (chunks: SnapshotChunks) => Value | PromiseLike<Value>,
+    version = this.version,
+  ): MachineReading<Value> {
+    const { calls } = this
+    const isPresent = version === this.version
     const began = calls.now()
     let release = (): void => {}
     const released = new Promise<void>(resolve => {
@@ -147,11 +151,13 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
       calls.progressed(released)
     }
     const taken = (copy: SnapshotChunks): Value | PromiseLike<Value> => {
-      calls.snapshotTaken(began)
+      if (isPresent) calls.snapshotTaken(began)
       return use(copy)
     }
     const failed = (cause: unknown): never => {
-      throw this.#isClosed ? cause : calls.snapshotFailed(cause)
+      if (isPresent) throw this.#isClosed ? cause : calls.snapshotFailed(cause)
+      const reason = cause instanceof Error ? cause.message : cause
+      throw new Error(`its snapshot() has failed at version ${version}: ${reason}`, { cause })
     }
     let copy: SnapshotChunks | Promise<SnapshotChunks>
     try {
@@ -164,6 +170,10 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     calls.await('snapshot', released)
     const watched = unlessStalled(copy, released, this.#host.timers, () => chunks)
     return Object.assign(watched.then(taken, failed), /* rule: commands-wait-for-release */ { released })
+  }
+
+  trySnapshot(version: number | undefined): MachineReading<void> {
+    return this.readSnapshot(() => {}, version)
   }
 
   /** Like `readSnapshot`, for the bytes that `verify` compares. */

@@ -49,8 +49,8 @@ export interface ConsensusOutput {
   snapshot(done: (state: Uint8Array | SnapshotView) => void): void
   /** The same for a transfer, if that needs more checks than an image. */
   snapshotToSend?(done: (state: Uint8Array | SnapshotView) => void): void
-  /** False while the log must keep its version. The owner calls `hostsChanged` when that may have changed. */
-  mayRise?(): boolean
+  /** False while the log must not rise to this level. The owner calls `hostsChanged` when that may have changed. */
+  mayRise?(level: number): boolean
   /**
    * The state is too large to transfer. Called on the donor and on the replicas that wait for the state. Commits
    * continue without those replicas. The transfer is retried when a replica joins or the ring changes.

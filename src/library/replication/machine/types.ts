@@ -54,6 +54,8 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   stateBegan?(index: number): void
   /** The `outcomes` of the snapshot that the next `restore` gets, if that is this replica's own image. */
   expectOutcomes?(outcomes: Uint8Array | undefined): void
+  /** Takes a snapshot at this version, or else at the present one, and throws it away. Services have none. */
+  trySnapshot?(version: number | undefined): MachineReading<void>
   membersChanged?(change: ReplicasChange): void
   /** The level, with any version, of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
@@ -232,6 +234,8 @@ export interface MajorityControl {
   readonly holderNodes: readonly number[]
   /** Undefined while this replica follows no log. */
   readonly upgrade: UpgradeState | undefined
+  /** Tries the snapshots that a finalize needs. The result tells if that has ended. A failure appears in `upgrade`. */
+  tryUpgrade(): () => boolean
   /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */
   finalize(): void
   readonly handover: HandoverState

@@ -218,8 +218,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       service !== undefined,
       options.stepBytes,
     )
-    if (service === undefined && directory !== undefined)
-      this.#trial = new SnapshotTrial(this.#machine, () => this.hostsChanged())
+    const trySnapshot = options.machine.trySnapshot?.bind(options.machine)
+    if (trySnapshot !== undefined) {
+      this.#trial = new SnapshotTrial(
+        (version, done, failed) => this.#machine.inspect(() => trySnapshot(version), done, failed),
+        directory !== undefined,
+        () => this.hostsChanged(),
+      )
+    }
     const { output } = options
     let stall: Error | undefined
     directory?.attach(this.#core, {
@@ -403,6 +409,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const reason = this.#trial?.error && `the replica on node ${this.#self.nodeId}: ${this.#trial.error.message}`
     if (state === undefined || reason === undefined || state.version === state.supportedVersion) return state
     return { ...state, blockedReason: reason, finalizeRefusal: reason }
+  }
+
+  tryUpgrade(): () => boolean {
+    this.#trial?.start(this.#options.versions?.supported ?? 0)
+    this.#scheduleSteps()
+    return () => this.#trial?.isRunning !== true
   }
 
   finalize(): void {
@@ -899,8 +911,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     else this.#options.output.failed(error)
   }
 
-  mayRise(): boolean {
-    return this.#trial?.allows() ?? true
+  mayRise(level: number): boolean {
+    return this.#trial?.allows(machineVersionOf(level)) ?? true
   }
 
   get isApplied(): boolean {

@@ -204,6 +204,41 @@ describe('a snapshot() that throws', () => {
     assert.equal(upgraded[0]!.replica.version, 1)
   })
 
+  for (const [kind, options] of Object.entries({
+    'by itself': {},
+    'in memory': { directory: undefined, fsync: undefined, memoryOnly: true },
+    'by a finalize': { holdVersion: 1 },
+  })) {
+    it(`at the new version prevents the rise ${kind}`, async t => {
+      let [supportedVersion, failsAt] = [1, 2]
+      const snapshot = ({ version }: SnapshotMeta): string => {
+        if (version === failsAt) throw new Error('no BigInt')
+        return '[]'
+      }
+      const create = () => Object.assign(new List(), { supportedVersion, snapshot })
+      const { test, all, open, logged } = await site(t, create, options as ReplicaOptions)
+      supportedVersion = 2
+      const upgraded = []
+      for (const [i, { replica }] of all.entries()) {
+        await test.advanceUntil(replica.close())
+        upgraded.push(await open(i + 1))
+        await test.advanceUntil(upgraded[i]!.replica.sync())
+      }
+      await test.advance(5000)
+      const { replica, submit } = upgraded[0]!
+      const message = /^cannot finalize .* snapshot\(\) has failed at version 2: no BigInt/
+      await assert.rejects(test.advanceUntil(replica.finalizeUpgrade()), { code: 'CS_ERR_TRY_AGAIN', message })
+      assert.match(JSON.stringify(await test.advanceUntil(test.node(1).upgradeStatus())), /at version 2: no BigInt/)
+      await submit('a')
+      assert.deepEqual([replica.version, logged(/can neither send/)], [1, []])
+      failsAt = -1
+      await test.advance(31_000)
+      assert.equal(replica.version, 'holdVersion' in options ? 1 : 2)
+      await test.advanceUntil(replica.finalizeUpgrade())
+      assert.equal(replica.version, 2)
+    })
+  }
+
   it('on a receiver delays only its vote', async t => {
     const { test, all, open } = await site(t, () => new List())
     await test.advanceUntil(all[2].replica.close())
