@@ -56,6 +56,8 @@ export class ReplicaComparison {
   readonly #differences: Differences
   #driver: ReplicaDriver<unknown> | undefined
   #finding: OutcomeFinding | undefined
+  /** While the state is marked as disputed: the command up to which a majority must agree with it. */
+  #disputedUpTo: number | undefined
   /** The last report to the others. Undefined if the next report must be whole. */
   #sent: (Pick<OutcomeReport, 'history' | 'epoch'> & { readonly to: number; readonly facts: string }) | undefined
   /** When the next report may be sent, and when the last one was. */
@@ -88,14 +90,17 @@ export class ReplicaComparison {
         else this.#reviewSoon()
       },
       holdSnapshot: release => this.#hold(release),
+      disputedStateReplaced: () => this.#disputedStateReplaced(),
       digestRequested: request => this.verifier.answer(request),
     }
   }
 
-  /** The optimistic algorithm compares nothing. */
-  attach(driver: ReplicaDriver<unknown>): void {
-    if (driver.algorithm.control === undefined) return
+  /** The optimistic algorithm compares nothing. `previous` had the same state machine before an outage. */
+  attach(driver: ReplicaDriver<unknown>, previous: ReplicaComparison | undefined): void {
+    const { control } = driver.algorithm
+    if (control === undefined) return
     this.#driver = driver
+    if (previous !== undefined) control.isDisputed ||= previous.#control?.isDisputed === true
     this.verifier.attach(driver)
     this.#outcomes.onChange = () => this.#reviewSoon()
     driver.presence.comparison = {
@@ -156,8 +161,8 @@ export class ReplicaComparison {
   }
 
   #reviewSoon(): void {
-    if (this.#timer === undefined && (this.#differences.hasReports || this.#differences.wanted >= 0))
-      this.#reviewAfter(0)
+    if (this.#timer !== undefined) return
+    if (this.#differences.hasReports || this.#differences.wanted >= 0 || this.#control?.isDisputed) this.#reviewAfter(0)
   }
 
   #reviewAfter(ms: number): void {
@@ -175,6 +180,7 @@ export class ReplicaComparison {
     if (history !== undefined) {
       this.#differences.compare(history)
       this.#conclude()
+      this.#markDispute()
       const isAnnounced = returned?.isOutvoted && returned.hasAcknowledged === this.#finding?.hasAcknowledged
       // All replicas read the announcements in one order, and the sender of one no longer votes. So whenever a replica
       // stops, a majority remains.
@@ -210,6 +216,30 @@ export class ReplicaComparison {
     if (isNew) this.#alert(`The replicas '${this.#name}' ${text}. ${REPAIR}.`)
   }
 
+  /** The mark outlasts the finding, which ends as soon as the other replica is out of reach. */
+  #markDispute(): void {
+    const control = this.#control!
+    control.isDisputed ||= this.#isDisputed
+    if (!control.isDisputed) return
+    this.#disputedUpTo ??= this.#outcomes.to
+    if (this.#isDisputed) return
+    // rule: agreement-ends-dispute
+    const isAgreed = this.#differences.isConfirmed(this.#self.nodeId, this.#voters, this.#disputedUpTo, true)
+    if (!isAgreed) return
+    control.isDisputed = false
+    this.#disputedUpTo = undefined
+  }
+
+  #disputedStateReplaced(): void {
+    this.#disputedUpTo = undefined
+    const message =
+      `The replica '${this.#name}' on node ${this.#self.nodeId} has differed from another, and now gets the state ` +
+      `of another replica. The effects of commands that it has acknowledged may be lost. ${REPAIR}.`
+    this.#alert(message)
+    // A listener may close the replica, which is in the middle of the transfer.
+    queueMicrotask(() => invokeCallback(() => this.#cluster.emit('stateLost', { service: this.#name, message })))
+  }
+
   #announced({ nodeId }: Member, { index, hasAcknowledged }: OutcomeFinding): void {
     const cluster = this.#cluster
     const loss = hasAcknowledged ? ' It has acknowledged that command or later ones, whose effects may be lost.' : ''
@@ -233,7 +263,7 @@ export class ReplicaComparison {
     const isLost = this.#isInFlight && now >= this.#nextReportAt
     if (isLost || this.#sent?.history !== history || this.#sent.epoch !== epoch) this.#sent = undefined
     const reported = this.#sent?.to ?? -1
-    const asked = this.#held.at(-1)?.index ?? 0
+    const asked = Math.max(this.#held.at(-1)?.index ?? 0, this.#disputedUpTo ?? 0)
     const facts = JSON.stringify([this.#finding, asked])
     const isDue = (wanted > reported && to > reported) || facts !== (this.#sent?.facts ?? '[null,0]')
     // Each further millisecond may acknowledge a command with the wrong state.

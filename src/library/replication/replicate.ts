@@ -187,7 +187,7 @@ export class Replica<Result> {
           path: directory?.path,
           onDiscarded: lost => options.onDiscarded?.(lost, this),
         })
-        comparison.attach(driver)
+        comparison.attach(driver, this.#comparison)
         this.#comparison = comparison
         return driver
       },

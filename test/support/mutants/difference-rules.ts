@@ -16,6 +16,11 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
     ],
     'although the others have restarted': [['a close hides a difference', skip('image-keeps-outcomes')]],
     'replaces its large image': [['a received state gets the old record', skip('transfer-drops-stored-outcomes')]],
+    'that is replaced after a close': [
+      ['a restart forgets a dispute', skip('dispute-outlasts-restart')],
+      ['the files of a disputed state are deleted', skip('disputed-state-is-kept')],
+    ],
+    'once they are repaired': [['a dispute never ends', set('agreement-ends-dispute', 'false')]],
     'give no state to a third': [['a disputed state is sent', force('disputed-state-is-not-sent', false)]],
     'gets the state of the majority at its restart': [
       ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],

@@ -139,10 +139,14 @@ export class Differences {
     return this.#peers.some(peer => keyOf(peer) === keyOf(member) && peer.outcomes.to >= index)
   }
 
-  /** True if a majority of the voters, with the node of this replica, has applied that command and does not differ. */
-  isConfirmed(nodeId: number, voters: readonly number[], index: number): boolean {
+  /**
+   * True if a majority of the voters, with the node of this replica, has applied that command and does not differ. With
+   * `mayInherit`, a replica also counts if it has received the command in a snapshot.
+   */
+  isConfirmed(nodeId: number, voters: readonly number[], index: number, mayInherit = false): boolean {
     const agreeing = this.#peers.filter(
-      ({ outcomes, compared, mismatch }) => outcomes.from < index && compared >= index && mismatch === undefined,
+      ({ outcomes, compared, mismatch }) =>
+        (mayInherit || outcomes.from < index) && compared >= index && mismatch === undefined,
     )
     return countVoters(voters, new Set([nodeId, ...agreeing.map(peer => peer.nodeId)])) >= majorityOf(voters)
   }

@@ -71,15 +71,17 @@ export interface SavedReplica {
   readonly isUncompared?: boolean | undefined
   /** See `ReplicaStorage.markOutvoted`. */
   readonly isOutvoted?: boolean | undefined
+  /** See `ReplicaStorage.markDisputed`. */
+  readonly isDisputed?: boolean | undefined
   /** The `outcomes` of the view from which the image was written. */
   readonly outcomes?: Uint8Array | undefined
 }
 
 /**
  * `discarded`: a replaced log has committed writes that its successor lacks. `uncompared`: it may have some.
- * `outvoted`: its state machine differed from a majority's.
+ * `outvoted`: its state machine differed from a majority's. `disputed`: from another, and no majority has decided.
  */
-export type KeepReason = 'discarded' | 'uncompared' | 'outvoted'
+export type KeepReason = 'discarded' | 'uncompared' | 'outvoted' | 'disputed'
 
 /**
  * Stores data asynchronously and in order, and reports completion with `ConsensusCore.stored` and
@@ -97,6 +99,8 @@ export interface ReplicaStorage {
   markCompared?(isCompared: boolean): void
   /** Records that the state machine differs from a majority's, until a later start has stored another state. */
   markOutvoted?(): void
+  /** Records whether the state machine differs from another one, without a majority on either side. */
+  markDisputed?(isDisputed: boolean): void
   /** Keeps the stored log for the operator when the next image replaces it. */
   keepReplaced?(reason: KeepReason): void
   /**

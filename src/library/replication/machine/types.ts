@@ -131,6 +131,8 @@ export interface ReplicaOutput {
   failed(error: unknown): void
   /** A snapshot leaves this replica only after `release`. Calls are released in order, at the latest at the close. */
   holdSnapshot?(release: SnapshotRelease): void
+  /** The state of another replica replaces one that `isDisputed`. */
+  disputedStateReplaced?(): void
   /** The log is committed up to the place of this request, and no further. */
   digestRequested?(request: DigestRequest): void
   /** A member of the group is not a replica, and is ignored from now on. */
@@ -273,6 +275,8 @@ export interface MajorityControl {
   readonly appliedHistory: string | undefined
   /** Closes this replica, whose state differs from a majority's. Its next start needs the state of another one. */
   stopAsOutvoted(error: Error): void
+  /** The state has differed from another, and no majority has agreed with it since. The directory records this. */
+  isDisputed: boolean
   /** Every member holds the log, as a replica or as a witness. */
   readonly haveAllMembersLog: boolean
   /** Asks for `digestRequested` on all followers, before any later `sync`. A change of the members may drop it. */

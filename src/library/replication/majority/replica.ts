@@ -150,6 +150,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   /** The timer that runs until `#awaitedLength` is committed. */
   #timer: 'reportTimer' | 'commitTimer' = 'reportTimer'
   #hasRing = false
+  #isDisputed = false
   #isStepping = false
   #isReviewDeferred = false
   /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
@@ -245,6 +246,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     })
     const found = directory?.takeFound()
     options.machine.expectOutcomes?.(found?.saved.outcomes)
+    // rule: dispute-outlasts-restart
+    this.#isDisputed = found?.saved.isDisputed ?? false
     if (found !== undefined) this.#core.resume(found.saved)
     if (!this.isBlank) this.#logFound()
   }
@@ -496,9 +499,19 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return isCurrent ? this.#core.kernel.log.stateId.join('.') : undefined
   }
 
+  get isDisputed(): boolean {
+    return this.#isDisputed
+  }
+
+  set isDisputed(isDisputed: boolean) {
+    if (isDisputed !== this.#isDisputed) this.#options.directory?.markDisputed?.(isDisputed)
+    this.#isDisputed = isDisputed
+  }
+
   stopAsOutvoted(error: Error): void {
     // rule: outvoted-replica-marks-directory
     this.#options.directory?.markOutvoted?.()
+    this.isDisputed = false
     this.#options.output.failed(error)
   }
 
@@ -953,6 +966,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       // rule: transfer-drops-stored-outcomes
       this.#options.machine.expectOutcomes?.(undefined)
       receiver.install(index)
+      if (!this.#isDisputed) return
+      // rule: disputed-state-is-kept
+      this.#options.directory?.keepReplaced?.('disputed')
+      this.isDisputed = false
+      this.#options.output.disputedStateReplaced?.()
     }
     return { ...receiver, install }
   }

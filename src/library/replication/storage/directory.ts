@@ -154,6 +154,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #hasDiverged: boolean
   #isCompared: boolean
   #isOutvoted = false
+  #isDisputed: boolean
   readonly #kept: KeptFiles
   /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
   #listed: ReadonlySet<string>
@@ -241,6 +242,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#manifestRecord = manifest
     this.#manifest = { ...manifest.found, unreadable: saved.unreadable }
     this.#hasDiverged = saved.hasDiverged ?? false
+    this.#isDisputed = saved.isDisputed ?? false
     this.#isCompared = !saved.isUncompared
     this.#kept = found.kept
     if (this.space !== undefined) this.space.kept = found.kept
@@ -326,8 +328,9 @@ export class ReplicaDirectory implements ReplicaStorage {
   /** A disk error may have dropped that update of the manifest. */
   async #recordDivergence(): Promise<void> {
     try {
-      const { hasDiverged, isOutvoted } = this.#manifest
-      const isMissing = (this.#hasDiverged && !hasDiverged) || (this.#isOutvoted && !isOutvoted)
+      const { hasDiverged, isOutvoted, isDisputed } = this.#manifest
+      const isMissing =
+        (this.#hasDiverged && !hasDiverged) || (this.#isOutvoted && !isOutvoted) || (this.#isDisputed && !isDisputed)
       if (isMissing && !this.#isRemoved) await this.#writeManifest({})
       setUnrecordedDivergence(this.path, this.directoryId, false)
     } catch (error) {
@@ -401,6 +404,11 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   markOutvoted(): void {
     this.#isOutvoted = true
+    this.#updateManifest()
+  }
+
+  markDisputed(isDisputed: boolean): void {
+    this.#isDisputed = isDisputed
     this.#updateManifest()
   }
 
@@ -638,8 +646,10 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   async #writeManifest(changes: Partial<Manifest>): Promise<void> {
     // The core's flag is about its new log. After a crash, the files of the old one must still be kept.
-    const isCompared = this.#isCompared && !this.#kept.isRequestedFor(changes.state ?? this.#manifest.state)
-    const manifest = { ...this.#manifest, ...changes, hasDiverged: this.#hasDiverged, isCompared }
+    const isOld = this.#kept.isRequestedFor(changes.state ?? this.#manifest.state)
+    const isCompared = this.#isCompared && !isOld
+    const isDisputed = this.#isDisputed || (isOld && this.#manifest.isDisputed)
+    const manifest = { ...this.#manifest, ...changes, hasDiverged: this.#hasDiverged, isCompared, isDisputed }
     if (this.#isOutvoted) manifest.isOutvoted = true
     this.#listed = new Set([...this.#listed, ...listedFiles(manifest)])
     await this.#manifestRecord.write(manifest)

@@ -18,6 +18,7 @@ const REASONS: Record<KeepReason, string> = {
   discarded: 'has acknowledged writes that the other nodes lack',
   uncompared: 'could not be verified against that of the other nodes, and may have writes that they lack',
   outvoted: 'differs from that of a majority',
+  disputed: 'differs from that of another replica, and may have effects of commands that the other lacks',
 }
 const NO_SPACE = 'the volume is short of space'
 

@@ -53,7 +53,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
   const promise = await MirroredRecord.read(files, PROMISE_FILE, PROMISE)
   const manifest = await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)
   checkPresent(/* rule: listed-file-must-exist */ listedFiles(manifest.found))
-  const { state, logs, closed, isDamaged, hasDiverged, isCompared, isOutvoted } = manifest.found
+  const { state, logs, closed, isDamaged, hasDiverged, isCompared, isOutvoted, isDisputed } = manifest.found
   const image = state === 0 ? undefined : await readImage(files, state, inlineBytes)
   const imageLength = image?.length ?? 0
   const outcomes = image && names.has(outcomesFile(state)) && (await readOutcomes(files, state, image.history))
@@ -109,6 +109,7 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
     isDamaged,
     ...(hasDiverged && { hasDiverged }),
     ...(isOutvoted && { isOutvoted }),
+    ...(isDisputed && { isDisputed }),
     ...(outcomes && { outcomes }),
     ...(state > 0 && !isCompared && { isUncompared: true }),
   }

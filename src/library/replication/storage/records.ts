@@ -54,6 +54,8 @@ export interface Manifest {
   readonly isCompared?: boolean | undefined
   /** The state of an application differs from a majority's, but its log does not. Releases up to 0.5.0 ignore this. */
   readonly isOutvoted?: boolean | undefined
+  /** It differs from that of another replica, and no majority has decided. Releases up to 0.5.0 ignore this. */
+  readonly isDisputed?: boolean | undefined
 }
 
 /** Describes a batch: its place in the file, and its last entry. */
@@ -120,14 +122,15 @@ export const PROMISE: RecordCodec<Term> = { kind: BlockKind.PROMISE, write: writ
 
 export const MANIFEST: RecordCodec<Manifest> = {
   kind: BlockKind.MANIFEST,
-  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared, isOutvoted }) {
+  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared, isOutvoted, isDisputed }) {
     fields.u32(
       (closed ? 1 : 0) |
         (unreadable ? 2 : 0) |
         (isDamaged ? 4 : 0) |
         (hasDiverged ? 8 : 0) |
         (isCompared ? 16 : 0) |
-        (isOutvoted ? 32 : 0),
+        (isOutvoted ? 32 : 0) |
+        (isDisputed ? 64 : 0),
     )
     fields.u53(state)
     fields.u53(closed?.length ?? 0)
@@ -154,6 +157,7 @@ export const MANIFEST: RecordCodec<Manifest> = {
       ...((flags & 8) !== 0 && { hasDiverged: true }),
       ...((flags & 16) !== 0 && { isCompared: true }),
       ...((flags & 32) !== 0 && { isOutvoted: true }),
+      ...((flags & 64) !== 0 && { isDisputed: true }),
     }
   },
 }

@@ -358,6 +358,57 @@ describe('replicas that differ without a majority on either side', () => {
     assert.deepEqual([compared.length, skipped.map(({ nodeId }) => nodeId)], [2, [3]])
   })
 
+  async function disputed(t: TestContext, options: ReplicaOptions, thrower: number) {
+    const site = await siteOf(t, 3, {}, options)
+    await site.test.advanceUntil(witness(site.test.node(3), 'seats'))
+    await site.openAll({ [thrower]: THROWS }, [1, 2])
+    await site.submit(2, 'odd')
+    await site.settle()
+    return site
+  }
+
+  /** Node 2 misses a command, so that it needs a snapshot. */
+  async function fallBehind(site: Awaited<ReturnType<typeof siteOf>>, absence: string): Promise<void> {
+    if (absence === 'partition') await site.test.partition([2])
+    else await (absence === 'close' ? site.close(2) : site.test.kill(2))
+    await site.submit(1, 'later')
+    if (absence === 'kill') await site.test.restart(2)
+    await (absence === 'partition' ? site.test.heal() : site.open(2))
+    await site.test.advance(5000)
+    assert.deepEqual(site.app(2).list, site.app(1).list)
+  }
+
+  const UNSYNCED = { ...DURABLE, fsync: false }
+  for (const [absence, options] of [
+    ['partition', IN_MEMORY],
+    ['partition', UNSYNCED],
+    ['close', UNSYNCED],
+    ['kill', UNSYNCED],
+  ] as const) {
+    it(`report a state that is replaced after a ${absence}${options === IN_MEMORY ? ' in memory' : ''}`, async t => {
+      const site = await disputed(t, options, 1)
+      await fallBehind(site, absence)
+      assert.deepEqual([site.losses, site.loggers(/node 2 has differed .* may be lost/)], [[2], [2]])
+      await fallBehind(site, absence)
+      assert.deepEqual(site.losses, [2])
+      if (options === IN_MEMORY) return
+      const kept = (await site.files(2)).filter(name => /^kept-.-manifest/.test(name))
+      assert.deepEqual(kept, ['kept-1-manifest'])
+    })
+  }
+
+  for (const thrower of [1, 2]) {
+    it(`report no loss once they are repaired (node ${thrower} has thrown)`, async t => {
+      const site = await disputed(t, UNSYNCED, thrower)
+      await site.close(1)
+      const files = applicationDiskOf(site.test.node(1)).filesAt(DIRECTORY)
+      for (const name of await files.list()) await files.remove(name)
+      await site.openAll({}, [1])
+      await fallBehind(site, 'close')
+      assert.deepEqual(site.losses, [])
+    })
+  }
+
   it('keep a majority running if each throws for another command', async t => {
     const site = await siteOf(t, 3)
     await site.openAll({ 1: { throws: ['a'] }, 2: { throws: ['b'] }, 3: { throws: ['c'] } })
