@@ -1,7 +1,7 @@
 // Compares which commands threw with the other replicas of an application, for the life of one driver. In: the outcomes
 // of this replica, and the notices of the others. Out: reports, log messages, `stateLost`, and the stop of a replica
-// that differs from a majority. application/differences.ts decides. While no command throws, only a transfer or a
-// backup causes reports.
+// that differs from a majority. application/differences.ts decides. The reports also carry what `verify()` has
+// found. While no command throws, only that, a transfer or a backup causes reports.
 
 import { CsError } from '../../base/cs-errors.js'
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
@@ -13,8 +13,16 @@ import { nodesInWords, sameMember } from '../core/members.js'
 import type { Timer } from '../core/timers.js'
 import { Differences, firstOf, sortedNodes } from './application/differences.js'
 import type { ApplicationMachine } from './application/machine.js'
-import { decodeNotice, encodeOutcomeReport, type OutcomeFinding, type OutcomeReport } from './application/notices.js'
+import {
+  decodeNotice,
+  encodeOutcomeReport,
+  NO_VERDICT,
+  type OutcomeFinding,
+  type OutcomeReport,
+  type Verdict,
+} from './application/notices.js'
 import { type Outcomes, rangeAfter } from './application/outcomes.js'
+import { nextVerdict } from './application/verdict.js'
 import type { ReplicaDriver } from './driver.js'
 import type { MajorityControl, ReplicaOutput, SnapshotRelease } from './machine/types.js'
 import { COMPARISON_NOTICE } from './presence.js'
@@ -58,6 +66,7 @@ export class ReplicaComparison {
   #finding: OutcomeFinding | undefined
   /** While the state is marked as disputed: the command up to which a majority must agree with it. */
   #disputedUpTo: number | undefined
+  #verdict = NO_VERDICT
   /** The last report to the others. Undefined if the next report must be whole. */
   #sent: (Pick<OutcomeReport, 'history' | 'epoch'> & { readonly to: number; readonly facts: string }) | undefined
   /** When the next report may be sent, and when the last one was. */
@@ -77,7 +86,7 @@ export class ReplicaComparison {
     this.#outcomes = machine.outcomes
     this.#outcomes.nodeId = cluster.nodeId
     this.#differences = new Differences(machine.outcomes)
-    this.verifier = new Verifier(this.#self, machine)
+    this.verifier = new Verifier(this.#self, machine, (index, groups) => this.#verified(index, groups))
   }
 
   /** Adds this comparison to the output of a new algorithm. Call `attach` before the driver joins. */
@@ -100,7 +109,10 @@ export class ReplicaComparison {
     const { control } = driver.algorithm
     if (control === undefined) return
     this.#driver = driver
-    if (previous !== undefined) control.isDisputed ||= previous.#control?.isDisputed === true
+    if (previous !== undefined) {
+      control.isDisputed ||= previous.#control?.isDisputed === true
+      this.#verdict = previous.#verdict
+    }
     this.verifier.attach(driver)
     this.#outcomes.onChange = () => this.#reviewSoon()
     driver.presence.comparison = {
@@ -113,7 +125,7 @@ export class ReplicaComparison {
   get unresolvedDifference(): string | undefined {
     if (this.difference !== undefined) return `its replicas ${this.difference.text}`
     const nodes = this.#cluster.nodes.filter(node => this.#outvoted.has(node))
-    if (nodes.length === 0) return undefined
+    if (nodes.length === 0) return this.#verdictText && `its replicas ${this.#verdictText}`
     return `it differs from a majority on ${nodesInWords(nodes)}, and must be restarted there`
   }
 
@@ -139,6 +151,8 @@ export class ReplicaComparison {
     const isOwn = sameMember(from, this.#self)
     if (isOwn) this.#returned()
     else this.#differences.hear(from, notice)
+    // rule: replicas-share-verdict
+    this.#adopt(notice.verdict)
     const { finding } = notice
     if (finding?.isOutvoted) this.#announced(from, finding)
     this.#review(isOwn ? finding : undefined)
@@ -162,7 +176,8 @@ export class ReplicaComparison {
 
   #reviewSoon(): void {
     if (this.#timer !== undefined) return
-    if (this.#differences.hasReports || this.#differences.wanted >= 0 || this.#control?.isDisputed) this.#reviewAfter(0)
+    const hasFacts = this.#control?.isDisputed || this.#verdict.serial > 0
+    if (hasFacts || this.#differences.hasReports || this.#differences.wanted >= 0) this.#reviewAfter(0)
   }
 
   #reviewAfter(ms: number): void {
@@ -264,8 +279,8 @@ export class ReplicaComparison {
     if (isLost || this.#sent?.history !== history || this.#sent.epoch !== epoch) this.#sent = undefined
     const reported = this.#sent?.to ?? -1
     const asked = Math.max(this.#held.at(-1)?.index ?? 0, this.#disputedUpTo ?? 0)
-    const facts = JSON.stringify([this.#finding, asked])
-    const isDue = (wanted > reported && to > reported) || facts !== (this.#sent?.facts ?? '[null,0]')
+    const facts = JSON.stringify([this.#finding, asked, this.#verdict.serial])
+    const isDue = (wanted > reported && to > reported) || facts !== (this.#sent?.facts ?? '[null,0,0]')
     // Each further millisecond may acknowledge a command with the wrong state.
     const isUrgent = this.#finding?.isOutvoted === true && !this.#isInFlight
     if (isDue && (isUrgent || now >= this.#nextReportAt)) {
@@ -275,13 +290,60 @@ export class ReplicaComparison {
       this.#isInFlight = true
       this.#lastReportAt = now
       this.#nextReportAt = now + RESEND_MS
-      const bytes = encodeOutcomeReport({ history, epoch, range, isWhole, asked, finding: this.#finding })
+      const bytes = encodeOutcomeReport({
+        history,
+        epoch,
+        range,
+        isWhole,
+        asked,
+        finding: this.#finding,
+        verdict: this.#verdict,
+      })
       this.#driver!.presence.notify(bytes, COMPARISON_NOTICE).catch(() => {})
     } else if (isLost) this.#isInFlight = false
     outcomes.isWatched = wanted > (this.#sent?.to ?? -1)
     this.#timer?.cancel()
     this.#timer = undefined
     if (now < this.#nextReportAt) this.#reviewAfter(this.#nextReportAt - now)
+  }
+
+  // Differences that `verify` has found. They stop no replica, because equal states can have different snapshots.
+
+  async #verified(index: number, groups: readonly (readonly number[])[]): Promise<void> {
+    const { algorithm, presence } = this.#driver!
+    const holders = algorithm.established.map(({ nodeId }) => nodeId)
+    const verdict = nextVerdict(this.#verdict, index, groups, this.#voters, holders)
+    if (verdict === this.#verdict) return
+    this.#adopt(verdict)
+    // The caller may end its process at once.
+    this.#nextReportAt = Number.NEGATIVE_INFINITY
+    this.#review()
+    await presence.reachAll()
+  }
+
+  #adopt(verdict: Verdict): void {
+    if (verdict.serial <= this.#verdict.serial) return
+    const previous = this.#verdictText
+    this.#verdict = verdict
+    const text = this.#verdictText
+    if (text === previous) return
+    if (text !== undefined) this.#alert(`The replicas '${this.#name}' ${text}. ${REPAIR}.`)
+    else this.#cluster.context.log('notice', `verify() has found the replicas '${this.#name}' equal again.`)
+  }
+
+  /** Continues "The replicas 'name'". */
+  get #verdictText(): string | undefined {
+    const { index, nodes, suspects } = this.#verdict
+    if (nodes.length === 0) return undefined
+    const minority = suspects.length === 0 ? '' : `, with a majority against ${nodesInWords(suspects)}`
+    return `differ among ${nodesInWords(nodes)}: verify() has found different states after command ${index}${minority}`
+  }
+
+  /** True if `verify` has found a majority against this replica, and a better state is at hand. */
+  get #isSuspect(): boolean {
+    const isSuspect = ({ nodeId }: Member): boolean => this.#verdict.suspects.includes(nodeId)
+    if (!isSuspect(this.#self)) return false
+    return /* rule: last-state-is-not-withheld */ !this.#driver!.algorithm.established.every(isSuspect)
   }
 
   // Snapshots for another replica or a backup, which could pass a wrong state on.
@@ -322,7 +384,9 @@ export class ReplicaComparison {
     const { timer, release } = this.#held.shift()!
     timer.cancel()
     const isRefused = /* rule: disputed-state-is-not-sent */ this.#isDisputed
-    release(isRefused ? new Error(`it differs from the replica on ${nodesInWords(this.#finding!.nodes)}`) : undefined)
+    const isSuspect = /* rule: suspect-state-is-not-sent */ this.#isSuspect
+    if (isRefused) release(new Error(`it differs from the replica on ${nodesInWords(this.#finding!.nodes)}`))
+    else release(isSuspect ? new Error('verify() has found that it differs from a majority') : undefined)
   }
 
   #close(): void {

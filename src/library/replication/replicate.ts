@@ -319,7 +319,8 @@ export class Replica<Result> {
   /**
    * Checks that the replicas have the same state after the same command, while commands continue. Each one hashes its
    * `digest()`, or else its snapshot. Use it in tests, after a restart, to find an `apply` that is not deterministic.
-   * It needs a majority as quorum, and stops no replica.
+   * It needs a majority as quorum, and stops no replica. A difference makes `health` critical until a later call finds
+   * those nodes equal. Meanwhile, replicas that differ from a majority leave transfers and backups to the others.
    *
    * @throws `ClusterError` with the code `CS_ERR_BAD_OPERATION` if the states differ. It names the groups of nodes.
    * @throws `ClusterError` with the code `CS_ERR_TRY_AGAIN` without a quorum, or if no other replica has replied.

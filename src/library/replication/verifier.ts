@@ -44,13 +44,18 @@ interface Request {
   wake: () => void
 }
 
+/** Gets the groups of nodes whose states are equal after this command, before `verify` returns. */
+type OnCompared = (index: number, groups: readonly (readonly number[])[]) => Promise<void>
+
 export class Verifier {
   readonly #self: Member
   readonly #machine: ApplicationMachine<unknown>
+  readonly #onCompared: OnCompared
   readonly #requests = new Map<number, Request>()
   #attached: ReplicaDriver<unknown> | undefined
 
-  constructor(self: Member, machine: ApplicationMachine<unknown>) {
+  constructor(self: Member, machine: ApplicationMachine<unknown>, onCompared: OnCompared) {
+    this.#onCompared = onCompared
     this.#self = self
     this.#machine = machine
   }
@@ -75,7 +80,7 @@ export class Verifier {
       signal?.throwIfAborted()
       const replies = await this.#ask()
       const own = replies.find(reply => sameMember(reply, this.#self))
-      if (own !== undefined) return verdictOn(own, replies, algorithm.members, driver.name)
+      if (own !== undefined) return resultOf(own, replies, algorithm.members, driver.name, this.#onCompared)
     }
   }
 
@@ -169,7 +174,13 @@ export class Verifier {
 }
 
 /** Throws unless at least two replicas have replied, and all have the same state. */
-function verdictOn(own: Reply, all: readonly Reply[], members: readonly Member[], name: string): Verification {
+async function resultOf(
+  own: Reply,
+  all: readonly Reply[],
+  members: readonly Member[],
+  name: string,
+  onCompared: OnCompared,
+): Promise<Verification> {
   const { history, index } = own
   const replies = all.filter(reply => reply.history === history).sort((a, b) => a.nodeId - b.nodeId || a.pid - b.pid)
   const nodesOf = (some: readonly Member[]): string => nodesInWords(sortedNodes(some.map(({ nodeId }) => nodeId)))
@@ -180,6 +191,11 @@ function verdictOn(own: Reply, all: readonly Reply[], members: readonly Member[]
   }
   const stateOf = (reply: Reply): string => `${reply.index} ${reply.hash}`
   const groups = [...new Set(replies.map(stateOf))].map(state => replies.filter(reply => stateOf(reply) === state))
+  if (replies.length > 1)
+    await onCompared(
+      index,
+      groups.map(group => group.map(({ nodeId }) => nodeId)),
+    )
   // rule: verify-compares-states
   if (groups.length > 1) {
     const text = `the replicas '${name}' have different states after command ${index}: ${groups.map(nodesOf).join('; ')}`

@@ -21,6 +21,14 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
       ['the files of a disputed state are deleted', skip('disputed-state-is-kept')],
     ],
     'once they are repaired': [['a dispute never ends', set('agreement-ends-dispute', 'false')]],
+    'keeps a minority from passing': [
+      ['only the caller knows what verify has found', skip('replicas-share-verdict')],
+      ['a minority sends its state', force('suspect-state-is-not-sent', false)],
+    ],
+    'until it has compared all those': [
+      ['any equal nodes end a difference', set('verdict-needs-all-its-nodes', 'isEqual')],
+    ],
+    'does not withhold the last state': [['the last state is withheld', force('last-state-is-not-withheld', true)]],
     'give no state to a third': [['a disputed state is sent', force('disputed-state-is-not-sent', false)]],
     'gets the state of the majority at its restart': [
       ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],

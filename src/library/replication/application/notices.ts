@@ -2,8 +2,9 @@
 // ../presence.ts, where release 0.5.0 ignores them. Little-endian.
 //
 //   kind u32, and then
-//   REPORT  1  history as text, epoch f64, asked f64, flags u32, mismatch f64, differing nodes, and a range: from f64,
-//              to f64, untallied f64, tally u32, and the thrown commands as LEB128 distances, the first one from `from`
+//   REPORT  1  history as text, epoch f64, asked f64, flags u32, mismatch f64, differing nodes, a verdict (serial f64,
+//              index f64, nodes, suspects), and a range: from f64, to f64, untallied f64, tally u32, and the thrown
+//              commands as LEB128 distances, the first one from `from`
 //   DIGEST  2  asker (node u32, process u32), request u32, history as text, index f64, hash as text, error as text
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
@@ -26,6 +27,19 @@ export interface OutcomeFinding {
   readonly hasAcknowledged: boolean
 }
 
+/** The difference that `verify` has found. It has no nodes if there is none. */
+export interface Verdict {
+  /** A verdict replaces those with a lower number. */
+  readonly serial: number
+  /** The states have differed after this command. */
+  readonly index: number
+  readonly nodes: readonly number[]
+  /** The nodes whose states differed from those of a majority of the voters. */
+  readonly suspects: readonly number[]
+}
+
+export const NO_VERDICT: Verdict = { serial: 0, index: 0, nodes: [], suspects: [] }
+
 export interface OutcomeReport {
   readonly kind: 'report'
   /** The state id. Another history may have other commands at the same indexes. */
@@ -37,6 +51,7 @@ export interface OutcomeReport {
   /** The sender holds a snapshot back until the others have reported up to this command; or 0. */
   readonly asked: number
   readonly finding: OutcomeFinding | undefined
+  readonly verdict: Verdict
 }
 
 /** The reply to a request of `verify`. */
@@ -58,6 +73,7 @@ export function encodeOutcomeReport({
   isWhole,
   asked,
   finding,
+  verdict,
 }: Omit<OutcomeReport, 'kind'>): Uint8Array {
   const fields = new FieldWriter()
   fields.u32(REPORT)
@@ -72,6 +88,8 @@ export function encodeOutcomeReport({
   )
   fields.u53(finding?.index ?? 0)
   fields.list(finding?.nodes ?? [], node => fields.u32(node))
+  for (const number of [verdict.serial, verdict.index]) fields.u53(number)
+  for (const nodes of [verdict.nodes, verdict.suspects]) fields.list(nodes, node => fields.u32(node))
   writeRange(fields, range)
   return fields.finish()
 }
@@ -112,13 +130,15 @@ export function decodeNotice(bytes: Uint8Array): OutcomeReport | Digest | undefi
 function readReport(fields: FieldReader): OutcomeReport | undefined {
   const [history, epoch, asked] = [fields.text(), fields.u53(), fields.u53()]
   const flags = fields.u32()
+  const readNodes = (): readonly number[] => fields.list(4, () => fields.u32())
   const finding = {
     index: fields.u53(),
-    nodes: fields.list(4, () => fields.u32()),
+    nodes: readNodes(),
     isExact: (flags & Flag.EXACT) !== 0,
     isOutvoted: (flags & Flag.OUTVOTED) !== 0,
     hasAcknowledged: (flags & Flag.ACKNOWLEDGED) !== 0,
   }
+  const verdict = { serial: fields.u53(), index: fields.u53(), nodes: readNodes(), suspects: readNodes() }
   const range = readRange(fields)
   const isWhole = (flags & Flag.WHOLE) !== 0
   return (
@@ -130,6 +150,7 @@ function readReport(fields: FieldReader): OutcomeReport | undefined {
       isWhole,
       asked,
       finding: finding.nodes.length > 0 ? finding : undefined,
+      verdict,
     }
   )
 }

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { type ReplicaOptions, replicate, type StateMachine, witness } from '../../../../src/index.js'
+import { listReplicas } from '../../../../src/library/coordination/lifecycle/application-replicas.js'
+import { snapshotReplicas } from '../../../../src/library/operations/backup-replicas.js'
 import { THROWN_MAX } from '../../../../src/library/replication/application/outcomes.js'
 import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../../src/library/replication/outcome-comparison.js'
 import { applicationReplicas } from '../../../../src/library/replication/registry.js'
@@ -687,6 +689,58 @@ describe('verify', () => {
     site.app(2).list.push('random')
     await assert.rejects(site.verify(3), { code: 'CS_ERR_BAD_OPERATION', message: /command 1: nodes 1 3; node 2\./ })
     assert.equal(await site.submit(2, 'b'), 3)
+  })
+
+  async function suspected(t: TestContext, nodes = 3) {
+    const site = await siteOf(t, nodes)
+    await site.openAll()
+    await site.submit(1, 'a')
+    site.app(1).list.push('wrong')
+    await assert.rejects(site.verify(1), { code: 'CS_ERR_BAD_OPERATION' })
+    return Object.assign(site, {
+      showing: () => site.test.nodes.filter(node => listReplicas(node)[0]?.difference).map(({ nodeId }) => nodeId),
+      backUp: (nodeId: number) => site.test.advanceUntil(snapshotReplicas(site.test.node(nodeId))),
+      async empty(nodeId: number): Promise<void> {
+        await site.close(nodeId)
+        const files = applicationDiskOf(site.test.node(nodeId)).filesAt(DIRECTORY)
+        for (const name of await files.list()) await files.remove(name)
+        await site.openAll({}, [nodeId])
+      },
+    })
+  }
+
+  it('keeps a minority from passing its state on, even after its restart', async t => {
+    const site = await suspected(t)
+    await site.reopen(1)
+    assert.deepEqual(site.loggers(/differ among nodes 1 2 3: verify.* majority against node 1\./), [1, 2, 3])
+    await site.empty(3)
+    assert.deepEqual([site.app(1).list, site.app(3).list, site.showing()], [['a', 'wrong'], ['a'], [1, 2, 3]])
+    await assert.rejects(site.backUp(1), /verify\(\) has found that it differs from a majority/)
+    assert.equal((await site.backUp(2)).snapshots.length, 1)
+    await site.empty(1)
+    assert.deepEqual(site.showing(), [1, 2, 3])
+    await site.verify(2)
+    await site.settle()
+    assert.deepEqual([site.showing(), site.stopped(), (await site.backUp(1)).snapshots.length], [[], [], 1])
+  })
+
+  it('shows a difference until it has compared all those nodes', async t => {
+    const site = await suspected(t, 5)
+    await site.close(1)
+    await site.verify(2)
+    await site.settle()
+    assert.deepEqual(site.showing(), [2, 3, 4, 5])
+    await site.openAll({}, [1])
+    await assert.rejects(site.backUp(1), /differs from a majority/)
+  })
+
+  it('does not withhold the last state', async t => {
+    const site = await suspected(t)
+    for (const nodeId of [2, 3]) await site.close(nodeId)
+    await site.settle()
+    assert.ok(site.app(1).replica.forceRecovery())
+    await site.empty(2)
+    assert.deepEqual(site.app(2).list, ['a', 'wrong'])
   })
 
   it('compares the digests instead of the snapshots, and names one that fails', async t => {

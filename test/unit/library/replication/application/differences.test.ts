@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Differences, outvotedAt } from '../../../../../src/library/replication/application/differences.js'
-import { decodeNotice, encodeOutcomeReport } from '../../../../../src/library/replication/application/notices.js'
+import {
+  decodeNotice,
+  encodeOutcomeReport,
+  NO_VERDICT,
+} from '../../../../../src/library/replication/application/notices.js'
 import {
   firstMismatch,
   Outcomes,
@@ -20,7 +24,16 @@ function outcomesOf(thrown: readonly number[], to: number, { from = 0, tally = 0
 }
 
 const reportOf = (range: Outcomes, history = 'h') =>
-  ({ kind: 'report', history, epoch: range.epoch, range, isWhole: true, asked: 0, finding: undefined }) as const
+  ({
+    kind: 'report',
+    history,
+    epoch: range.epoch,
+    range,
+    isWhole: true,
+    asked: 0,
+    finding: undefined,
+    verdict: NO_VERDICT,
+  }) as const
 const at = (nodeId: number, index: number, more = {}) => ({
   nodeId,
   pid: 1,
@@ -100,7 +113,8 @@ describe('the decision to stop a replica', () => {
 describe('a report of thrown commands', () => {
   const range = rangeAfter(outcomesOf([5, 6, 300, 2 ** 40], 2 ** 41), 5)
   const finding = { index: 6, isExact: true, nodes: [2], isOutvoted: true, hasAcknowledged: false }
-  const report = { kind: 'report', history: 'h', epoch: 2, range, isWhole: false, asked: 7, finding } as const
+  const verdict = { serial: 3, index: 9, nodes: [1, 2, 3], suspects: [2] }
+  const report = { kind: 'report', history: 'h', epoch: 2, range, isWhole: false, asked: 7, finding, verdict } as const
 
   it('is decoded as it was sent', () => {
     assert.deepEqual(decodeNotice(encodeOutcomeReport(report)), report)
