@@ -19,7 +19,7 @@ import {
   NO_VERDICT,
   type OutcomeFinding,
   type OutcomeReport,
-  type Verdict,
+  type VerifyVerdict,
 } from './application/notices.js'
 import { type Outcomes, rangeAfter } from './application/outcomes.js'
 import { nextVerdict } from './application/verdict.js'
@@ -321,7 +321,7 @@ export class ReplicaComparison {
     await presence.reachAll()
   }
 
-  #adopt(verdict: Verdict): void {
+  #adopt(verdict: VerifyVerdict): void {
     if (verdict.serial <= this.#verdict.serial) return
     const previous = this.#verdictText
     this.#verdict = verdict

@@ -16,7 +16,7 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
     ],
     'although the others have restarted': [['a close hides a difference', skip('image-keeps-outcomes')]],
     'replaces its large image': [['a received state gets the old record', skip('transfer-drops-stored-outcomes')]],
-    'that is replaced after a close': [
+    'report a state that is replaced': [
       ['a restart forgets a dispute', skip('dispute-outlasts-restart')],
       ['the files of a disputed state are deleted', skip('disputed-state-is-kept')],
     ],

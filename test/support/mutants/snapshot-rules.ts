@@ -25,7 +25,7 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
       ['only the lowest holder offers', set('next-holder-replaces-failed-donor', 'holders.find(keepsState)')],
       ['a failed snapshot closes its replica', force('failed-snapshot-closes-no-replica', false)],
     ],
-    'prevents the rise by itself': [['a new version is not tried', set('rise-tries-new-version', 'passed')]],
+    'at the new version prevents the rise': [['a new version is not tried', set('rise-tries-new-version', 'passed')]],
     'at the old version delays the rise': [['a version rises untried', force('rise-needs-working-snapshot', false)]],
   }),
 ]

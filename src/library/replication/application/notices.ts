@@ -28,7 +28,7 @@ export interface OutcomeFinding {
 }
 
 /** The difference that `verify` has found. It has no nodes if there is none. */
-export interface Verdict {
+export interface VerifyVerdict {
   /** A verdict replaces those with a lower number. */
   readonly serial: number
   /** The states have differed after this command. */
@@ -38,7 +38,7 @@ export interface Verdict {
   readonly suspects: readonly number[]
 }
 
-export const NO_VERDICT: Verdict = { serial: 0, index: 0, nodes: [], suspects: [] }
+export const NO_VERDICT: VerifyVerdict = { serial: 0, index: 0, nodes: [], suspects: [] }
 
 export interface OutcomeReport {
   readonly kind: 'report'
@@ -51,7 +51,7 @@ export interface OutcomeReport {
   /** The sender holds a snapshot back until the others have reported up to this command; or 0. */
   readonly asked: number
   readonly finding: OutcomeFinding | undefined
-  readonly verdict: Verdict
+  readonly verdict: VerifyVerdict
 }
 
 /** The reply to a request of `verify`. */

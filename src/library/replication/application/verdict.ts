@@ -3,19 +3,19 @@
 
 import { countVoters, majorityOf } from '../consensus/voters.js'
 import { sortedNodes } from './differences.js'
-import { NO_VERDICT, type Verdict } from './notices.js'
+import { NO_VERDICT, type VerifyVerdict } from './notices.js'
 
 /**
  * Returns `last` if nothing changes. `holders` are the nodes that have a replica now. A node that is neither among them
  * nor a voter is forgotten, because no later call could compare it.
  */
 export function nextVerdict(
-  last: Verdict,
+  last: VerifyVerdict,
   index: number,
   groups: readonly (readonly number[])[],
   voters: readonly number[],
   holders: readonly number[],
-): Verdict {
+): VerifyVerdict {
   const isEqual = groups.length === 1
   if (isEqual && last.nodes.length === 0) return last
   // A replica that has just started may not have heard the last verdict yet.

@@ -153,7 +153,7 @@ export class LogChanges {
     if (this.#upgraded === proposal) return
     const isRise = isUpgrade(features.level, level)
     // rule: rise-needs-working-snapshot
-    if (isRise && options.output.mayRise?.(level) === false) return
+    if (isRise && !(options.output.mayRise?.(level) ?? true)) return
     this.#upgraded = proposal
     // rule: rise-has-time
     const timeMs = isVersioned(level) ? clocks?.timeMs() : undefined

@@ -236,7 +236,7 @@ export interface MajorityControl {
   readonly holderNodes: readonly number[]
   /** Undefined while this replica follows no log. */
   readonly upgrade: UpgradeState | undefined
-  /** Tries the snapshots that a finalize needs. The result tells if that has ended. A failure appears in `upgrade`. */
+  /** Tries the snapshots that a finalize needs. The result tells if that is done. A failure appears in `upgrade`. */
   tryUpgrade(): () => boolean
   /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */
   finalize(): void
