@@ -26,6 +26,22 @@ test('the booking example sells a seat once, and a restarted replica has the sam
   assert.equal(restarted.seats.bookings.get('7C')?.user, 'ada')
 })
 
+for (const version of [1, 2]) {
+  test(`the booking example restores its whole state from a snapshot of version ${version}`, async t => {
+    const cluster = await createTestCluster({ nodes: 1 })
+    t.after(() => cluster.close())
+    const before = await open(cluster.node(1), new Seats(version))
+    for (let seat = 0; seat < 250; seat++) await cluster.advanceUntil(before.book(`${seat}`, `user ${seat >> 1}`))
+    await cluster.advanceUntil(before.replica.close())
+
+    const after = await open(cluster.node(1), new Seats(version))
+    await cluster.advanceUntil(after.replica.sync())
+
+    for (const part of ['bookings', 'outbox', 'counts'] as const)
+      assert.deepEqual(after.seats[part], before.seats[part])
+  })
+}
+
 test('the booking example applies its new rule only to commands after the upgrade', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())

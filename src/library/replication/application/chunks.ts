@@ -90,12 +90,13 @@ export function unlessStalled<Copy>(
   released: Promise<void>,
   timers: MachineHost['timers'],
   chunks: () => number,
+  stallMs = SNAPSHOT_STALL_MS,
 ): Promise<Copy> {
   return new Promise((resolve, reject) => {
     let timer: Timer | undefined
     const watch = (before: number): void => {
-      const stalled = (): void => reject(new Error(`it has made no progress for ${SNAPSHOT_STALL_MS / 1000} s`))
-      timer = timers.after(SNAPSHOT_STALL_MS, () => (chunks() === before ? stalled() : watch(chunks()))).unref()
+      const stalled = (): void => reject(new Error(`it has made no progress for ${stallMs / 1000} s`))
+      timer = timers.after(stallMs, () => (chunks() === before ? stalled() : watch(chunks()))).unref()
     }
     released.then(() => watch(chunks()))
     Promise.all([copy.then(resolve, reject), released]).then(() => timer?.cancel())

@@ -168,7 +168,16 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     if (!(copy instanceof Promise)) return taken(copy)
     copy.then(release, release)
     calls.await('snapshot', released)
-    const watched = unlessStalled(copy, released, this.#host.timers, () => chunks)
+    const { timers } = this.#host
+    // All replicas may try the next version at once, and its bytes are thrown away, so commands continue without it.
+    // It stays pending, because each further trial would stop them again.
+    if (!isPresent) {
+      unlessStalled(released, Promise.resolve(), timers, () => chunks, HANG_MS).catch(() => {
+        calls.log('warning', `keeps version ${this.version} until its trial of snapshot() at version ${version} ends`)
+        release()
+      })
+    }
+    const watched = isPresent ? unlessStalled(copy, released, timers, () => chunks) : copy
     return Object.assign(watched.then(taken, failed), /* rule: commands-wait-for-release */ { released })
   }
 

@@ -239,6 +239,29 @@ describe('a snapshot() that throws', () => {
     })
   }
 
+  it('or never ends at the new version delays commands only once', async t => {
+    let supportedVersion = 1
+    function snapshot(this: List, { version }: SnapshotMeta) {
+      return version === 2 && this.items.length > 0 ? new Promise<string>(() => {}) : JSON.stringify(this.items)
+    }
+    const { test, all, open, logged } = await site(t, () => Object.assign(new List(), { supportedVersion, snapshot }))
+    await all[0].submit('a')
+    supportedVersion = 2
+    const upgraded = []
+    for (const [i, { replica }] of all.entries()) {
+      await test.advanceUntil(replica.close())
+      upgraded.push(await open(i + 1))
+      await test.advanceUntil(upgraded[i]!.replica.active())
+    }
+    await test.advance(12_000)
+    assert.ok(logged(/keeps version 1 until its trial of snapshot\(\) at version 2 ends/).length > 0)
+    for (let i = 0; i < 20; i++) {
+      for (const { replica } of upgraded) await test.advanceUntil(replica.submit('b'), { limitMs: 1000 })
+      await test.advance(9000)
+    }
+    assert.equal(upgraded[0]!.replica.version, 1)
+  })
+
   it('on a receiver delays only its vote', async t => {
     const { test, all, open } = await site(t, () => new List())
     await test.advanceUntil(all[2].replica.close())
