@@ -50,6 +50,7 @@ const SLOW_FILES = {
   'integration/daemon/stream-socket': 11,
   'integration/daemon/ways-out': 6,
   'integration/examples/apps': 15,
+  'integration/examples/booking-guide': 90,
   'integration/examples/story': 15,
   'integration/library/access/credential-sources': 9,
   'integration/library/access/guard': 7,
@@ -60,6 +61,7 @@ const SLOW_FILES = {
   'integration/library/availability/agent/lost-nodes': 9,
   'integration/library/backup/cluster': 27,
   'integration/library/backup/counter-floors': 5,
+  'integration/library/backup/replicas': 40,
   'integration/library/bundled': 6,
   'integration/library/coordination/common/lease': 5,
   'integration/library/coordination/maps/large': 4,
@@ -165,7 +167,7 @@ const INTEROP_FILES = `
   status-tls status-usage stream-socket testbed timeline together-example tool-exit-codes tools tshark tutorial-service
   former-active make-install migration moving-addresses stateful-failover two-nodes udpu-ipv6 upgrade-daemons
   fencing-choice upgrade-files upgrade-node-list upgrade-primary upgrade-splits upgrade-unfinalized voters
-  upgrade-application
+  upgrade-application upgrade-backups upgrade-guarantees
 `
   .trim()
   .split(/\s+/)

@@ -35,7 +35,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass `promtool check rules`', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('30 rules found'), output)
+    assert.ok(isOk && output.includes('32 rules found'), output)
   })
 
   it('report lost quorum only for the partitioned node, even if a healthy cluster is monitored too', async () => {

@@ -27,6 +27,7 @@ class SmallVolume {
   /** A write that takes an image to this size never returns. */
   hangsImagesAt = Number.POSITIVE_INFINITY
   freeInodes: number | undefined
+  readonly #mounted = new Map<string, StorageFiles>()
   readonly #totalBytes: number
   readonly #sizes = new Map<string, number>()
 
@@ -48,8 +49,11 @@ class SmallVolume {
 
   /** `delay` is the duration of a write to an image. */
   mount(files: StorageFiles, delay: () => Promise<void>): StorageFiles {
+    this.#mounted.set(files.path, files)
     const sizeOf = (name: string): number => this.#sizes.get(`${files.path}/${name}`) ?? 0
     const resize = (name: string, length: number): void => {
+      // A killed node closes a copy of its files, which is not on this volume.
+      if (this.#mounted.get(files.path) !== files) return
       const bytes = Math.ceil(length / PAGE_BYTES) * PAGE_BYTES
       if (bytes - sizeOf(name) > this.freeBytes) throw noSpace()
       const freedBytes = sizeOf(name) - bytes

@@ -52,7 +52,7 @@ describe('every CI run', () => {
 
   it('adds changed tests from other shards, newest first, up to a time limit', () => {
     const share = jobsOfRun([], 1, [])
-    const changed = [...ROTATING.keys()].filter(job => !share.includes(job)).reverse()
+    const changed = [...ROTATING.keys()].filter(job => !share.includes(job) && secondsOf([job]) <= 20).reverse()
     const added = jobsOfRun([], 1, ['test/interop/deleted', ...changed]).slice(share.length)
     assert.equal(added[0], changed[0])
     assert.ok(added.length > 1)

@@ -184,6 +184,7 @@ describe('a node with a small disk volume', () => {
       const before = spaceOf(cluster.node(1)).volume.reserve!.bytes
       volume!.fill()
       volume!.takenBytesMin = 150_000
+      await cluster.advanceUntil(cluster.node(1).close())
       const node = await cluster.restart(1)
       await cluster.advanceUntil(node.map('m').delete('0'))
       assert.ok(spaceOf(node).volume.reserve!.bytes > before - 500_000)
