@@ -419,7 +419,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('integration/library/backup/replicas', {
-    'fails while its replica differs': [['a doubtful state is backed up', skip('backup-refuses-unfit-replica')]],
+    'fails instead of waiting': [['a backup waits for a hung replica', skip('backup-refuses-unfit-replica')]],
     'fails and keeps the earlier file': [['a replica without a majority is backed up', skip('backup-syncs-replica')]],
     'refuses a directory of the old cluster': [
       ['the old state competes with the restored one', set('restored-replica-reports-cluster', 'false')],

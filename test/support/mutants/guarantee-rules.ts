@@ -19,7 +19,7 @@ export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
     'does not stop a running state in memory': [
       ['a directory outranks a running state', set('running-state-decides-durability', 'undefined')],
     ],
-    'stops last and starts late': [
+    'does not know its directory': [
       ['a majority changes the durability', set('durability-changes-with-all-voters', '[]')],
     ],
   }),

@@ -168,7 +168,7 @@ describe('a backup of a node with replicas', { timeout: 280_000 }, () => {
     await assert.rejects(two.cluster.backup(path), /the replica 'seats' cannot be backed up: .*differ/)
   })
 
-  it('fails instead of waiting for a replica whose apply hangs', async () => {
+  it('fails instead of waiting for a replica whose apply hangs', { timeout: 60_000 }, async () => {
     const [{ cluster, machine, replica }] = await startAll(await hosts([1]))
     let resume = () => {}
     Object.assign(machine, { apply: () => new Promise<void>(resolve => (resume = resolve)) })

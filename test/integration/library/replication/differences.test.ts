@@ -531,6 +531,8 @@ describe('a replica that was outvoted', () => {
     for (const nodeId of [1, 2, 3]) await site.close(nodeId)
     const files = applicationDiskOf(site.test.node(2)).filesAt(DIRECTORY)
     for (const name of await files.list()) await files.remove(name)
+    // Until its restart, node 1 reports its directory, which alone would make the others wait.
+    await site.test.restart(1)
     for (const nodeId of [2, 3]) await site.open(nodeId, THROWS)
     await site.test.advance(10_000)
     assert.deepEqual([site.app(2).replica.state, site.app(3).replica.state], ['waiting', 'waiting'])

@@ -233,6 +233,20 @@ describe('a state on disk', () => {
   })
 })
 
+describe('a change of fsync', () => {
+  it('waits for a voter whose node does not know its directory', async t => {
+    const nodes = await DiaryNodes.start(t)
+    const before = await nodes.openAll([1, 2, 3], { ...GUARANTEES.unsynced, directory: 'own' })
+    await nodes.write(before, 'a', 'a')
+    await nodes.closeAll(before)
+    await nodes.test.restart(3)
+    const durable = [await nodes.open(1, { directory: 'own' }), await nodes.open(2, { directory: 'own' })]
+    await nodes.test.advance(30_000)
+    assert.deepEqual(durable[0]!.replica.blockingReason?.nodes, [3])
+    await nodes.write([...durable, await nodes.open(3, { directory: 'own' })], 'b', 'ab')
+  })
+})
+
 describe('a state in memory', () => {
   for (const last of [1, 2, 3]) {
     it(`reaches the disk through fsync: false, if node ${last} stops last and starts late`, async t => {

@@ -102,18 +102,18 @@ export class Cells implements StateMachine<number | Promise<number>, Snapshot> {
     cells[cell] = (cells[cell]! * 31 + by) % CELL_LIMIT
   }
 
-  #versionOf({ version }: MachineMeta): number {
+  #versionOf({ version }: MachineMeta, isOfLog = true): number {
     const { ledger, name, nodeId, release } = this.#options
     ledger.check(version <= release, `${name} supports version ${release}, and is called with version ${version}`)
-    ledger.sawVersion(version, nodeId)
+    if (isOfLog) ledger.sawVersion(version, nodeId)
     return version
   }
 
   snapshot(meta: SnapshotMeta): Snapshot {
     const { stage, name, nodeId, style, faults } = this.#options
     const { version } = meta
-    // The check at the start takes a snapshot of the supported version, whatever the log has.
-    if (this.state.index > 0) this.#versionOf(meta)
+    // The check at the start, and the trial before a rise, take a snapshot of a version that the log does not have.
+    this.#versionOf(meta, false)
     stage.tell(`${name} takes a snapshot of version ${version} after command ${this.state.index}`)
     stage.occurred('calls of snapshot', nodeId)
     if (faults.failsSnapshots && stage.prng.chance(0.5)) throw new Error('no snapshot')

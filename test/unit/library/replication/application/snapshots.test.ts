@@ -110,9 +110,9 @@ describe("an application's snapshot", () => {
   })
 
   it('cannot be in chunks at version 0', async () => {
-    await assert.rejects(adapt({ snapshot: () => ['a'] }, 0).take(), /declare supportedVersion/)
+    await assert.rejects(adapt({ snapshot: () => ['a'] }, 0).take(), /chunks need supportedVersion/)
     const { machine } = adapt({ snapshot: () => ['a'], supportedVersion: undefined as never }, 0)
-    await assert.rejects(machine.checkSnapshot(), /declare supportedVersion/)
+    await assert.rejects(machine.checkSnapshot(), /chunks need supportedVersion/)
   })
 
   it('is not restored at version 0 by code that could not store it again', async () => {
