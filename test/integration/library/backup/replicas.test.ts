@@ -1,6 +1,7 @@
 // The replicas of `replicate()` in backups of embedded nodes on loopback, and the clusters that are restored from them.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, afterEach, before, describe, it } from 'node:test'
@@ -168,13 +169,18 @@ describe('a backup of a node with replicas', { timeout: 280_000 }, () => {
     await assert.rejects(two.cluster.backup(path), /the replica 'seats' cannot be backed up: .*differ/)
   })
 
-  it('fails instead of waiting for a replica whose apply hangs', { timeout: 60_000 }, async () => {
+  it('fails instead of waiting for a replica whose apply hangs', async () => {
     const [{ cluster, machine, replica }] = await startAll(await hosts([1]))
     let resume = () => {}
     Object.assign(machine, { apply: () => new Promise<void>(resolve => (resume = resolve)) })
     const submitted = replica.submit('slow')
-    await assert.rejects(cluster.backup(path), /the replica 'seats' cannot be backed up: .*apply/)
+    const backup = cluster.backup(path)
+    backup.catch(() => {})
+    await until('the hang', () => log.some(line => /applies no commands/.test(line)))
+    // A backup that still waits then succeeds, which fails this test.
+    await Promise.race([Promise.allSettled([backup]), once(AbortSignal.timeout(15_000), 'abort')])
     resume()
+    await assert.rejects(backup, /the replica 'seats' cannot be backed up: .*apply/)
     await submitted
   })
 
