@@ -51,7 +51,12 @@ export const APPLICATION_RULES: readonly BrokenRule[] = [
       /does not serve after the faults have ended/,
     ],
     ['a restore sets the time forward', set('restore-keeps-time', '$it + 1000'), /differs: command \d+ has timeMs/],
-    ['verify reads each replica at another index', force('digest-waits-for-commit', true), /verify fails/, 16],
+    [
+      'verify reads each replica at another index',
+      force('digest-waits-for-commit', true),
+      /false difference: .*verify\(\) has found different states/,
+      16,
+    ],
   ]),
   ...rulesOf({ procedures: ['mishaps'], mishaps: ['blackout'] }, { engineFocus: { syncMs: 20 } }, [
     [
