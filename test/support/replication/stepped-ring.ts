@@ -50,6 +50,21 @@ export class Counter {
   }
 }
 
+/** The previous release takes only whole snapshots of an application. */
+class WholeCounter extends Counter {
+  override readonly snapshot = (): Uint8Array => {
+    this.onSnapshot?.()
+    const bytes = Buffer.alloc(this.stateBytes)
+    bytes.writeUInt32LE(this.count)
+    return bytes
+  }
+
+  override readonly restore = (bytes?: Uint8Array): void => {
+    this.count = new FieldReader(bytes!).u32()
+    this.installs++
+  }
+}
+
 export interface Process {
   readonly self: { readonly nodeId: number; readonly pid: number }
   readonly machine: Counter
@@ -89,7 +104,7 @@ export class Ring {
     const self = { nodeId, pid: incarnation }
     const options = { name: 'state', self: { ...self, incarnation }, isSynced: true, inlineBytes: 0 }
     const isService = this.witnessNode === undefined && !this.isApplication
-    const machine = new Counter()
+    const machine = isService ? new Counter() : new WholeCounter()
     const runSteps = (step: () => boolean): void => {
       process.step = step
     }
