@@ -209,7 +209,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'a witness node, which stores no data, is chosen to send the snapshot',
     shown: 'the witness, which stores no data, has the lowest node id',
-    change: set('donor-holds-state', '$0[0]'),
+    change: set('donor-holds-state', 'true'),
   },
   {
     words: 'an election waits for uncommitted entries that only a witness node has seen',

@@ -243,7 +243,6 @@ export class ReplicaGroup {
 
   /** The replica that acts on behalf of all holders of the log: the lowest one that is not a witness. */
   get leader(): ReplicaId | undefined {
-    // rule: donor-holds-state
     return this.#holders.find(keepsState)
   }
 

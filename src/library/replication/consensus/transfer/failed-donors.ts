@@ -43,7 +43,9 @@ export class FailedDonors {
   mayOffer(self: ReplicaId, { holders }: ReplicaGroup): boolean {
     // rule: next-holder-replaces-failed-donor
     const first = holders.find(
-      holder => keepsState(holder) && (sameReplica(holder, self) || !this.#incarnations.has(holder.incarnation)),
+      holder =>
+        /* rule: donor-holds-state */ keepsState(holder) &&
+        (sameReplica(holder, self) || !this.#incarnations.has(holder.incarnation)),
     )
     return !this.backoff.isWaiting && first !== undefined && sameReplica(first, self)
   }
