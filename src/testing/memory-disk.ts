@@ -9,6 +9,7 @@ import { FIRST_WITNESS } from '../library/replication/consensus/replica-id.js'
 import type { ApplicationDisk } from '../library/replication/storage/default-folder.js'
 import { ReplicaDirectory } from '../library/replication/storage/directory.js'
 import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from '../library/replication/storage/files.js'
+import type { LocationsDisk, StoredApplications } from '../library/replication/storage/stored-applications.js'
 
 class MemoryFile implements StorageFile {
   #buffer = new Uint8Array()
@@ -122,11 +123,12 @@ class MemoryDirectory implements StorageFiles {
   }
 }
 
-export class MemoryDisk implements ApplicationDisk {
+export class MemoryDisk implements ApplicationDisk, LocationsDisk {
   /** The last ring sequence number, which a real node keeps in its ring id file. */
   ringSequence = 0
   nodeFolder: string | undefined = resolve('/(virtual disk)')
-  onStored?: (name: string) => void
+  stored?: StoredApplications | undefined
+  #locations: string | undefined
   readonly #directories = new Map<string, MemoryDirectory>()
 
   directoryOf(path: string): StorageFiles {
@@ -145,10 +147,23 @@ export class MemoryDisk implements ApplicationDisk {
     return [...below, ...((await this.#directories.get(folder)?.list()) ?? [])]
   }
 
+  async readLocations(): Promise<string | undefined> {
+    return this.#locations
+  }
+
+  async writeLocations(text: string): Promise<void> {
+    this.#locations = text
+  }
+
+  async mountPointOf(): Promise<string> {
+    return '/'
+  }
+
   /** The disk for the next run of the node. A replica of the previous run may still wait for its state machine. */
   afterRestart(): MemoryDisk {
     const disk = new MemoryDisk()
     disk.ringSequence = this.ringSequence
+    disk.#locations = this.#locations
     for (const [path, directory] of this.#directories) disk.#directories.set(path, directory.afterRestart())
     return disk
   }

@@ -14,7 +14,8 @@ import { applicationRecord } from '../library/embedded/application-log.js'
 import { createInlineNode, type InlineNode } from '../library/embedded/inline-node.js'
 import { configurationText, type NodeDescription } from '../library/embedded/node-description.js'
 import { holdServices, servicesLoaded } from '../library/operations/services.js'
-import { APPLICATION_DISK, storedReplicas } from '../library/replication/storage/default-folder.js'
+import { APPLICATION_DISK } from '../library/replication/storage/default-folder.js'
+import { StoredApplications } from '../library/replication/storage/stored-applications.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
@@ -67,10 +68,10 @@ export class TestNode {
     context.feature(SERVICE_STORAGE, () => new MemoryDiskStorage(cluster, disk))
     context.feature(APPLICATION_DISK, () => disk)
     this.cluster = cluster
-    const stored = new Set<string>()
-    disk.onStored = name => this.#engine?.connection.reportHost?.(hostReportOf(undefined, stored.add(name)))
-    if (disk.nodeFolder !== undefined)
-      storedReplicas(disk.nodeFolder, disk.list).then(names => names.forEach(disk.onStored!))
+    const stored = new StoredApplications(disk, { needsFolder: true, warn: text => context.alert('warning', text) })
+    disk.stored = stored
+    stored.onChange = () => this.#engine?.connection.reportHost?.(hostReportOf(undefined, stored.names))
+    stored.loaded.then(() => [...stored.names].length > 0 && stored.onChange?.())
     this.#engine?.driven.start(site.network.nowMs, disk.ringSequence)
   }
 

@@ -5,7 +5,7 @@
 import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
-import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
+import { commitRename, replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
 import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
@@ -17,6 +17,7 @@ import { restoredApplicationImage, restoredImage } from '../replication/majority
 import { defaultFolderIn } from '../replication/storage/default-folder.js'
 import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
+import { LOCATIONS_FILE, locationsText } from '../replication/storage/stored-applications.js'
 import { type BackupContent, newerBackup, readBackupFile, type SavedSnapshot } from './file.js'
 import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, restoredState } from './machines.js'
@@ -110,6 +111,9 @@ async function restoreContent(
         const image = restoredApplicationImage({ ...(await readable(readSavedReplica(saved), name, path)), restoredAt })
         await writeRestoredDirectory(defaultFolderIn(folder, name), { name, nodeId }, image)
       }
+      // The node must report these states even if the operator moves them to directories of their own.
+      const locations = replicas.map(({ name }) => ({ name }))
+      if (locations.length > 0) await replaceDurably(join(folder, LOCATIONS_FILE), locationsText(locations))
       await addFiles(folder, restoredAt)
     })
     for (const service of RESTORED_SERVICES)

@@ -97,7 +97,7 @@ export class Registration {
     this.#replica = { ...replica, registration: this }
     if (!this.#isStored && driver.hasDirectory && driver.status.stateId !== undefined) {
       this.#isStored = true
-      applicationDiskOf(this.#cluster).onStored?.(this.#name)
+      applicationDiskOf(this.#cluster).stored?.add(this.#name)
     }
     if (isClosed) {
       // `ended` follows only when the replica has left its groups.

@@ -26,6 +26,7 @@ import type { Discarded, ReplicaState } from './machine/types.js'
 import { ReplicaComparison } from './outcome-comparison.js'
 import { Registration } from './registry.js'
 import { predecessorLeft, RestartingDriver } from './restarting-driver.js'
+import { applicationDiskOf } from './storage/default-folder.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
 import type { Verification } from './verifier.js'
@@ -127,6 +128,7 @@ export async function replicate<Result>(
     path === undefined ? undefined : openReplicaDirectory(cluster, name, path, fsync)
   const directory = await openDirectory()
   try {
+    if (path !== undefined) await applicationDiskOf(cluster).stored?.opened(name, path)
     const replica = new Replica(
       cluster,
       name,

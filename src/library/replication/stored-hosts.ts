@@ -1,7 +1,6 @@
 // Tells an election which hosts store a state of an application, even while no replica runs there. The host report of
-// an embedded node has a Bloom filter of the names in its default folders, and of those that it has stored since its
-// start. In: the reports of the ring. Out: node ids. A false positive only delays a first start until that node runs
-// its replica too.
+// an embedded node has a Bloom filter of the names that it stores (storage/stored-applications.ts). In: the reports
+// of the ring. Out: node ids. A false positive only delays a first start until that node runs its replica too.
 
 import { createHash } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
@@ -13,6 +12,8 @@ import type { ClusterHandle } from '../core/handle.js'
 /** It fits a host report as 16 characters. With three names, one other name in 15 000 matches. */
 const FILTER_BYTES = 12
 const BITS_PER_NAME = 5
+/** The filter that matches every name. */
+export const FULL_FILTER: string = Buffer.alloc(FILTER_BYTES, 0xff).toString('base64url')
 
 /** Reads a hidden key of the statistics map. Undefined for C corosync and older releases. */
 export async function readExtension(cluster: ClusterHandle, key: string): Promise<string | undefined> {

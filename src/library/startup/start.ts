@@ -80,7 +80,9 @@ import { healthSourceOf } from '../health/cluster-source.js'
 import { setStartCheck } from '../health/start-checks.js'
 import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import { holdServicesOnVoter, preloadServices } from '../operations/services.js'
-import { applicationDiskOf, storedReplicas } from '../replication/storage/default-folder.js'
+import { applicationDiskOf } from '../replication/storage/default-folder.js'
+import { StoredApplications } from '../replication/storage/stored-applications.js'
+import { hostLocations } from './host-locations.js'
 import { resolveNodes } from './own-name.js'
 import { hasChangingList, type JoinedList, nameSetupOf, withMembership } from './start-membership.js'
 
@@ -172,13 +174,16 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     const problem = await awaitFolderAtStart(folder, formerFolderProblem(folder, configuration.nodeId), warn)
     if (problem !== undefined) throw problem
   }
-  // A node that cannot read its folder fails below, or stores nothing.
-  const readReplicas = (path: string): Promise<string[]> => storedReplicas(path).catch(() => [])
-  const replicas = new Set(folder === undefined ? [] : await awaitFolderAtStart(folder, readReplicas(folder), warn))
+  const needsFolder = typeof options.stateDir === 'string' && options.memoryOnly !== true
+  const applications = new StoredApplications(hostLocations(folder, configuration.nodeId), {
+    needsFolder,
+    warn: message => alert(options, log, message),
+  })
+  if (folder !== undefined) await awaitFolderAtStart(folder, applications.loaded, warn)
   const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
   const setup = {
     ...setupOf(configuration, options),
-    hostReport: hostReportOf(marker, replicas),
+    hostReport: hostReportOf(marker, applications.names),
     servicesFolder: folder,
     startsIsolated,
     names: startsIsolated ? nameSetupOf(configuration) : undefined,
@@ -200,8 +205,8 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     'end',
     handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
-  applicationDiskOf(cluster).onStored = name =>
-    engineControlOf(cluster).reportHost?.(hostReportOf(marker, replicas.add(name)))
+  applicationDiskOf(cluster).stored = applications
+  applications.onChange = () => engineControlOf(cluster).reportHost?.(hostReportOf(marker, applications.names))
   memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
   const [{ crypto }, { encryption }] = [configuration, options]

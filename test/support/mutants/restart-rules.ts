@@ -36,5 +36,6 @@ export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
     'keeps the others from creating': [
       ['a stored application is ignored', skip('stored-application-blocks-new-state')],
     ],
+    'remembers a directory': [['a node forgets the directory of a replica', skip('own-directory-is-reported')]],
   }),
 ]

@@ -9,13 +9,14 @@ import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isStateFile } from './file-names.js'
 import { DirectoryFiles, type StorageFiles } from './files.js'
+import type { StoredApplications } from './stored-applications.js'
 
 const ESCAPED_PREFIX = 'replica-'
 /** For a name that is too long when escaped. In base 32, the 128 bytes of the longest name take 205 characters. */
 const PACKED_PREFIX = 'replica+'
 const FILE_NAME_MAX = 255
 
-type ListNames = (path: string) => Promise<readonly string[]>
+export type ListNames = (path: string) => Promise<readonly string[]>
 
 /** The disk on which the applications of a node keep their replicas. A test cluster substitutes its virtual disk. */
 export interface ApplicationDisk {
@@ -23,8 +24,8 @@ export interface ApplicationDisk {
   nodeFolder: string | undefined
   readonly list: ListNames
   filesAt(path: string): StorageFiles
-  /** Tells the ring that this host stores the state of that name, in any directory. A daemon cannot. */
-  onStored?: (name: string) => void
+  /** Tells the ring which states this host stores, in any directory. A daemon cannot. */
+  stored?: StoredApplications | undefined
 }
 
 export const APPLICATION_DISK = new FeatureKey<ApplicationDisk>()

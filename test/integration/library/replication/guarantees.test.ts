@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ReplicaOptions } from '../../../../src/library/replication/replicate.js'
+import { applicationDiskOf } from '../../../../src/library/replication/storage/default-folder.js'
 import { witness } from '../../../../src/library/replication/witness.js'
 import { DiaryNodes, type DiaryReplica, GUARANTEES } from '../../../support/replication/diary-nodes.js'
 
@@ -27,6 +28,11 @@ async function start(nodes: DiaryNodes, nodeId: number, kind: Kind, name: string
 
 async function refused(nodes: DiaryNodes, starting: Started | Promise<Started>, message: RegExp): Promise<void> {
   await assert.rejects(async () => nodes.does([(await starting).replica.active()]), message)
+}
+
+/** Makes the node behave like a daemon, which does not know the directories of its clients. */
+function reportNoDirectories(nodes: DiaryNodes, nodeId: number): void {
+  applicationDiskOf(nodes.test.node(nodeId)).stored = undefined
 }
 
 const diariesOf = (all: readonly Started[]) => all.filter((each): each is DiaryReplica => 'diary' in each)
@@ -174,11 +180,11 @@ describe('a state on disk', () => {
     it(`is kept while optimistic replicas run under its name: ${stored}`, async t => {
       const nodes = await DiaryNodes.start(t)
       const own = { ...GUARANTEES[stored], directory: 'own' }
+      // Replicas without fsync would wait for a reported directory.
+      reportNoDirectories(nodes, 1)
       const before = await nodes.openAll([1, 2, 3], own)
       await nodes.write(before, 'a', 'a')
       await nodes.closeAll(before)
-      // Until its restart, the node reports its directory, for which replicas without fsync would wait.
-      await nodes.test.restart(1)
       const optimistic = await nodes.openAll([1], GUARANTEES.optimistic)
       await nodes.write(optimistic, 'x', 'x')
       const after = await nodes.openAll([2, 3], own)
@@ -209,6 +215,8 @@ describe('a state on disk', () => {
 
   it('is kept, and does not stop a running state in memory, when their rings merge', async t => {
     const nodes = await DiaryNodes.start(t)
+    // The others would create no state beside a reported directory.
+    reportNoDirectories(nodes, 1)
     const before = await nodes.openAll([1, 2, 3], { directory: 'own' })
     await nodes.write(before, 'a', 'a')
     // A forced recovery gives this log a later term than that of any new state.
@@ -219,8 +227,6 @@ describe('a state on disk', () => {
     before.push(...(await nodes.openAll([2, 3], { directory: 'own' })))
     await nodes.does([before[0]!.replica.addVoter(2), before[0]!.replica.addVoter(3)])
     await nodes.closeAll(before)
-    // Until its restart, the node reports its directory, and the others would create no state.
-    await nodes.test.restart(1)
     const running = await nodes.openAll([2, 3], GUARANTEES.memory)
     await nodes.write(running, 'x', 'x')
     await nodes.test.partition([1])
@@ -236,10 +242,10 @@ describe('a state on disk', () => {
 describe('a change of fsync', () => {
   it('waits for a voter whose node does not know its directory', async t => {
     const nodes = await DiaryNodes.start(t)
+    reportNoDirectories(nodes, 3)
     const before = await nodes.openAll([1, 2, 3], { ...GUARANTEES.unsynced, directory: 'own' })
     await nodes.write(before, 'a', 'a')
     await nodes.closeAll(before)
-    await nodes.test.restart(3)
     const durable = [await nodes.open(1, { directory: 'own' }), await nodes.open(2, { directory: 'own' })]
     await nodes.test.advance(30_000)
     assert.deepEqual(durable[0]!.replica.blockingReason?.nodes, [3])

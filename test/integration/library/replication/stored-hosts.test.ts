@@ -1,9 +1,9 @@
 // Nodes of which only one has the stored state of an application, and opens it last.
 
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
+import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, describe, it } from 'node:test'
+import { afterEach, describe, it } from 'node:test'
 import { type Cluster, replicate, restoreBackup, startNode } from '../../../../src/index.js'
 import { filterOfNames, readHostReports } from '../../../../src/library/replication/stored-hosts.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'
@@ -29,9 +29,9 @@ async function open(cluster: Cluster, name = 'register', options = {}) {
 describe('a host that stores a state of an application', { skip: unless('loopback network') }, () => {
   const folders: string[] = []
   const running: Cluster[] = []
-  after(async () => {
-    await Promise.all(running.map(cluster => cluster.close()))
-    for (const folder of folders) rmSync(folder, { recursive: true, force: true })
+  afterEach(async () => {
+    await Promise.all(running.splice(0).map(cluster => cluster.close()))
+    for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true })
   })
 
   async function newCluster() {
@@ -49,30 +49,111 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
     return { stateDir, optionsOf, start }
   }
 
-  it('keeps the others from creating an empty one until it has opened it, and delays no other state', async () => {
-    const old = await newCluster()
-    const oldNodes = await old.start()
-    const [writer] = await Promise.all(oldNodes.map(cluster => open(cluster)))
+  for (const isMoved of [false, true])
+    it(`keeps the others from creating an empty one until it has opened it, and delays no other state${isMoved ? ': moved after the restore' : ''}`, async () => {
+      const old = await newCluster()
+      const oldNodes = await old.start()
+      const [writer] = await Promise.all(oldNodes.map(cluster => open(cluster)))
+      await writer!.replica.submit('saved')
+      const file = join(old.stateDir, 'backup')
+      await oldNodes[0]!.backup(file)
+      await Promise.all(oldNodes.map(cluster => cluster.close()))
+
+      const restored = await newCluster()
+      const { replicas } = await restoreBackup(file, restored.optionsOf(1))
+      const directory = join(restored.stateDir, 'moved')
+      if (isMoved) renameSync(replicas[0]!.directory, directory)
+      const [first, ...others] = await restored.start()
+      const early = await Promise.all(others.map(cluster => open(cluster)))
+      const { replica, machine } = early[0]!
+      await eventually('the election', () => replica.state === 'active' || replica.blockingReason?.kind === 'unread')
+      assert.deepEqual([replica.state, replica.blockingReason?.nodes], ['waiting', [1]])
+
+      const [unrelated] = await Promise.all(others.map(cluster => open(cluster, 'unrelated')))
+      await unrelated!.replica.active()
+
+      await open(first!, 'register', isMoved ? { directory } : {})
+      await replica.active()
+      await replica.sync()
+      assert.equal(machine.value, 'saved')
+    })
+
+  /** Stops a cluster that has a state in the directories `own-NODEID`. Nodes 2 and 3 then lose theirs. */
+  async function withOwnDirectories() {
+    const { stateDir, start } = await newCluster()
+    const directoryOf = (nodeId: number) => join(stateDir, `own-${nodeId}`)
+    const openOwn = (cluster: Cluster) => open(cluster, 'register', { directory: directoryOf(cluster.nodeId) })
+    const nodes = await start()
+    const [writer] = await Promise.all(nodes.map(openOwn))
     await writer!.replica.submit('saved')
-    const file = join(old.stateDir, 'backup')
-    await oldNodes[0]!.backup(file)
-    await Promise.all(oldNodes.map(cluster => cluster.close()))
+    await Promise.all(nodes.map(cluster => cluster.close()))
+    for (const nodeId of [2, 3]) rmSync(directoryOf(nodeId), { recursive: true })
+    const file = join(stateDir, 'services-shop-1', 'application-directories')
+    return { start, openOwn, directory: directoryOf(1), file }
+  }
 
-    const restored = await newCluster()
-    await restoreBackup(file, restored.optionsOf(1))
-    const [first, ...others] = await restored.start()
-    const early = await Promise.all(others.map(cluster => open(cluster)))
-    const { replica, machine } = early[0]!
+  type Site = Awaited<ReturnType<typeof withOwnDirectories>>
+
+  /** Starts all nodes, and the replicas of 2 and 3. Resolves when they have decided. */
+  async function startEmptyMajority({ start, openOwn }: Site) {
+    const [first, ...others] = await start()
+    const { replica } = (await Promise.all(others.map(openOwn)))[0]!
     await eventually('the election', () => replica.state === 'active' || replica.blockingReason?.kind === 'unread')
+    return { first: first!, replica }
+  }
+
+  it('remembers a directory of the application across a restart', async () => {
+    const site = await withOwnDirectories()
+    const { first, replica } = await startEmptyMajority(site)
     assert.deepEqual([replica.state, replica.blockingReason?.nodes], ['waiting', [1]])
-
-    const [unrelated] = await Promise.all(others.map(cluster => open(cluster, 'unrelated')))
-    await unrelated!.replica.active()
-
-    await open(first!)
+    const holder = await site.openOwn(first)
+    // A majority has lost its directories.
+    await eventually('a forced recovery', () => holder.replica.forceRecovery())
     await replica.active()
-    await replica.sync()
-    assert.equal(machine.value, 'saved')
+    await holder.replica.sync()
+    assert.equal(holder.machine.value, 'saved')
+  })
+
+  it('allows a new state once that directory is deleted', async () => {
+    const site = await withOwnDirectories()
+    rmSync(site.directory, { recursive: true })
+    assert.equal((await startEmptyMajority(site)).replica.state, 'active')
+  })
+
+  const UNKNOWN: Record<string, (site: Site) => void> = {
+    'cannot be listed': ({ directory }) => symlinkSync(directory, directory),
+    'is on a volume that is not mounted': ({ directory, file }) => {
+      const record = JSON.parse(readFileSync(file, 'utf8'))
+      record.locations[0].mount = directory
+      writeFileSync(file, JSON.stringify(record))
+    },
+    'is in a damaged record': ({ file }) => writeFileSync(file, '{"vers'),
+  }
+  for (const [condition, cause] of Object.entries(UNKNOWN)) {
+    it(`counts a directory that ${condition} as unknown, until its replica finds it empty`, async () => {
+      const site = await withOwnDirectories()
+      rmSync(site.directory, { recursive: true })
+      cause(site)
+      const { first, replica } = await startEmptyMajority(site)
+      assert.deepEqual([replica.state, replica.blockingReason?.nodes], ['waiting', [1]])
+      rmSync(site.directory, { force: true })
+      await site.openOwn(first)
+      await replica.active()
+      assert.notEqual(JSON.parse(readFileSync(site.file, 'utf8')).locations[0].mount, site.directory)
+    })
+  }
+
+  it('opens a directory that it cannot record only if that already has a state', async () => {
+    const site = await withOwnDirectories()
+    rmSync(site.file)
+    const [first] = await site.start()
+    mkdirSync(site.file)
+    const directory = `${site.directory}-other`
+    await assert.rejects(open(first!, 'other', { directory }), /cannot record .*application-directories/)
+    assert.equal((await site.openOwn(first!)).machine.value, 'saved')
+    rmSync(site.file, { recursive: true })
+    await open(first!, 'other', { directory })
+    assert.match(readFileSync(site.file, 'utf8'), /"other"/)
   })
 
   it('reports a state that it has stored since its start', async () => {
@@ -91,19 +172,23 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
 })
 
 describe('a replica that has stored a state, and is closed while its node runs', () => {
-  for (const hasRestarted of [false, true]) {
-    it(`keeps two empty replicas from creating another${hasRestarted ? ', even after a restart of the node' : ''}`, async t => {
+  for (const [hasRestarted, own] of [
+    [false, {}],
+    [true, {}],
+    [true, { directory: 'own' }],
+  ] as const) {
+    it(`keeps two empty replicas from creating another${hasRestarted ? ', even after a restart of the node' : ''}: ${JSON.stringify(own)}`, async t => {
       const cluster = await createTestCluster()
       t.after(() => cluster.close())
       const inMemory = await Promise.all([2, 3].map(id => open(cluster.node(id), 'register', { memoryOnly: true })))
-      const stored = await open(cluster.node(1), 'register', { fsync: false })
+      const stored = await open(cluster.node(1), 'register', { ...own, fsync: false })
       await cluster.advanceUntil(stored.replica.submit('saved'))
       await cluster.advanceUntil(Promise.all([stored, ...inMemory].map(({ replica }) => replica.close())))
       if (hasRestarted) await cluster.restart(1)
 
       const [empty] = await Promise.all([2, 3].map(id => open(cluster.node(id), 'register', { fsync: false })))
       await assert.rejects(cluster.advanceUntil(empty!.replica.submit('lost')), /node 1 may store one/)
-      await open(cluster.node(1), 'register', { fsync: false })
+      await open(cluster.node(1), 'register', { ...own, fsync: false })
       await cluster.advanceUntil(empty!.replica.active())
       await empty!.replica.sync()
       assert.equal(empty!.machine.value, 'saved')

@@ -10,7 +10,8 @@ import { hostReportText } from '../../../../base/wire/host-report.js'
 import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
 import { replicaNameOf } from '../../../replication/storage/default-folder.js'
 import { isStateFile } from '../../../replication/storage/file-names.js'
-import { filterOfNames } from '../../../replication/stored-hosts.js'
+import type { StoredNames } from '../../../replication/storage/stored-applications.js'
+import { FULL_FILTER, filterOfNames } from '../../../replication/stored-hosts.js'
 
 export interface HostMarker {
   /** The folders in which this node has kept its services, in the order of their first use. */
@@ -40,12 +41,12 @@ export async function readMarker(defaultFolder: string): Promise<HostMarker | un
 }
 
 /** The report that a daemon or an embedded node sends to the ring. `replicas` have a state on this host. */
-export function hostReportOf(marker: HostMarker | undefined, replicas: Iterable<string> = []): string {
+export function hostReportOf(marker: HostMarker | undefined, replicas: StoredNames = []): string {
   return hostReportText({
     version: PACKAGE_VERSION,
     supportedLevel: FEATURE_LEVEL,
     hasStoredState: marker !== undefined,
-    replicas: filterOfNames([...replicas]),
+    replicas: replicas === 'any' ? FULL_FILTER : filterOfNames([...replicas]),
   })
 }
 
