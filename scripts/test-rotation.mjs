@@ -50,7 +50,7 @@ const SLOW_FILES = {
   'integration/daemon/stream-socket': 11,
   'integration/daemon/ways-out': 6,
   'integration/examples/apps': 15,
-  'integration/examples/booking-guide': 90,
+  'integration/examples/booking-guide': 135,
   'integration/examples/story': 15,
   'integration/library/access/credential-sources': 9,
   'integration/library/access/guard': 7,

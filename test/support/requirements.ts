@@ -80,7 +80,9 @@ const CHECKS = {
   libzstd: library('libzstd.so.1', 'libzstd1'),
 
   chromium: program(process.env.CHROMIUM ?? 'chromium', 'chromium'),
+  curl: program('curl', 'curl'),
   ip: program('ip', 'iproute2', linux),
+  openssl: program('openssl', 'openssl'),
   pgrep: program('pgrep', 'procps'),
   python3: program('python3', 'python3'),
   tshark: program('tshark', 'tshark'),
