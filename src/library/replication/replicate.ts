@@ -117,7 +117,10 @@ export async function replicate<Result>(
     log: (level, text) =>
       cluster.context[level === 'notice' ? 'log' : 'alert'](level, `The replica '${name}' ${text}.`),
   })
-  await adapted.checkSnapshot(options.holdVersion)
+  const checked = adapted.checkSnapshot(options.holdVersion)
+  // No replica exists yet that could fail readiness, so only the log can tell why this call does not return.
+  adapted.calls.await('snapshot', checked)
+  await checked
   if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   await predecessorLeft(cluster, name)
   const { quorum, hasMajority, path, fsync } = await guaranteesOf(cluster, name, options)

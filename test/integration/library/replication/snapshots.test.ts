@@ -348,3 +348,17 @@ describe('an apply that hangs', () => {
     await test.advanceUntil(test.node(3).ready(), { limitMs: 1000 })
   })
 })
+
+describe('a snapshot that hangs before the replica opens', () => {
+  it('is logged, and the replica opens when it returns', async t => {
+    const { test, all, logged } = await site(t, () => new List())
+    await test.advanceUntil(all[2].replica.close())
+    const [taken, pass] = gate()
+    const machine = Object.assign(new List(), { snapshot: () => taken.then(() => '[]') })
+    const opening = replicate(test.node(3), 'list', machine, { directory: 'list' })
+    await test.advance(HANG_MS + 100)
+    assert.equal(logged(/^3: The replica 'list' applies no commands: its snapshot\(\)/).length, 1)
+    pass()
+    await test.advanceUntil(opening.then(replica => replica.active()))
+  })
+})
