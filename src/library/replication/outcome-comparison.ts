@@ -60,6 +60,7 @@ export class ReplicaComparison {
   readonly #cluster: ClusterHandle
   readonly #name: string
   readonly #self: Member
+  readonly #machine: ApplicationMachine<unknown>
   readonly #outcomes: Outcomes
   readonly #differences: Differences
   #driver: ReplicaDriver<unknown> | undefined
@@ -83,6 +84,7 @@ export class ReplicaComparison {
     this.#cluster = cluster
     this.#name = name
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
+    this.#machine = machine
     this.#outcomes = machine.outcomes
     this.#outcomes.nodeId = cluster.nodeId
     this.#differences = new Differences(machine.outcomes)
@@ -99,6 +101,10 @@ export class ReplicaComparison {
         else this.#reviewSoon()
       },
       holdSnapshot: release => this.#hold(release),
+      compareReplaced: (history, unapplied) => {
+        const own = this.#machine.lastOutcomes
+        return this.#hasFailedVerify(own) ? 'different' : this.#differences.compareReplaced(own, history, unapplied)
+      },
       disputedStateReplaced: () => this.#disputedStateReplaced(),
       digestRequested: request => this.verifier.answer(request),
     }
@@ -234,10 +240,12 @@ export class ReplicaComparison {
   /** The mark outlasts the finding, which ends as soon as the other replica is out of reach. */
   #markDispute(): void {
     const control = this.#control!
-    control.isDisputed ||= this.#isDisputed
+    control.isDisputed ||= this.#isDisputed || /* rule: verify-marks-dispute */ this.#hasFailedVerify(this.#outcomes)
     if (!control.isDisputed) return
     this.#disputedUpTo ??= this.#outcomes.to
-    if (this.#isDisputed) return
+    // Equal outcomes do not refute what `verify` has found.
+    const awaitsVerify = /* rule: dispute-awaits-verify */ this.#verdict.disputed.includes(this.#self.nodeId)
+    if (this.#isDisputed || awaitsVerify) return
     // rule: agreement-ends-dispute
     const isAgreed = this.#differences.isConfirmed(this.#self.nodeId, this.#voters, this.#disputedUpTo, true)
     if (!isAgreed) return
@@ -339,6 +347,13 @@ export class ReplicaComparison {
     return `differ among ${nodesInWords(nodes)}: verify() has found different states after command ${index}${minority}`
   }
 
+  /** True if `verify` has found no majority for the state of this record. A state received since then is not meant. */
+  #hasFailedVerify({ from, to, epoch }: Outcomes): boolean {
+    const { index, disputed } = this.#verdict
+    const wasCompared = from < index || (from === index && epoch === this.verifier.hashedEpoch)
+    return disputed.includes(this.#self.nodeId) && wasCompared && index <= to
+  }
+
   /** True if `verify` has found a majority against this replica, and a better state is at hand. */
   get #isSuspect(): boolean {
     const isSuspect = ({ nodeId }: Member): boolean => this.#verdict.suspects.includes(nodeId)
@@ -375,8 +390,11 @@ export class ReplicaComparison {
   }
 
   #releaseSnapshots(): void {
+    // The receiver compares its old state with this replica's report, which must therefore precede the snapshot.
+    const reported = this.#isInFlight ? -1 : (this.#sent?.to ?? -1)
     // rule: snapshot-waits-for-comparison
-    const isFree = ({ index }: HeldSnapshot): boolean => index === 0 || this.#isAnswered(index)
+    const isFree = ({ index }: HeldSnapshot): boolean =>
+      index === 0 || /* rule: report-precedes-snapshot */ (reported >= index && this.#isAnswered(index))
     while (this.#held.length > 0 && isFree(this.#held[0]!)) this.#releaseFirst()
   }
 

@@ -48,6 +48,8 @@ interface Request {
 type OnCompared = (index: number, groups: readonly (readonly number[])[]) => Promise<void>
 
 export class Verifier {
+  /** The `epoch` of the outcomes when this replica last hashed its state. */
+  hashedEpoch: number | undefined
   readonly #self: Member
   readonly #machine: ApplicationMachine<unknown>
   readonly #onCompared: OnCompared
@@ -142,6 +144,7 @@ export class Verifier {
     let index = 0
     const read = (): MachineReading<string> => {
       index = algorithm.index
+      this.hashedEpoch = this.#machine.outcomes.epoch
       return this.#machine.readDigest(blocks => this.#hash(blocks))
     }
     const reply = (hash: string, error: string): void => {

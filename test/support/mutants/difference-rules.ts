@@ -20,6 +20,16 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
       ['a restart forgets a dispute', skip('dispute-outlasts-restart')],
       ['the files of a disputed state are deleted', skip('disputed-state-is-kept')],
     ],
+    'reports its lost command': [['a state is replaced uncompared', force('replaced-state-is-compared', false)]],
+    'if a kill has erased the outcome': [
+      ['only replayed commands count', set('killed-replica-may-have-acknowledged', '0')],
+      ['an unknown state counts as equal', force('uncompared-state-is-kept', false)],
+    ],
+    'gets the report of a donor': [['a snapshot overtakes its report', force('report-precedes-snapshot', true)]],
+    'has failed verify': [
+      ['verify marks no dispute', force('verify-marks-dispute', false)],
+      ['equal outcomes end what verify has found', force('dispute-awaits-verify', false)],
+    ],
     'once they are repaired': [['a dispute never ends', set('agreement-ends-dispute', 'false')]],
     'keeps a minority from passing': [
       ['only the caller knows what verify has found', skip('replicas-share-verdict')],

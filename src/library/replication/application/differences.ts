@@ -100,6 +100,21 @@ export class Differences {
     }
   }
 
+  /**
+   * Compares the record of a state that is about to be replaced. This replica may have acknowledged up to `unapplied`
+   * later commands, whose outcomes it does not know. Only one that threw on the others could then be lost.
+   */
+  compareReplaced(own: Outcomes, history: string, unapplied: number): 'equal' | 'different' | 'unknown' {
+    const records = [...this.#all.values()]
+      .filter(peer => peer.history === history && !peer.isOutvoted)
+      .map(({ outcomes }) => outcomes)
+    if (own.from < own.to && records.some(record => firstMismatch(own, record) !== undefined)) return 'different'
+    const isInTail = (index: number): boolean => index > own.to && index <= own.to + unapplied
+    if (records.some(({ thrown }) => thrown.some(isInTail))) return 'unknown'
+    const isCovered = records.some(({ from, to }) => from <= own.to && to >= own.to)
+    return isCovered || (unapplied === 0 && !own.hasOwnCommands) ? 'equal' : 'unknown'
+  }
+
   get hasReports(): boolean {
     return this.#all.size + this.#peers.length > 0
   }

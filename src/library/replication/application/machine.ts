@@ -251,6 +251,14 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
     this.outcomes.restart(index, 0)
   }
 
+  /** The outcomes of the last state, even if that is still on disk. */
+  get lastOutcomes(): Outcomes {
+    if (this.#expectedOutcomes === undefined) return this.outcomes
+    const stored = new Outcomes()
+    stored.resume(this.#expectedOutcomes, true)
+    return stored
+  }
+
   expectOutcomes(outcomes: Uint8Array | undefined): void {
     this.#expectedOutcomes = outcomes
   }

@@ -3,8 +3,8 @@
 //
 //   kind u32, and then
 //   REPORT  1  history as text, epoch f64, asked f64, flags u32, mismatch f64, differing nodes, a verdict (serial f64,
-//              index f64, nodes, suspects), and a range: from f64, to f64, untallied f64, tally u32, and the thrown
-//              commands as LEB128 distances, the first one from `from`
+//              index f64, nodes, suspects, disputed), and a range: from f64, to f64, untallied f64, tally u32, and the
+//              thrown commands as LEB128 distances, the first one from `from`
 //   DIGEST  2  asker (node u32, process u32), request u32, history as text, index f64, hash as text, error as text
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
@@ -36,9 +36,11 @@ export interface VerifyVerdict {
   readonly nodes: readonly number[]
   /** The nodes whose states differed from those of a majority of the voters. */
   readonly suspects: readonly number[]
+  /** The nodes whose states differed from another, and were not those of a majority. */
+  readonly disputed: readonly number[]
 }
 
-export const NO_VERDICT: VerifyVerdict = { serial: 0, index: 0, nodes: [], suspects: [] }
+export const NO_VERDICT: VerifyVerdict = { serial: 0, index: 0, nodes: [], suspects: [], disputed: [] }
 
 export interface OutcomeReport {
   readonly kind: 'report'
@@ -89,7 +91,7 @@ export function encodeOutcomeReport({
   fields.u53(finding?.index ?? 0)
   fields.list(finding?.nodes ?? [], node => fields.u32(node))
   for (const number of [verdict.serial, verdict.index]) fields.u53(number)
-  for (const nodes of [verdict.nodes, verdict.suspects]) fields.list(nodes, node => fields.u32(node))
+  for (const nodes of [verdict.nodes, verdict.suspects, verdict.disputed]) fields.list(nodes, node => fields.u32(node))
   writeRange(fields, range)
   return fields.finish()
 }
@@ -138,7 +140,13 @@ function readReport(fields: FieldReader): OutcomeReport | undefined {
     isOutvoted: (flags & Flag.OUTVOTED) !== 0,
     hasAcknowledged: (flags & Flag.ACKNOWLEDGED) !== 0,
   }
-  const verdict = { serial: fields.u53(), index: fields.u53(), nodes: readNodes(), suspects: readNodes() }
+  const verdict = {
+    serial: fields.u53(),
+    index: fields.u53(),
+    nodes: readNodes(),
+    suspects: readNodes(),
+    disputed: readNodes(),
+  }
   const range = readRange(fields)
   const isWhole = (flags & Flag.WHOLE) !== 0
   return (

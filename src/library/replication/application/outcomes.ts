@@ -67,11 +67,11 @@ export class Outcomes implements OutcomeRange {
    * Continues the record that this replica has stored with the snapshot that it has just restored. Otherwise, after 2
    * and 3 have restarted from their snapshots, nothing would contradict 1 when it replays its log with other code.
    */
-  resume(stored: Uint8Array): void {
+  resume(stored: Uint8Array, isAnyIndex = false): void {
     const fields = new FieldReader(stored)
     const lastAcknowledged = fields.u53()
     const range = readRange(fields)
-    if (range?.to !== this.to) return
+    if (range === undefined || (range.to !== this.to && !isAnyIndex)) return
     Object.assign(this, range)
     this.#lastAcknowledged = lastAcknowledged
   }
@@ -89,6 +89,11 @@ export class Outcomes implements OutcomeRange {
    */
   hasAcknowledged(index: number, hasReplayed: boolean): boolean {
     return this.#lastAcknowledged >= index || (hasReplayed && this.#ofNode.includes(index))
+  }
+
+  /** True if this replica, or an earlier process on its node, may have acknowledged a command of this record. */
+  get hasOwnCommands(): boolean {
+    return this.#lastAcknowledged > 0 || this.#ofNode.length > 0
   }
 
   threw(index: number, version: number): void {

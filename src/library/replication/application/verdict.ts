@@ -31,5 +31,6 @@ export function nextVerdict(
   const majority = undivided.find(group => countVoters(voters, new Set(group)) >= majorityOf(voters))
   const suspects = majority ? [...last.suspects, ...compared].filter(node => !majority.includes(node)) : last.suspects
   const found = isEqual ? last : { index, nodes: sortedNodes([...last.nodes, ...compared]) }
-  return { ...found, serial, suspects: sortedNodes(suspects) }
+  const disputed = [...last.disputed, ...(isEqual ? [] : compared)].filter(node => !majority?.includes(node))
+  return { ...found, serial, suspects: sortedNodes(suspects), disputed: sortedNodes(disputed) }
 }

@@ -131,7 +131,12 @@ export interface ReplicaOutput {
   failed(error: unknown): void
   /** A snapshot leaves this replica only after `release`. Calls are released in order, at the latest at the close. */
   holdSnapshot?(release: SnapshotRelease): void
-  /** The state of another replica replaces one that `isDisputed`. */
+  /**
+   * Compares the state that a snapshot is about to replace, whose state id is `history`. An earlier process may have
+   * acknowledged up to `unapplied` further commands, or this one still may.
+   */
+  compareReplaced?(history: string, unapplied: number): 'equal' | 'different' | 'unknown'
+  /** The state of another replica replaces one that `isDisputed`, or is different. */
   disputedStateReplaced?(): void
   /** The log is committed up to the place of this request, and no further. */
   digestRequested?(request: DigestRequest): void

@@ -26,8 +26,8 @@ import { recoveryRefusal } from '../consensus/election/recovery-refusal.js'
 import { BASE_LEVEL, isUpgrade, isVersioned, machineVersionOf } from '../consensus/feature-rules.js'
 import type { HandoverState } from '../consensus/handover.js'
 import { InvariantError } from '../consensus/invariant.js'
-import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
-import type { CommittedEntry } from '../consensus/log.js'
+import type { ReplicaStorage, StoredEntry, StoredState } from '../consensus/journal.js'
+import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import { lacksPosition, positionOf } from '../consensus/positions.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
@@ -151,6 +151,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #timer: 'reportTimer' | 'commitTimer' = 'reportTimer'
   #hasRing = false
   #isDisputed = false
+  /** The log index of the last stored command of this node. The commit index on disk may lag behind it. */
+  readonly #lastStoredOwn: number
+  readonly #wasKilled: boolean
   #isStepping = false
   #isReviewDeferred = false
   /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
@@ -248,6 +251,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     options.machine.expectOutcomes?.(found?.saved.outcomes)
     // rule: dispute-outlasts-restart
     this.#isDisputed = found?.saved.isDisputed ?? false
+    const isOwn = ({ entry }: StoredEntry): boolean =>
+      entry.kind === EntryKind.COMMAND && entry.from.nodeId === self.nodeId
+    this.#lastStoredOwn = found?.saved.entries.findLast(isOwn)?.index ?? 0
+    this.#wasKilled = found?.saved.committed === 0
     if (found !== undefined) this.#core.resume(found.saved)
     if (!this.isBlank) this.#logFound()
   }
@@ -961,16 +968,25 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   receive(byteLength: number): StateReceiver {
     const receiver = this.#machine.receive(byteLength)
+    const { directory, output } = this.#options
+    const { log, isOutvoted } = this.#core.kernel
+    const { isLoading, isIdle, queued } = this.#machine
+    // rule: killed-replica-may-have-acknowledged
+    const tail = isLoading && this.#wasKilled ? Number.POSITIVE_INFINITY : this.#lastStoredOwn - log.committed
+    const unapplied = Math.max(0, tail) + (isIdle || isLoading ? 0 : queued + 1)
     const install: StateReceiver['install'] = index => {
+      // The difference of an outvoted replica is already reported.
+      const found = isOutvoted ? undefined : output.compareReplaced?.(log.stateId.join('.'), unapplied)
       // A large image may never be loaded, and its outcomes are not those of this snapshot.
       // rule: transfer-drops-stored-outcomes
       this.#options.machine.expectOutcomes?.(undefined)
       receiver.install(index)
-      if (!this.#isDisputed) return
-      // rule: disputed-state-is-kept
-      this.#options.directory?.keepReplaced?.('disputed')
-      this.isDisputed = false
-      this.#options.output.disputedStateReplaced?.()
+      if (this.#isDisputed || /* rule: replaced-state-is-compared */ found === 'different') {
+        // rule: disputed-state-is-kept
+        directory?.keepReplaced?.('disputed')
+        this.isDisputed = false
+        output.disputedStateReplaced?.()
+      } else if (/* rule: uncompared-state-is-kept */ found === 'unknown') directory?.keepReplaced?.('uncompared')
     }
     return { ...receiver, install }
   }

@@ -6,9 +6,11 @@ import { type ReplicaOptions, replicate, type StateMachine, witness } from '../.
 import { listReplicas } from '../../../../src/library/coordination/lifecycle/application-replicas.js'
 import { snapshotReplicas } from '../../../../src/library/operations/backup-replicas.js'
 import { THROWN_MAX } from '../../../../src/library/replication/application/outcomes.js'
+import { RECENT_BYTES_MAX } from '../../../../src/library/replication/consensus/transfer/recent-entries.js'
 import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../../src/library/replication/outcome-comparison.js'
 import { applicationReplicas } from '../../../../src/library/replication/registry.js'
 import { applicationDiskOf } from '../../../../src/library/replication/storage/default-folder.js'
+import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
 import { writeFile } from '../../../../src/library/replication/storage/files.js'
 import { createTestCluster } from '../../../../src/testing.js'
 
@@ -334,6 +336,102 @@ describe('a command that throws on a majority of the replicas', () => {
   })
 })
 
+describe('a replica that returns uncompared, and needs a snapshot', () => {
+  const UNSYNCED = { ...DURABLE, fsync: false }
+  type Site = Awaited<ReturnType<typeof siteOf>>
+  const keptOn = async (site: Site, nodeId: number) =>
+    (await site.files(nodeId)).filter(name => /manifest/.test(name) && /^kept/.test(name))
+
+  /** Node 1 acknowledges 'odd', hears no report, and misses more commands than the others keep. */
+  async function leave(site: Site, absence: string): Promise<void> {
+    const { presence } = site.entry(1).driver
+    const { comparison } = presence
+    presence.comparison = { ...comparison!, onNotice: () => {} }
+    await site.test.advanceUntil(site.app(1).replica.submit('odd'))
+    await site.submit(2, 'b')
+    await site.settle()
+    if (absence === 'partition') await site.test.partition([1])
+    else await (absence === 'close' ? site.close(1) : site.test.kill(1))
+    presence.comparison = comparison
+    await outrun(site)
+  }
+
+  async function outrun(site: Site): Promise<void> {
+    for (let i = 0; i < 10; i++) await site.submit(2, 'no'.repeat(RECENT_BYTES_MAX / 16))
+    await site.submit(2, 'later')
+  }
+
+  async function comeBack(site: Site, absence: string): Promise<void> {
+    if (absence === 'kill') await site.test.restart(1)
+    await (absence === 'partition' ? site.test.heal() : site.open(1))
+    await site.test.advance(5000)
+    assert.deepEqual([site.app(1).list, site.stopped()], [site.app(2).list, []])
+  }
+
+  for (const absence of ['partition', 'close', 'kill']) {
+    for (const differs of [true, false]) {
+      it(`${differs ? 'reports its lost command' : 'keeps nothing if it was equal'} after a ${absence}`, async t => {
+        const site = await siteOf(t, 3)
+        await site.openAll(differs ? { 2: THROWS, 3: THROWS } : {})
+        await leave(site, absence)
+        await comeBack(site, absence)
+        assert.deepEqual([site.losses, await keptOn(site, 1)], differs ? [[1], ['kept-1-manifest']] : [[], []])
+      })
+    }
+  }
+
+  it('reports its lost command without loading a large image', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 2: THROWS, 3: THROWS })
+    await site.submit(2, 'a'.repeat(400_000))
+    await leave(site, 'close')
+    const files = Object.getPrototypeOf(applicationDiskOf(site.test.node(1)).filesAt(DIRECTORY))
+    const { openReader } = files
+    let reads = 0
+    t.mock.method(files, 'openReader', async function (this: unknown, name: string) {
+      if (/^state-\d+$/.test(name) && ++reads === 2) await site.test.sleep(2000)
+      return openReader.call(this, name)
+    })
+    await comeBack(site, 'close')
+    assert.deepEqual([site.app(1).restores, site.losses, await keptOn(site, 1)], [1, [1], ['kept-1-manifest']])
+  })
+
+  it('keeps its files if a kill has erased the outcome of its last command', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 2: THROWS, 3: THROWS })
+    // Unlike a killed process, a node of the test cluster still records its commit index.
+    t.mock.method(ReplicaDirectory.prototype, 'committed', () => {})
+    const acknowledged = site.app(1).replica.submit('odd')
+    await site.test.advanceUntil(acknowledged.then(() => site.test.kill(1)))
+    await outrun(site)
+    await comeBack(site, 'kill')
+    assert.deepEqual([site.losses, await keptOn(site, 1)], [[], ['kept-1-manifest']])
+    assert.deepEqual(site.loggers(/could not be verified/), [1])
+  })
+
+  it('keeps its files if no record of the others goes back far enough', async t => {
+    const site = await siteOf(t, 3, {}, UNSYNCED)
+    await site.openAll({ 2: THROWS, 3: THROWS })
+    await leave(site, 'close')
+    for (let left = THROWN_MAX; left > 0; left -= 2048)
+      await site.test.advanceUntil(
+        Promise.allSettled(Array.from({ length: 2048 }, () => site.app(2).replica.submit('no'))),
+      )
+    await comeBack(site, 'close')
+    assert.deepEqual([site.losses, await keptOn(site, 1)], [[], ['kept-1-manifest']])
+  })
+
+  it('gets the report of a donor that needs no further answers', async t => {
+    const site = await siteOf(t, 5, {}, UNSYNCED)
+    await site.openAll()
+    await site.submit(1, 'a')
+    for (const nodeId of [1, 5]) await site.close(nodeId)
+    await site.submit(2, 'b')
+    for (const nodeId of [5, 1]) await site.openAll({}, [nodeId])
+    assert.deepEqual([site.app(1).list, await keptOn(site, 1)], [['a', 'b'], []])
+  })
+})
+
 describe('replicas that differ without a majority on either side', () => {
   it('all continue and report, if they are two', async t => {
     const site = await siteOf(t, 2)
@@ -396,6 +494,22 @@ describe('replicas that differ without a majority on either side', () => {
       if (options === IN_MEMORY) return
       const kept = (await site.files(2)).filter(name => /^kept-.-manifest/.test(name))
       assert.deepEqual(kept, ['kept-1-manifest'])
+    })
+  }
+
+  for (const absence of ['partition', 'close', 'kill']) {
+    it(`report a state that has failed verify, and is replaced after a ${absence}`, async t => {
+      const site = await disputed(t, UNSYNCED, 0)
+      site.app(2).list.push('random')
+      await assert.rejects(site.verify(1), { code: 'CS_ERR_BAD_OPERATION' })
+      await site.settle()
+      assert.ok(site.entry(2).driver.algorithm.control!.isDisputed)
+      for (let i = 0; i < 2; i++) await fallBehind(site, absence)
+      const kept = (await site.files(2)).filter(name => /^kept-.-manifest/.test(name))
+      assert.deepEqual([site.losses, kept], [[2], ['kept-1-manifest']])
+      await site.verify(2)
+      await site.settle()
+      assert.ok([1, 2].every(nodeId => !site.entry(nodeId).driver.algorithm.control!.isDisputed))
     })
   }
 

@@ -113,7 +113,7 @@ describe('the decision to stop a replica', () => {
 describe('a report of thrown commands', () => {
   const range = rangeAfter(outcomesOf([5, 6, 300, 2 ** 40], 2 ** 41), 5)
   const finding = { index: 6, isExact: true, nodes: [2], isOutvoted: true, hasAcknowledged: false }
-  const verdict = { serial: 3, index: 9, nodes: [1, 2, 3], suspects: [2] }
+  const verdict = { serial: 3, index: 9, nodes: [1, 2, 3], suspects: [2], disputed: [2, 3] }
   const report = { kind: 'report', history: 'h', epoch: 2, range, isWhole: false, asked: 7, finding, verdict } as const
 
   it('is decoded as it was sent', () => {
