@@ -639,14 +639,14 @@ describe('a replica that was outvoted', () => {
 
   it('is not the source of the state beside an empty directory, while an intact one may exist', async t => {
     const site = await siteOf(t, 3)
+    // Like a daemon, node 1 does not report its directory, which alone would make the others wait.
+    applicationDiskOf(site.test.node(1)).stored = undefined
     await site.openAll({ 3: THROWS })
     await site.submit(1, 'odd')
     await site.settle()
     for (const nodeId of [1, 2, 3]) await site.close(nodeId)
     const files = applicationDiskOf(site.test.node(2)).filesAt(DIRECTORY)
     for (const name of await files.list()) await files.remove(name)
-    // Until its restart, node 1 reports its directory, which alone would make the others wait.
-    await site.test.restart(1)
     for (const nodeId of [2, 3]) await site.open(nodeId, THROWS)
     await site.test.advance(10_000)
     assert.deepEqual([site.app(2).replica.state, site.app(3).replica.state], ['waiting', 'waiting'])
