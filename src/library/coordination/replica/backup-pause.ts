@@ -38,7 +38,10 @@ export function withBackupPause<Result>(
     ServiceMachine & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
 ): Required<
-  Omit<LogMachine<Result | Promise<Result>, GivenSnapshot>, 'stamped' | 'stateBegan' | 'expectOutcomes' | 'trySnapshot'>
+  Omit<
+    LogMachine<Result | Promise<Result>, GivenSnapshot>,
+    'stamped' | 'stateBegan' | 'expectOutcomes' | 'isStalled' | 'trySnapshot'
+  >
 > &
   ServiceMachine {
   /** The end of the pause; 0 when there is none. */

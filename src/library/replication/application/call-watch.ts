@@ -17,6 +17,12 @@ export interface MachineHost {
   log(level: 'error' | 'warning' | 'notice', text: string): void
 }
 
+/** The time of the start or the last chunk of a snapshot, and its longest wait for a chunk. */
+export interface SnapshotProgress {
+  since: number
+  longestPauseMs: number
+}
+
 export class CallWatch {
   /** From the call until its result, so they include the wait for a promise, and for all chunks. */
   readonly applyTimes = new IntervalHistogram()
@@ -25,6 +31,9 @@ export class CallWatch {
   snapshotError: Error | undefined
   /** Published while a call hangs. */
   hangNotice: { publish(): void; withdraw(): void } | undefined
+  /** The snapshots that are being taken, even those that commands no longer wait for. */
+  readonly snapshots = new Set<SnapshotProgress>()
+  #stallMs = HANG_MS
   readonly #host: MachineHost
   #call: { readonly name: CallName; readonly promise: PromiseLike<unknown>; since: number; hangs: boolean } | undefined
   #timer: Timer | undefined
@@ -55,6 +64,11 @@ export class CallWatch {
     const { pending } = this
     if (pending === undefined || pending.ms < HANG_MS) return undefined
     return `applies no commands: its ${pending.name}() has been pending for ${Math.floor(pending.ms / 1000)} s`
+  }
+
+  /** True while a call or a released snapshot makes no progress, so that another replica should send the state. */
+  get isStalled(): boolean {
+    return [this.#call, ...this.snapshots].some(each => each !== undefined && this.now() - each.since >= this.#stallMs)
   }
 
   /** Resolves when commands wait for no call. */
@@ -118,7 +132,9 @@ export class CallWatch {
     return error
   }
 
-  snapshotTaken(began: number): void {
+  snapshotTaken(began: number, { longestPauseMs }: SnapshotProgress): void {
+    // If `snapshot` takes 15 s on all replicas, a fixed limit would fail every transfer.
+    this.#stallMs = Math.max(HANG_MS, 2 * longestPauseMs)
     this.snapshotTimes.add(this.now() - began)
     if (this.snapshotError !== undefined) this.#host.log('notice', 'can take snapshots again')
     this.snapshotError = undefined

@@ -145,13 +145,21 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
       release = resolve
     })
     let chunks = 0
+    const progress = { since: began, longestPauseMs: 0 }
+    const endPause = (): void => {
+      const now = calls.now()
+      progress.longestPauseMs = Math.max(progress.longestPauseMs, now - progress.since)
+      progress.since = now
+    }
     const onChunk = (): void => {
       chunks++
+      endPause()
       if (this.#isClosed) throw new Error('the replica is closed')
       calls.progressed(released)
     }
     const taken = (copy: SnapshotChunks): Value | PromiseLike<Value> => {
-      if (isPresent) calls.snapshotTaken(began)
+      endPause()
+      if (isPresent) calls.snapshotTaken(began, progress)
       return use(copy)
     }
     const failed = (cause: unknown): never => {
@@ -178,7 +186,14 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
       })
     }
     const watched = isPresent ? unlessStalled(copy, released, timers, () => chunks) : copy
+    const forget = (): boolean => calls.snapshots.delete(progress)
+    if (isPresent) calls.snapshots.add(progress)
+    watched.then(forget, forget)
     return Object.assign(watched.then(taken, failed), /* rule: commands-wait-for-release */ { released })
+  }
+
+  get isStalled(): boolean {
+    return this.calls.isStalled
   }
 
   trySnapshot(version: number | undefined): MachineReading<void> {

@@ -49,6 +49,8 @@ export interface ConsensusOutput {
   snapshot(done: (state: Uint8Array | SnapshotView) => void): void
   /** The same for a transfer, if that needs more checks than an image. */
   snapshotToSend?(done: (state: Uint8Array | SnapshotView) => void): void
+  /** True while a call of the state machine hangs, so that no snapshot can be expected. */
+  readonly isMachineStalled?: boolean
   /** False while the log must not rise to this level. The owner calls `hostsChanged` when that may have changed. */
   mayRise?(level: number): boolean
   /**

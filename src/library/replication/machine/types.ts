@@ -56,6 +56,8 @@ export interface LogMachine<Result, Snapshot = Uint8Array> {
   expectOutcomes?(outcomes: Uint8Array | undefined): void
   /** Takes a snapshot at this version, or else at the present one, and throws it away. Services have none. */
   trySnapshot?(version: number | undefined): MachineReading<void>
+  /** True while a call hangs, so that no snapshot can be expected. Services never hang. */
+  readonly isStalled?: boolean
   membersChanged?(change: ReplicasChange): void
   /** The level, with any version, of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void

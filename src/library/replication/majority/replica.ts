@@ -931,6 +931,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     else this.#options.output.failed(error)
   }
 
+  get isMachineStalled(): boolean {
+    return this.#options.machine.isStalled === true
+  }
+
   mayRise(level: number): boolean {
     return this.#trial?.allows(machineVersionOf(level)) ?? true
   }

@@ -239,6 +239,23 @@ describe('a snapshot() that throws', () => {
     })
   }
 
+  it('on one replica does not prevent a finalize on another', async t => {
+    let supportedVersion = 1
+    const { test, all, open } = await site(t, () => Object.assign(new List(), { supportedVersion }), { holdVersion: 1 })
+    supportedVersion = 2
+    const upgraded = []
+    for (const [i, { replica }] of all.entries()) {
+      await test.advanceUntil(replica.close())
+      upgraded.push(await open(i + 1))
+      await test.advanceUntil(upgraded[i]!.replica.sync())
+    }
+    upgraded[0]!.machine.fails = true
+    await assert.rejects(test.advanceUntil(upgraded[0]!.replica.finalizeUpgrade()), /no BigInt/)
+    await test.advanceUntil(upgraded[1]!.replica.finalizeUpgrade())
+    await upgraded[0]!.submit('a')
+    assert.deepEqual([upgraded[0]!.replica.version, upgraded[0]!.machine.items], [2, ['a']])
+  })
+
   it('or never ends at the new version delays commands only once', async t => {
     let supportedVersion = 1
     function snapshot(this: List, { version }: SnapshotMeta) {
@@ -275,6 +292,62 @@ describe('a snapshot() that throws', () => {
     await all[1].submit('b')
     assert.deepEqual([replica.diskError, all[1].machine.items], [undefined, ['a', 'b']])
   })
+})
+
+describe('a donor', () => {
+  const never = new Promise<never>(() => {})
+  const hangingChunks = (releases: boolean) =>
+    async function* ({ release }: SnapshotMeta) {
+      if (releases) release()
+      yield 'a'
+      await never
+    }
+  for (const [fault, hang] of Object.entries({
+    'snapshot() hangs': { snapshot: () => never },
+    'snapshot() hangs between chunks': { snapshot: hangingChunks(false) },
+    'snapshot() hangs after release()': { snapshot: hangingChunks(true) },
+    'apply() hangs': { gate: never },
+  })) {
+    it(`whose ${fault} is replaced by the next holder, and delays only the first receiver`, async t => {
+      const { test, all, open } = await site(t, () => new ChunkedList())
+      Object.assign(all[0].machine, hang)
+      await all[1].submit('a')
+      let { replica } = all[2]
+      for (const limitMs of [HANG_MS + 4000, 3000]) {
+        await test.advanceUntil(replica.close())
+        const receiver = await open(3, `empty-${limitMs}`)
+        replica = receiver.replica
+        await test.advanceUntil(replica.active(), { limitMs })
+        assert.deepEqual(receiver.machine.items, ['a'])
+      }
+      await test.advanceUntil(replica.submit('b'), { limitMs: 1000 })
+    })
+  }
+
+  const SLOW_MS = 4 * HANG_MS
+  for (const [others, attempts] of [
+    ['is closed', 1],
+    ['is as slow', 2],
+    ['hangs', 2],
+  ] as const) {
+    it(`whose snapshot() is slow completes its transfer if the other holder ${others}`, async t => {
+      const { test, all, open } = await site(t, () => new List())
+      await all[0].submit('a')
+      await test.advanceUntil(all[2].replica.close())
+      if (others === 'is closed') await test.advanceUntil(all[1].replica.close())
+      const slow = () =>
+        test
+          .node(1)
+          .context.timers.pause(SLOW_MS)
+          .then(() => '["a"]')
+      all[0].machine.snapshot = slow
+      all[1].machine.snapshot = others === 'hangs' ? () => never : slow
+      const { machine, replica } = await open(3, 'empty')
+      if (others === 'is closed') await open(2, 'empty')
+      await test.advanceUntil(replica.active(), { limitMs: attempts * SLOW_MS + (attempts - 1) * 30_000 + 5000 })
+      assert.deepEqual(machine.items, ['a'])
+    })
+  }
 })
 
 describe('a snapshot in chunks', () => {

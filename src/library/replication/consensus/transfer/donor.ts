@@ -13,7 +13,7 @@ import {
   type TransferChunk,
 } from '../messages.js'
 import { refuseOlderReplica } from '../older/refusal.js'
-import { type ReplicaId, sameReplica } from '../replica-id.js'
+import { keepsState, type ReplicaId, sameReplica } from '../replica-id.js'
 import { remembers, type StatusReport } from '../status/report.js'
 import { compareTerms, sameFingerprint, type Term } from '../term.js'
 import { ChunkWindow } from './chunk-window.js'
@@ -147,9 +147,29 @@ export class Donor {
     const transfer = this.#transfer
     if (!transfer?.isOpen) return
     transfer.idleTicks = 0
-    if (transfer.outgoing === undefined) return
+    if (transfer.outgoing === undefined) {
+      if (this.#shouldYield) this.#fail(transfer.counter)
+      return
+    }
     this.#window!.tick(this.#context.mayHaveGaps)
     if (transfer.progress !== undefined) transfer.progress.silentTicks++
+  }
+
+  /**
+   * Otherwise, while the `snapshot` of 1 hangs, 4 would wait for ever, although 2 and 3 could send the state. The only
+   * holder keeps its transfer, because its snapshot may just be slow.
+   */
+  get #shouldYield(): boolean {
+    const { group, options } = this.#context
+    if (!options.output.isMachineStalled) return false
+    return group.holders.some(holder => keepsState(holder) && !sameReplica(holder, options.self))
+  }
+
+  /** The receivers ask again, and the next holder offers. */
+  #fail(counter: number): void {
+    this.#context.sent.drop(counter)
+    this.#failed.backoff.failed()
+    this.#context.send({ type: GroupMessage.CHUNK, ...this.#header, counter, ...FAILED_CHUNK })
   }
 
   /** Continues a transfer of an earlier term, if a receiver has asked for that. It goes before a new snapshot. */
@@ -241,13 +261,15 @@ export class Donor {
       sent.start(transfer, new OutgoingState(counter, history, NO_BYTES))
       return
     }
+    if (this.#shouldYield) {
+      this.#fail(counter)
+      return
+    }
     const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
     const take = output.snapshotToSend ?? output.snapshot
     take.call(output, state => {
       if (state instanceof FailedSnapshot) {
-        sent.drop(counter)
-        this.#failed.backoff.failed()
-        send({ type: GroupMessage.CHUNK, ...this.#header, counter, ...FAILED_CHUNK })
+        this.#fail(counter)
         return
       }
       const outgoing = new OutgoingState(counter, history, state)
