@@ -70,8 +70,8 @@ export class TestNode {
     this.cluster = cluster
     const stored = new StoredApplications(disk, { needsFolder: true, warn: text => context.alert('warning', text) })
     disk.stored = stored
-    stored.onChange = () => this.#engine?.connection.reportHost?.(hostReportOf(undefined, stored.names))
-    stored.loaded.then(() => [...stored.names].length > 0 && stored.onChange?.())
+    stored.onChange = () => this.#engine?.connection.reportHost?.(hostReportOf(undefined, stored))
+    stored.loaded.then(() => stored.onChange?.())
     this.#engine?.driven.start(site.network.nowMs, disk.ringSequence)
   }
 

@@ -19,10 +19,12 @@ export interface HostReport {
   readonly hasStoredState: boolean
   /** A filter of the names of applications whose state an embedded node has found at its start. */
   readonly replicas?: string | undefined
+  /** True if the host stores no application beyond `replicas`. In the text, that field then ends with a dot. */
+  readonly isComplete?: boolean | undefined
 }
 
-export function hostReportText({ version, supportedLevel, hasStoredState, replicas }: HostReport): string {
-  const last = replicas === undefined ? '' : ` ${replicas}`
+export function hostReportText({ version, supportedLevel, hasStoredState, replicas, isComplete }: HostReport): string {
+  const last = ` ${replicas ?? ''}${isComplete ? '.' : ''}`.trimEnd()
   return `${hasStoredState ? 1 : 0} ${supportedLevel} ${version}`.slice(0, HOST_REPORT_LENGTH_MAX - last.length) + last
 }
 
@@ -30,10 +32,16 @@ export function hostReportText({ version, supportedLevel, hasStoredState, replic
 export function parseHostReports(text: string): ReadonlyMap<number, HostReport> {
   return new Map(
     Array.from(
-      text.matchAll(/^(\d+) ([01]) (\d+) (\S+)(?: (\S+))?/gm),
-      ([, nodeId, stored, level, version = '', replicas]) => [
+      text.matchAll(/^(\d+) ([01]) (\d+) (\S+)(?: ([\w-]*)(\.)?)?/gm),
+      ([, nodeId, stored, level, version = '', replicas, dot]) => [
         Number(nodeId),
-        { version, supportedLevel: Number(level), hasStoredState: stored === '1', ...(replicas && { replicas }) },
+        {
+          version,
+          supportedLevel: Number(level),
+          hasStoredState: stored === '1',
+          ...(replicas && { replicas }),
+          ...(dot && { isComplete: true }),
+        },
       ],
     ),
   )

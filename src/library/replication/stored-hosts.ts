@@ -8,6 +8,7 @@ import { HOST_REPORTS_KEY, type HostReport, parseHostReports } from '../../base/
 import { textBytes } from '../../base/wire/text.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import type { StoringNodes } from './consensus/context.js'
 
 /** It fits a host report as 16 characters. With three names, one other name in 15 000 matches. */
 const FILTER_BYTES = 12
@@ -53,13 +54,14 @@ export function watchStoringNodes(
   cluster: ClusterHandle,
   name: string,
   changed: () => void,
-): (ringSeq: number) => readonly number[] | undefined {
-  let known: { readonly ringSeq: number; nodes?: readonly number[] } | undefined
+): (ringSeq: number) => StoringNodes | undefined {
+  let known: { readonly ringSeq: number; nodes?: StoringNodes } | undefined
   const read = async (result: NonNullable<typeof known>): Promise<void> => {
     const reports = [...(await readHostReports(cluster))]
-    result.nodes = reports.flatMap(([nodeId, { replicas }]) =>
-      filterOfNames([name], replicas) === replicas ? nodeId : [],
-    )
+    result.nodes = {
+      likely: reports.flatMap(([nodeId, { replicas }]) => (filterOfNames([name], replicas) === replicas ? nodeId : [])),
+      known: reports.flatMap(([nodeId, { isComplete }]) => (isComplete ? nodeId : [])),
+    }
     changed()
   }
   return ringSeq => {

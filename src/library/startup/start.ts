@@ -183,7 +183,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
   const startsIsolated = typeof options.config !== 'string' && hasChangingList(configuration)
   const setup = {
     ...setupOf(configuration, options),
-    hostReport: hostReportOf(marker, applications.names),
+    hostReport: hostReportOf(marker, applications),
     servicesFolder: folder,
     startsIsolated,
     names: startsIsolated ? nameSetupOf(configuration) : undefined,
@@ -206,7 +206,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
   applicationDiskOf(cluster).stored = applications
-  applications.onChange = () => engineControlOf(cluster).reportHost?.(hostReportOf(marker, applications.names))
+  applications.onChange = () => engineControlOf(cluster).reportHost?.(hostReportOf(marker, applications))
   memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
   const [{ crypto }, { encryption }] = [configuration, options]

@@ -36,6 +36,9 @@ export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
     'keeps the others from creating': [
       ['a stored application is ignored', skip('stored-application-blocks-new-state')],
     ],
+    'waits for a voter that cannot report': [
+      ['a host without a report counts as empty', skip('unreported-host-blocks-new-state')],
+    ],
     'remembers a directory': [['a node forgets the directory of a replica', skip('own-directory-is-reported')]],
   }),
 ]

@@ -242,6 +242,14 @@ export interface MachineVersions {
   readonly loggedTimeMs?: () => number
 }
 
+/** What the hosts of a ring report about the state of one application. */
+export interface StoringNodes {
+  /** The nodes that report its name. */
+  readonly likely: readonly number[]
+  /** The nodes that report all the names that they store. */
+  readonly known: readonly number[]
+}
+
 export interface ConsensusOptions {
   readonly self: ReplicaId
   /** All configured nodes. A new state is created only when all of them are present. */
@@ -262,7 +270,7 @@ export interface ConsensusOptions {
   /** Without it, the replica of an application supports only version 0. */
   readonly versions?: MachineVersions | undefined
   /** For an application: the nodes of this Totem ring that may store its state. Undefined until that is known. */
-  readonly storingNodes?: ((ringSeq: number) => readonly number[] | undefined) | undefined
+  readonly storingNodes?: ((ringSeq: number) => StoringNodes | undefined) | undefined
   /** Returns the nodes whose replicas run, but are excluded from the view because they have not answered. */
   readonly excluded?: () => readonly number[]
   /** Whether a member has joined the group before or after this one. Undefined if they have met in a merge. */

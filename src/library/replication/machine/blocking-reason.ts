@@ -67,7 +67,7 @@ interface BlockingAdvice {
  * replica is left to start or to wait for.
  */
 export function toBlockingReason(
-  { kind, nodes: votes, silent = [], isLikely }: BlockingReason,
+  { kind, nodes: votes, silent = [], stored }: BlockingReason,
   advice: BlockingAdvice,
 ): ReplicaObstacle {
   const nodes = [...new Set(votes)]
@@ -80,7 +80,7 @@ export function toBlockingReason(
   if (unheard.length > 0 && isCause) return { kind: 'answers', nodes: unheard, text: unresponsive(unheard) }
   const { loneNodeAdvice, ring, keptOut } = advice
   const isLone = ring.length === 1 && nodes.length === 1 && !ring.includes(nodes[0]!) && keptOut === undefined
-  const reason = isLikely ? unopened(nodes) : textOf(kind, nodes, advice)
+  const reason = stored ? unopened(nodes, stored) : textOf(kind, nodes, advice)
   const text = isLone && loneNodeAdvice !== undefined ? `${reason}. ${loneNodeAdvice}` : reason
   return { kind, nodes, text: advice.reword?.(text) ?? text }
 }
@@ -175,9 +175,13 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
   }
 }
 
-function unopened(nodes: readonly number[]): string {
+function unopened(nodes: readonly number[], stored: BlockingReason['stored']): string {
   const fact = `no replica here has a state, and ${nodesInWords(nodes)} may store one that has not been opened`
-  return `${fact}: start the application there; to begin with an empty state instead, call forceRecovery() of a replica`
+  const nonVoter =
+    stored === 'unknown'
+      ? '; if it never runs on a node, give that node shared_state: no, and pass followConfiguration: true'
+      : ''
+  return `${fact}: start the application there${nonVoter}; to begin with an empty state instead, call forceRecovery() of a replica`
 }
 
 function unresponsive(nodes: readonly number[]): string {

@@ -36,7 +36,7 @@ export interface StoredApplicationsOptions {
 }
 
 /** `any` stands for every name. */
-export type StoredNames = Iterable<string> | 'any'
+type StoredNames = Iterable<string> | 'any'
 
 export function locationsText(locations: readonly Location[]): string {
   return `${JSON.stringify({ version: 1, locations })}\n`
@@ -72,6 +72,11 @@ export class StoredApplications {
 
   get names(): StoredNames {
     return this.#isDamaged ? 'any' : this.#names
+  }
+
+  /** False if an earlier run may have opened a directory without recording it. */
+  get isComplete(): boolean {
+    return this.#disk.nodeFolder !== undefined && this.#options.needsFolder
   }
 
   /** A replica with a directory has received or created a state. */

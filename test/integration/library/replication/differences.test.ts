@@ -639,7 +639,7 @@ describe('a replica that was outvoted', () => {
 
   it('is not the source of the state beside an empty directory, while an intact one may exist', async t => {
     const site = await siteOf(t, 3)
-    // Like a daemon, node 1 does not report its directory, which alone would make the others wait.
+    // As if its state folder had been replaced, node 1 omits its directory, which alone would make the others wait.
     applicationDiskOf(site.test.node(1)).stored = undefined
     await site.openAll({ 3: THROWS })
     await site.submit(1, 'odd')

@@ -30,7 +30,7 @@ async function refused(nodes: DiaryNodes, starting: Started | Promise<Started>, 
   await assert.rejects(async () => nodes.does([(await starting).replica.active()]), message)
 }
 
-/** Makes the node behave like a daemon, which does not know the directories of its clients. */
+/** Makes the node report that it stores nothing, as if its own state folder had been replaced. */
 function reportNoDirectories(nodes: DiaryNodes, nodeId: number): void {
   applicationDiskOf(nodes.test.node(nodeId)).stored = undefined
 }

@@ -34,14 +34,18 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
     for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true })
   })
 
-  async function newCluster() {
+  async function newCluster(settings = {}, nonVoter?: number) {
     const stateDir = newStateFolder('corosync-stored-hosts-')
     folders.push(stateDir)
-    const nodes = IDS.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
+    const nodes = IDS.map(nodeId => ({
+      nodeId,
+      address: `127.0.0.${nodeId}`,
+      ...(nodeId === nonVoter && { sharedState: false }),
+    }))
     const config = { nodes, port: await freePort(), clusterName: 'shop', ...STEADY_RING }
     const optionsOf = (nodeId: number) => ({ config: { ...config, nodeId }, stateDir, log: () => {} })
     const start = async () => {
-      const clusters = await Promise.all(IDS.map(nodeId => startNode(optionsOf(nodeId))))
+      const clusters = await Promise.all(IDS.map(nodeId => startNode({ ...optionsOf(nodeId), ...settings })))
       running.push(...clusters)
       await Promise.all(clusters.map(cluster => cluster.ready()))
       return clusters
@@ -79,8 +83,8 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
     })
 
   /** Stops a cluster that has a state in the directories `own-NODEID`. Nodes 2 and 3 then lose theirs. */
-  async function withOwnDirectories() {
-    const { stateDir, start } = await newCluster()
+  async function withOwnDirectories(settings = {}) {
+    const { stateDir, start } = await newCluster(settings)
     const directoryOf = (nodeId: number) => join(stateDir, `own-${nodeId}`)
     const openOwn = (cluster: Cluster) => open(cluster, 'register', { directory: directoryOf(cluster.nodeId) })
     const nodes = await start()
@@ -95,7 +99,7 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
   type Site = Awaited<ReturnType<typeof withOwnDirectories>>
 
   /** Starts all nodes, and the replicas of 2 and 3. Resolves when they have decided. */
-  async function startEmptyMajority({ start, openOwn }: Site) {
+  async function startEmptyMajority({ start, openOwn }: Pick<Site, 'start' | 'openOwn'>) {
     const [first, ...others] = await start()
     const { replica } = (await Promise.all(others.map(openOwn)))[0]!
     await eventually('the election', () => replica.state === 'active' || replica.blockingReason?.kind === 'unread')
@@ -113,6 +117,36 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
     await holder.replica.sync()
     assert.equal(holder.machine.value, 'saved')
   })
+
+  it('waits for a voter that cannot report what it stores', async () => {
+    const site = await withOwnDirectories({ stateDir: undefined })
+    const { first, replica } = await startEmptyMajority(site)
+    assert.deepEqual([replica.state, replica.blockingReason?.nodes], ['waiting', [1]])
+    assert.match(replica.blockingReason!.text, /node 1 .*start the application.*shared_state: no.*forceRecovery/)
+    const holder = await site.openOwn(first)
+    await eventually('a forced recovery', () => holder.replica.forceRecovery())
+    await holder.replica.sync()
+    assert.equal(holder.machine.value, 'saved')
+  })
+
+  for (const remedy of ['its replica', 'a forced recovery', 'shared_state: no', 'memoryOnly']) {
+    it(`starts a first state beside a node that cannot report, with ${remedy}`, async () => {
+      const isNonVoter = remedy === 'shared_state: no'
+      const { stateDir, start } = await newCluster({ stateDir: undefined }, isNonVoter ? 1 : undefined)
+      const openOwn = (cluster: Cluster) => {
+        const own = {
+          directory: join(stateDir, `own-${cluster.nodeId}`),
+          ...(isNonVoter && { followConfiguration: true }),
+        }
+        return open(cluster, 'register', remedy === 'memoryOnly' ? { memoryOnly: true } : own)
+      }
+      const { first, replica } = await startEmptyMajority({ start, openOwn })
+      assert.equal(replica.state, isNonVoter || remedy === 'memoryOnly' ? 'active' : 'waiting')
+      if (remedy === 'its replica') await openOwn(first)
+      if (remedy === 'a forced recovery') assert.ok(replica.forceRecovery())
+      await replica.submit('first')
+    })
+  }
 
   it('allows a new state once that directory is deleted', async () => {
     const site = await withOwnDirectories()

@@ -10,7 +10,7 @@ import { hostReportText } from '../../../../base/wire/host-report.js'
 import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
 import { replicaNameOf } from '../../../replication/storage/default-folder.js'
 import { isStateFile } from '../../../replication/storage/file-names.js'
-import type { StoredNames } from '../../../replication/storage/stored-applications.js'
+import type { StoredApplications } from '../../../replication/storage/stored-applications.js'
 import { FULL_FILTER, filterOfNames } from '../../../replication/stored-hosts.js'
 
 export interface HostMarker {
@@ -40,13 +40,15 @@ export async function readMarker(defaultFolder: string): Promise<HostMarker | un
   return (await mayHoldState(defaultFolder, 'services')) ? { folders: [defaultFolder], wasDurable: false } : undefined
 }
 
-/** The report that a daemon or an embedded node sends to the ring. `replicas` have a state on this host. */
-export function hostReportOf(marker: HostMarker | undefined, replicas: StoredNames = []): string {
+/** The report that a daemon or an embedded node sends to the ring. Only the latter knows its `applications`. */
+export function hostReportOf(marker: HostMarker | undefined, applications?: StoredApplications): string {
+  const replicas = applications?.names ?? []
   return hostReportText({
     version: PACKAGE_VERSION,
     supportedLevel: FEATURE_LEVEL,
     hasStoredState: marker !== undefined,
     replicas: replicas === 'any' ? FULL_FILTER : filterOfNames([...replicas]),
+    isComplete: applications?.isComplete,
   })
 }
 

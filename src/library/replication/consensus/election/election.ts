@@ -172,6 +172,7 @@ export class Election {
       configured,
       voters,
       hosts: service?.hosts,
+      isOnDisk: options.storage !== undefined,
       storingNodes: storingNodes && (() => storingNodes(this.#context.totemRingSeq)),
       conflicts: this.isForced ? [] : comparison.conflicts,
       isOverdue: this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1),

@@ -26,7 +26,7 @@ export function chooseWithoutMemory(input: ChoiceInput): Choice {
   const best = withBestLog(leftovers)
   const wait =
     input.recovery === undefined
-      ? (waitForUnknownState(best, input) ?? waitForFounders(best, input) ?? waitForUnopened(input))
+      ? (waitForUnknownState(best, input) ?? waitForFounders(best, input) ?? waitForUnopened(best, input))
       : undefined
   if (wait !== undefined) return wait
   if (best !== undefined) return { kind: 'leftover', best, holders: holdersOfLog(best, leftovers) }
@@ -76,16 +76,23 @@ function waitForFounders(leftover: StatusReport | undefined, input: ChoiceInput)
   return busy.length > 0 ? waitOn('answers', busy) : undefined
 }
 
-/** Waits for the hosts that store the state of an application, and have not opened it yet. */
-function waitForUnopened({ configured, reports, storingNodes }: ChoiceInput): NoChoice | undefined {
+/** Waits for the hosts that may store the state of an application, and have not opened it yet. */
+function waitForUnopened(leftover: StatusReport | undefined, input: ChoiceInput): NoChoice | undefined {
+  const { configured, voters, reports, storingNodes, isOnDisk } = input
   const absent = votersWithout(configured, reports)
   if (absent.length === 0 || storingNodes === undefined) return undefined
   const storing = storingNodes()
   if (storing === undefined) return waitOn('answers', absent)
-  const unread = absent.filter(node => storing.includes(node))
+  const unread = absent.filter(node => storing.likely.includes(node))
   // Without this rule, if a backup is restored on 1 and the applications of 2 and 3 start first, they would serve an
   // empty state.
   // rule: stored-application-blocks-new-state
-  if (unread.length > 0) return { kind: 'none', blockingReason: { kind: 'unread', nodes: unread, isLikely: true } }
+  if (unread.length > 0) return { kind: 'none', blockingReason: { kind: 'unread', nodes: unread, stored: 'likely' } }
+  if (leftover !== undefined || !isOnDisk) return undefined
+  const nodes = absent.filter(node => voters.includes(node) && !storing.known.includes(node))
+  // A daemon does not know the directories of its clients. Without this rule, if 2 and 3 have lost theirs and start
+  // before the client of 1, they would serve an empty state.
+  // rule: unreported-host-blocks-new-state
+  if (nodes.length > 0) return { kind: 'none', blockingReason: { kind: 'unread', nodes, stored: 'unknown' } }
   return undefined
 }

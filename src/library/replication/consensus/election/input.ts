@@ -1,6 +1,6 @@
 // The input and the result of an election's decision (choice.ts), and the arithmetic that its rules share.
 
-import type { RingHosts } from '../context.js'
+import type { RingHosts, StoringNodes } from '../context.js'
 import type { ElectionLoss } from '../kernel/losses.js'
 import type { ReplicaQuorum } from '../quorum/rules.js'
 import type { ReplicaAddress, ReplicaId } from '../replica-id.js'
@@ -27,7 +27,9 @@ export interface ChoiceInput {
   readonly voters: readonly number[]
   readonly hosts: RingHosts | undefined
   /** See `ConsensusOptions.storingNodes`. */
-  readonly storingNodes?: (() => readonly number[] | undefined) | undefined
+  readonly storingNodes?: (() => StoringNodes | undefined) | undefined
+  /** True if this replica has a directory, with or without fsync. */
+  readonly isOnDisk?: boolean
   readonly conflicts: readonly Conflict[]
   /** True if the timeout for the reports has expired. */
   readonly isOverdue: boolean
@@ -98,8 +100,8 @@ export interface BlockingReason {
   readonly nodes: readonly number[]
   /** The subset of `nodes` with a replica that has not answered, if there are any. Only for reports. */
   readonly silent?: readonly number[]
-  /** True if the evidence can be wrong. Only for reports. */
-  readonly isLikely?: true
+  /** Set if these hosts report the name of the application, or cannot report it. Only for reports. */
+  readonly stored?: 'likely' | 'unknown'
 }
 
 export function waitOn(kind: BlockingReason['kind'], nodes: readonly number[]): NoChoice {
