@@ -170,6 +170,7 @@ describe('a state on disk', () => {
               await refused(nodes, all.get(nodeId)!, advice(kind, stored))
               all.set(nodeId, await nodes.open(nodeId, own, name))
             }
+            await nodes.does([...all.values()].map(({ replica }) => replica.active()))
             await nodes.write(diariesOf([...all.values()]), 'b', 'ab')
             await nodes.closeAll([...all.values()])
           }

@@ -111,9 +111,10 @@ describe('a witness (a voter without data)', () => {
       ]
       const third = await site.witness(3, ALL)
       await assert.rejects(site.does(third.active()), /is durable: a witness has no disk/)
+      const three = await site.start(3, ALL, { ...options, directory: join(directory, '3') })
       await site.does(one.active())
       assert.equal(await site.does(one.submit('a')), 1)
-      for (const replica of [one, two]) await site.does(replica.close())
+      for (const replica of [one, two, three]) await site.does(replica.close())
     } finally {
       rmSync(directory, { recursive: true })
     }
