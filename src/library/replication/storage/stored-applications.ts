@@ -74,9 +74,9 @@ export class StoredApplications {
     return this.#isDamaged ? 'any' : this.#names
   }
 
-  /** False if an earlier run may have opened a directory without recording it. */
+  /** False without a folder, in which earlier runs could have recorded their directories. */
   get isComplete(): boolean {
-    return this.#disk.nodeFolder !== undefined && this.#options.needsFolder
+    return this.#disk.nodeFolder !== undefined
   }
 
   /** A replica with a directory has received or created a state. */
