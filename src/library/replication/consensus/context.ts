@@ -242,7 +242,7 @@ export interface MachineVersions {
   readonly loggedTimeMs?: () => number
 }
 
-/** What the hosts of a ring report about the state of one application. */
+/** The host reports of a ring, as they concern the state of one application. */
 export interface StoringNodes {
   /** The nodes that report its name. */
   readonly likely: readonly number[]
