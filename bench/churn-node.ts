@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { startNode } from 'corosync-ts'
-import { RECENT_BYTES_MAX } from '../src/library/replication/consensus/transfer/recent-entries.js'
+import { RECENT_BYTES_MAX } from '../src/replication/consensus/transfer/recent-entries.js'
 
 export interface ChurnSettings {
   readonly nodeId: number

@@ -1,2 +1,2 @@
 // The process that manages floating addresses.
-require('./start.cjs')(['library/availability/agent/addresses/address-keeper-program'], () => {})
+require('./start.cjs')(['failover/agent/addresses/address-keeper-program'], () => {})

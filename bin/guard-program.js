@@ -1,2 +1,2 @@
 // The guard process of the availability agent. packaging/kill-leftovers finds it by this file name.
-require('./start.cjs')(['library/availability/agent/guard/guard-program'], () => {})
+require('./start.cjs')(['failover/agent/guard/guard-program'], () => {})

@@ -91,7 +91,7 @@ function hasText(file, text) {
 
 /** Puts conf/*.html into the module that reads them, because a bundled application has no files of the package. */
 function inlinePages() {
-  const module = join(modules, 'library', 'health', 'pages.js')
+  const module = join(modules, 'node', 'health', 'pages.js')
   if (!existsSync(module)) return
   const files = filesIn(join(root, 'conf')).filter(file => file.endsWith('.html'))
   const pages = Object.fromEntries(files.map(file => [basename(file, '.html'), readFileSync(file, 'utf8')]))
@@ -104,7 +104,7 @@ function inlinePages() {
  * @returns {Promise<void>}
  */
 async function inlineLeaseThread() {
-  const folder = join(modules, 'library', 'network-client')
+  const folder = join(modules, 'client')
   const module = join(folder, 'lease-thread-text.js')
   if (!existsSync(module)) return
   const esbuild = await import('esbuild')

@@ -29,7 +29,7 @@ const SPLIT_BUNDLE = {
   logLevel: 'warning',
 }
 
-const RE_EXPORTED_CONSTANTS = /^library\/saforum\/(amf|ckpt|evt|msg)\/types\.js$/
+const RE_EXPORTED_CONSTANTS = /^saforum\/(amf|ckpt|evt|msg)\/types\.js$/
 
 /** Runs before any chunk. A library must not exit the process, so it throws an error that has no stack trace. */
 const VERSION_CHECK = `if (!process.getBuiltinModule) {

@@ -28,13 +28,13 @@ const GROUPS = Object.values({
     'runtime/ipc/(server|acceptor|connection|event-queue|libqb-|\\w+-endpoint|next-|pending-|private-|stale|statistics)',
     'runtime/ipc/(service-state|log-budget|stream/(?!client|location|message))',
   ],
-  ipcClient: ['library/daemon-ipc/', 'runtime/ipc/(client|connect\\.|loop-hold)'],
-  failoverManager: ['library/availability/manager/(?!manager\\.|plain-text|state\\.)'],
-  failoverAgent: ['library/availability/agent/(guard|processes|registration|state)/'],
+  ipcClient: ['connection/daemon-ipc/', 'runtime/ipc/(client|connect\\.|loop-hold)'],
+  failoverManager: ['failover/manager/(?!manager\\.|plain-text|state\\.)'],
+  failoverAgent: ['failover/agent/(guard|processes|registration|state)/'],
   saForumApis: [
-    'library/saforum/(?!common/|forwarding/)\\w+/(api|session|a01-\\w+|tracking|pipeline|checks)\\.',
-    'library/saforum/(clm/|tmr/|evs/|lck/held|msg/(common|group-calls|messages))',
-    'library/saforum/(server-functions/(connection|streams|pipelined)|forwarding/(iteration|roles))',
+    'saforum/(?!common/|forwarding/)\\w+/(api|session|a01-\\w+|tracking|pipeline|checks)\\.',
+    'saforum/(clm/|tmr/|evs/|lck/held|msg/(common|group-calls|messages))',
+    'saforum/(server-functions/(connection|streams|pipelined)|forwarding/(iteration|roles))',
   ],
 }).map(paths => new RegExp(`^src/(${paths.join('|')})`))
 

@@ -12,7 +12,7 @@ const USAGE = 'usage: npm run package:client -- [FOLDER]     the default is dist
  * The client's types refer to most of these files only indirectly, and their comments would take the archive above
  * 1 MB. Public interfaces inherit members from the two exceptions.
  */
-const INTERNALS = /^(base\/wire|engine|runtime|library)\/(?!core\/events\.|coordination\/maps\/change-queue\.)/
+const INTERNALS = /^(?!connection\/core\/events\.|coordination\/maps\/change-queue\.)(base\/wire|(?!base)\w+)\//
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 const args = process.argv.slice(2)

@@ -9,9 +9,11 @@ export const INTERNAL_MODULES = [
   /^base\/(fifo|sequence-map|short-lived-map|sys\/(datagrams|epoll)|wire\/generation)/,
   /^engine\/(knet|node|pg|rrp|services|sync|totem)\//,
   /^runtime\/(crypto|executive|ipc|net|observe)\//,
-  /^library\/(codecs\/|core\/time-slices|embedded\/(mailbox|memory-member))/,
-  /^library\/replication\/(consensus\/|groups|machine\/|majority\/|storage\/)/,
-  /^library\/coordination\/(handlers\/|maps\/(change-queue|entry-|history|state)|replica\/|server\/|state\/)/,
+  /^connection\/(codecs\/|core\/time-slices|embedded\/(mailbox|memory-member))/,
+  /^replication\/(consensus\/|groups|machine\/|majority\/|storage\/)/,
+  /^coordination\/(calls|leases|quota|server|sessions|state-machine|storage|time|voters)\//,
+  /^coordination\/(\w+\/handlers|maps\/(change-queue|entry-|history|state)|claims\/(ticket-feed|tickets|wait))/,
+  /^coordination\/(service\/(command-batches|local-replica|served-clients)|fencing\/(grant-|holder-marks|role-marks))/,
 ]
 
 /**

@@ -9,7 +9,7 @@ export const TIERS = {
 }
 
 /** The files below each of these folders share a process. Every other file has its own. */
-const SHARED_FOLDER = /^test\/(sim(\/library)?|unit(\/library\/(replication|coordination|saforum|embedded)|\/[^/]+)?)\//
+const SHARED_FOLDER = /^test\/(sim(\/(coordination|failover|replication))?|unit(\/connection\/embedded|\/[^/]+)?)\//
 
 /**
  * Throws for a test that is in no tier, because it would never run.

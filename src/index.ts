@@ -3,70 +3,9 @@
 export { CsError, type CsErrorCode } from './base/cs-errors.js'
 export type { LogLevel, Subsystem } from './base/log-types.js'
 export type { NodeLinkStatus, NodeStatus, RingStatusText } from './base/wire/cfg-ipc.js'
-export type { AmfModel } from './engine/config/amf/model.js'
-export type { ConfigProblem } from './engine/config/index.js'
-export type { MapType, MapValue } from './engine/config/map.js'
-export type { ListenOptions } from './library/access/options.js'
-export type { Availability, AvailabilityOptions } from './library/availability/api.js'
-export type { AmfOverview } from './library/availability/manager/explanations/overview.js'
-export type { AvailabilityCheck } from './library/availability/manager/explanations/problems.js'
-export type { ModelDescription } from './library/availability/manager/model/describe-model.js'
-export type { ServicesDescription } from './library/availability/manager/model/describe-services.js'
-export type { ModelPreview } from './library/availability/manager/model/model-preview.js'
-export { BackupError } from './library/backup/file-system.js'
-export type { RestoredCredential, RestoreInfo, RestoreOptions } from './library/backup/restore.js'
-export type { StoppedNodeBackupInfo, StoppedNodeOptions } from './library/backup/stopped-node.js'
-export type { Cluster } from './library/cluster/cluster.js'
-export type { MemberStatus } from './library/cluster/cluster-membership.js'
-export {
-  type ComponentHandlers,
-  type ManagedComponent,
-  type ManagedWork,
-  managedComponent,
-  type QuiescedWork,
-} from './library/component/managed-component.js'
-export type { EventChannel } from './library/coordination/channels/api.js'
-export type {
-  PublishOptions,
-  ReceivedEvent,
-  SubscribeOptions,
-} from './library/coordination/channels/options.js'
-export type { ElectionOptions, Lead, Lock, LockOptions, WhileHeld } from './library/coordination/locks/api.js'
-export type { Leader, LeaderEvent, LockHolder, LockInfo } from './library/coordination/locks/store.js'
-export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './library/coordination/maps/api.js'
-export type { VersionCondition } from './library/coordination/maps/commands.js'
-export type {
-  EntryOptions,
-  IncrementOptions,
-  MapTransaction,
-  MapWatchOptions,
-  PageOptions,
-  ReadOptions,
-  TransactionWrite,
-} from './library/coordination/maps/options.js'
-export {
-  type DisposableMapTracking,
-  type EntryChange,
-  type MapTracking,
-  RevisionUnavailableError,
-} from './library/coordination/maps/watchers.js'
-export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
-export type { HolderQueue } from './library/coordination/queues/holder.js'
-export type { Job } from './library/coordination/queues/job.js'
-export type {
-  DeadLetterOptions,
-  DeadLetterSelection,
-  FailOptions,
-  PutOptions,
-  TakeOptions,
-} from './library/coordination/queues/options.js'
-export type { JobCounts, JobState } from './library/coordination/queues/records.js'
-export type { DeadLetterInfo, JobDetails, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
-export type { JobHandler, QueueWorker, WorkerStopOptions, WorkOptions } from './library/coordination/queues/worker.js'
-export type { ServiceStatus } from './library/coordination/replica/service-status.js'
-export type { UpgradeStatus } from './library/coordination/server-connection/server-requests.js'
-export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'
-export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './library/core/cmap.js'
+export type { Coordinator, CoordinatorChannel } from './client/coordinator.js'
+export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './connection/core/cfg.js'
+export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './connection/core/cmap.js'
 export {
   AlreadyJoinedError,
   ClosedError,
@@ -87,8 +26,8 @@ export {
   ResultUnknownError,
   SlowConsumerError,
   WaitTimeoutError,
-} from './library/core/errors.js'
-export type { DisposableTracking, Tracking } from './library/core/event-stream.js'
+} from './connection/core/errors.js'
+export type { DisposableTracking, Tracking } from './connection/core/event-stream.js'
 export type {
   GroupEvent,
   GroupMember,
@@ -100,9 +39,9 @@ export type {
   RingEvent,
   SafeGroupEvent,
   UncertainEvent,
-} from './library/core/events.js'
-export type { Group, JoinOptions, SafeJoinOptions, SendOptions } from './library/core/group.js'
-export type { ClusterEvents, ProcessGroups, StateLostEvent } from './library/core/handle.js'
+} from './connection/core/events.js'
+export type { Group, JoinOptions, SafeJoinOptions, SendOptions } from './connection/core/group.js'
+export type { ClusterEvents, ProcessGroups, StateLostEvent } from './connection/core/handle.js'
 export type {
   Quorum,
   QuorumDecision,
@@ -110,12 +49,12 @@ export type {
   QuorumTrackEvent,
   QuorumTrackOptions,
   RingId,
-} from './library/core/quorum.js'
-export type { MissedEvents, ReconnectEvent } from './library/core/reconnect/reconnector.js'
-export type { Bytes } from './library/core/validation/arguments.js'
-export type { CallOptions } from './library/core/validation/call-options.js'
-export { type ByteOptions, DELETE, type JsonOptions } from './library/core/validation/values.js'
-export type { WaitOptions } from './library/core/validation/wait-options.js'
+} from './connection/core/quorum.js'
+export type { MissedEvents, ReconnectEvent } from './connection/core/reconnect/reconnector.js'
+export type { Bytes } from './connection/core/validation/arguments.js'
+export type { CallOptions } from './connection/core/validation/call-options.js'
+export { type ByteOptions, DELETE, type JsonOptions } from './connection/core/validation/values.js'
+export type { WaitOptions } from './connection/core/validation/wait-options.js'
 export type {
   DeviceExtraInfo,
   ExpectedVotesChange,
@@ -126,52 +65,14 @@ export type {
   VoterMembership,
   VoterState,
   VoteTrackEvent,
-} from './library/core/votequorum.js'
-export type { ConnectOptions } from './library/daemon-ipc/connect.js'
-export { ConfigurationError } from './library/embedded/configuration-error.js'
-export type { EncryptionOptions } from './library/embedded/encryption.js'
-export type { NodeDescription } from './library/embedded/node-description.js'
-export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './library/evs/api.js'
-export type { EvsConfiguration } from './library/evs/state.js'
-export type { Health, HealthCheck, HealthHandler, MetricsOptions } from './library/health/api.js'
-export type { ExplainOptions, ExplainTopic } from './library/health/explain/options.js'
-export type { Explained } from './library/health/explain/session.js'
-export type { StatusOptions } from './library/health/status-options.js'
-export { NotAMemberError } from './library/membership/errors.js'
-export type { ClusterMember } from './library/membership/node-list.js'
-export type { Coordinator, CoordinatorChannel } from './library/network-client/coordinator.js'
-export type { BackupInfo, BackupOptions } from './library/operations/backup.js'
-export type {
-  CommandMeta,
-  MachineMeta,
-  RestoreMeta,
-  Snapshot,
-  SnapshotMeta,
-  StateMachine,
-} from './library/replication/application/types.js'
-export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
-export type { AppliedCommand } from './library/replication/machine/history.js'
-export type { Discarded, ReplicaState, ReplicasChange } from './library/replication/machine/types.js'
-export {
-  type AnyReplica,
-  type Replica,
-  type ReplicaOptions,
-  replicate,
-  type SubmitOptions,
-} from './library/replication/replicate.js'
-export type { UncoveredReplica } from './library/replication/uncovered.js'
-export type { Verification } from './library/replication/verifier.js'
-export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
-export { connect } from './library/startup/connect.js'
-export type { JoinClusterOptions } from './library/startup/join.js'
-export {
-  backupStoppedNodeLazily as backupStoppedNode,
-  joinClusterLazily as joinCluster,
-  restoreBackupLazily as restoreBackup,
-  startNodeLazily as startNode,
-} from './library/startup/lazy-start.js'
-export type { StartOptions } from './library/startup/start.js'
-export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './library/supervision/child.js'
+} from './connection/core/votequorum.js'
+export type { ConnectOptions } from './connection/daemon-ipc/connect.js'
+export { ConfigurationError } from './connection/embedded/configuration-error.js'
+export type { EncryptionOptions } from './connection/embedded/encryption.js'
+export type { NodeDescription } from './connection/embedded/node-description.js'
+export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './connection/evs/api.js'
+export type { EvsConfiguration } from './connection/evs/state.js'
+export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './connection/supervision/child.js'
 export {
   type ProcessExit,
   type RestartEvent,
@@ -179,6 +80,105 @@ export {
   type SupervisionEnd,
   supervise,
   type WarningEvent,
-} from './library/supervision/supervise.js'
-export type { Supervision } from './library/supervision/supervision.js'
+} from './connection/supervision/supervise.js'
+export type { Supervision } from './connection/supervision/supervision.js'
+export type { EventChannel } from './coordination/channels/api.js'
+export type {
+  PublishOptions,
+  ReceivedEvent,
+  SubscribeOptions,
+} from './coordination/channels/options.js'
+export type { ElectionOptions, Lead, Lock, LockOptions, WhileHeld } from './coordination/locks/api.js'
+export type { Leader, LeaderEvent, LockHolder, LockInfo } from './coordination/locks/store.js'
+export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './coordination/maps/api.js'
+export type { VersionCondition } from './coordination/maps/commands.js'
+export type {
+  EntryOptions,
+  IncrementOptions,
+  MapTransaction,
+  MapWatchOptions,
+  PageOptions,
+  ReadOptions,
+  TransactionWrite,
+} from './coordination/maps/options.js'
+export {
+  type DisposableMapTracking,
+  type EntryChange,
+  type MapTracking,
+  RevisionUnavailableError,
+} from './coordination/maps/watchers.js'
+export type { DeadLetter, JobQueue } from './coordination/queues/api.js'
+export type { HolderQueue } from './coordination/queues/holder.js'
+export type { Job } from './coordination/queues/job.js'
+export type {
+  DeadLetterOptions,
+  DeadLetterSelection,
+  FailOptions,
+  PutOptions,
+  TakeOptions,
+} from './coordination/queues/options.js'
+export type { JobCounts, JobState } from './coordination/queues/records.js'
+export type { DeadLetterInfo, JobDetails, JobInfo, QueueInfo } from './coordination/queues/store.js'
+export type { JobHandler, QueueWorker, WorkerStopOptions, WorkOptions } from './coordination/queues/worker.js'
+export type { UpgradeStatus } from './coordination/server-connection/server-requests.js'
+export type { ServiceStatus } from './coordination/service/service-status.js'
+export type { AmfModel } from './engine/config/amf/model.js'
+export type { ConfigProblem } from './engine/config/index.js'
+export type { MapType, MapValue } from './engine/config/map.js'
+export type { Availability, AvailabilityOptions } from './failover/api.js'
+export type { AmfOverview } from './failover/manager/explanations/overview.js'
+export type { AvailabilityCheck } from './failover/manager/explanations/problems.js'
+export type { ModelDescription } from './failover/manager/model/describe-model.js'
+export type { ServicesDescription } from './failover/manager/model/describe-services.js'
+export type { ModelPreview } from './failover/manager/model/model-preview.js'
+export type { ListenOptions } from './node/access/options.js'
+export { BackupError } from './node/backup/file-system.js'
+export type { RestoredCredential, RestoreInfo, RestoreOptions } from './node/backup/restore.js'
+export type { StoppedNodeBackupInfo, StoppedNodeOptions } from './node/backup/stopped-node.js'
+export type { Cluster } from './node/cluster/cluster.js'
+export type { MemberStatus } from './node/cluster/cluster-membership.js'
+export {
+  type ComponentHandlers,
+  type ManagedComponent,
+  type ManagedWork,
+  managedComponent,
+  type QuiescedWork,
+} from './node/component/managed-component.js'
+export type { Health, HealthCheck, HealthHandler, MetricsOptions } from './node/health/api.js'
+export type { ExplainOptions, ExplainTopic } from './node/health/explain/options.js'
+export type { Explained } from './node/health/explain/session.js'
+export type { StatusOptions } from './node/health/status-options.js'
+export { NotAMemberError } from './node/membership/errors.js'
+export type { ClusterMember } from './node/membership/node-list.js'
+export type { BackupInfo, BackupOptions } from './node/operations/backup.js'
+export { connect } from './node/startup/connect.js'
+export type { JoinClusterOptions } from './node/startup/join.js'
+export {
+  backupStoppedNodeLazily as backupStoppedNode,
+  joinClusterLazily as joinCluster,
+  restoreBackupLazily as restoreBackup,
+  startNodeLazily as startNode,
+} from './node/startup/lazy-start.js'
+export type { StartOptions } from './node/startup/start.js'
+export type {
+  CommandMeta,
+  MachineMeta,
+  RestoreMeta,
+  Snapshot,
+  SnapshotMeta,
+  StateMachine,
+} from './replication/application/types.js'
+export type { ReplicaObstacle } from './replication/machine/blocking-reason.js'
+export type { AppliedCommand } from './replication/machine/history.js'
+export type { Discarded, ReplicaState, ReplicasChange } from './replication/machine/types.js'
+export {
+  type AnyReplica,
+  type Replica,
+  type ReplicaOptions,
+  replicate,
+  type SubmitOptions,
+} from './replication/replicate.js'
+export type { UncoveredReplica } from './replication/uncovered.js'
+export type { Verification } from './replication/verifier.js'
+export { type Witness, type WitnessOptions, witness } from './replication/witness.js'
 export type { LogRecord } from './runtime/log/record.js'

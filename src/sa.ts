@@ -1,19 +1,19 @@
 // The entry point corosync-ts/sa: services of the SA Forum under the names of their C headers.
 
-import { ROUTED_API } from './library/saforum/forwarding/routing.js'
+import { ROUTED_API } from './saforum/forwarding/routing.js'
 
-export * from './library/saforum/amf/api.js'
-export * from './library/saforum/ckpt/api.js'
-export * from './library/saforum/clm/api.js'
-export * from './library/saforum/common/ais.js'
-export { saUseCluster } from './library/saforum/common/cluster.js'
-export type { SaSelectionObject } from './library/saforum/common/session.js'
-export * from './library/saforum/evs/api.js'
-export * from './library/saforum/evt/api.js'
-export * from './library/saforum/lck/api.js'
-export * from './library/saforum/msg/api.js'
-export * from './library/saforum/sam/api.js'
-export * from './library/saforum/tmr/api.js'
+export * from './saforum/amf/api.js'
+export * from './saforum/ckpt/api.js'
+export * from './saforum/clm/api.js'
+export * from './saforum/common/ais.js'
+export { saUseCluster } from './saforum/common/cluster.js'
+export type { SaSelectionObject } from './saforum/common/session.js'
+export * from './saforum/evs/api.js'
+export * from './saforum/evt/api.js'
+export * from './saforum/lck/api.js'
+export * from './saforum/msg/api.js'
+export * from './saforum/sam/api.js'
+export * from './saforum/tmr/api.js'
 
 // These replace the functions above, and run on the coordination server if there is one.
 export const {

@@ -2,8 +2,8 @@
 // Out: a summary line, explanations, and the exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
-import type { AvailabilityCheck, ProblemKind } from '../library/availability/manager/explanations/problems.js'
-import { HEALTH_EXIT_CODES } from '../library/health/check/findings.js'
+import type { AvailabilityCheck, ProblemKind } from '../failover/manager/explanations/problems.js'
+import { HEALTH_EXIT_CODES } from '../node/health/check/findings.js'
 import { resultUnlessLate } from './time-limit.js'
 import type { Terminal } from './tool.js'
 

@@ -3,12 +3,12 @@
 
 import { CsError } from '../base/cs-errors.js'
 import { escapeControls } from '../base/printable.js'
+import { ClusterError } from '../connection/core/errors.js'
 import type { AmfModel } from '../engine/config/amf/model.js'
-import { managerChanges } from '../library/availability/agent/manager-changes.js'
-import { type AmfService, COPY_WAIT_MS } from '../library/availability/agent/manager-service.js'
-import { differingFiles, digestOf } from '../library/availability/manager/model/model-copies.js'
-import { missingCopiesText } from '../library/availability/manager/model/required-copies.js'
-import { ClusterError } from '../library/core/errors.js'
+import { managerChanges } from '../failover/agent/manager-changes.js'
+import { type AmfService, COPY_WAIT_MS } from '../failover/agent/manager-service.js'
+import { differingFiles, digestOf } from '../failover/manager/model/model-copies.js'
+import { missingCopiesText } from '../failover/manager/model/required-copies.js'
 import { Failure } from './tool.js'
 
 /** `warn` is set for a dry run, which previews a file before it is copied. */

@@ -1,8 +1,8 @@
 // Finds the components that a planned move could not stop gracefully. In: the events since the command, and the groups
 // that it affects. Out: the lines of an error message.
 
-import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
-import { unitDnOf } from '../library/availability/manager/model/catalog.js'
+import { type AmfOverview, nameInDn } from '../failover/manager/explanations/overview.js'
+import { unitDnOf } from '../failover/manager/model/catalog.js'
 
 export function killLines(events: AmfOverview['events'], groups: Iterable<string>): readonly string[] {
   // Other groups of the application may have stopped too, because their instances depend on these.

@@ -6,7 +6,7 @@ import type {
   ServiceGroupInfo,
   ServiceInstanceInfo,
   ServiceUnitInfo,
-} from '../library/availability/manager/explanations/overview.js'
+} from '../failover/manager/explanations/overview.js'
 
 interface Lockable {
   readonly administrative: string

@@ -2,13 +2,13 @@
 // absent node, so it waits only for the nodes that have an agent. In: the state before the command, and the manager.
 // Out: whether the command is complete, and its report.
 
-import { managerChanges } from '../library/availability/agent/manager-changes.js'
-import type { AmfService } from '../library/availability/agent/manager-service.js'
-import { type AmfOverview, nameInDn } from '../library/availability/manager/explanations/overview.js'
-import { isResetDue } from '../library/availability/manager/fencing.js'
-import { AmfManager } from '../library/availability/manager/manager.js'
-import { groupsOf, isAmfSettled } from '../library/availability/manager/progress.js'
-import { failedCleanupsOf } from '../library/availability/manager/retries.js'
+import { managerChanges } from '../failover/agent/manager-changes.js'
+import type { AmfService } from '../failover/agent/manager-service.js'
+import { type AmfOverview, nameInDn } from '../failover/manager/explanations/overview.js'
+import { isResetDue } from '../failover/manager/fencing.js'
+import { AmfManager } from '../failover/manager/manager.js'
+import { groupsOf, isAmfSettled } from '../failover/manager/progress.js'
+import { failedCleanupsOf } from '../failover/manager/retries.js'
 
 /** Like `Availability.settled`, but does not wait for the retries after a failed cleanup, which may never succeed. */
 export async function endSettled(service: AmfService, dn: string, signal: AbortSignal): Promise<boolean> {

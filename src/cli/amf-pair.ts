@@ -2,11 +2,11 @@
 // lone node, where its checkpoints wait. In: the cluster, a model. Out: a line on standard error.
 
 import { escapeControls } from '../base/printable.js'
+import { readSetup } from '../connection/core/nodelist/shared-state-setup.js'
 import type { AmfModel, ServiceGroup } from '../engine/config/amf/model.js'
 import { loneNodeAdvice } from '../engine/config/shared-state.js'
-import { amfServiceOf } from '../library/availability/agent/manager-service.js'
-import type { Cluster } from '../library/cluster/cluster.js'
-import { readSetup } from '../library/core/nodelist/shared-state-setup.js'
+import { amfServiceOf } from '../failover/agent/manager-service.js'
+import type { Cluster } from '../node/cluster/cluster.js'
 import type { Terminal } from './tool.js'
 
 /** Without `loaded`, it examines the model in force. */

@@ -3,21 +3,21 @@
 
 import { randomUUID } from 'node:crypto'
 import type { AmfModel } from '../engine/config/amf/model.js'
-import { managerChanges } from '../library/availability/agent/manager-changes.js'
-import type { AmfService } from '../library/availability/agent/manager-service.js'
-import type { ManagerContext } from '../library/availability/manager/context.js'
-import { nameInDn, readinessOf } from '../library/availability/manager/explanations/overview.js'
-import { AmfManager } from '../library/availability/manager/manager.js'
-import { Catalog, type CatalogGroup, type CatalogUnit } from '../library/availability/manager/model/catalog.js'
+import { managerChanges } from '../failover/agent/manager-changes.js'
+import type { AmfService } from '../failover/agent/manager-service.js'
+import type { ManagerContext } from '../failover/manager/context.js'
+import { nameInDn, readinessOf } from '../failover/manager/explanations/overview.js'
+import { AmfManager } from '../failover/manager/manager.js'
+import { Catalog, type CatalogGroup, type CatalogUnit } from '../failover/manager/model/catalog.js'
 import {
   changedPrograms,
   isGroupServed,
   isIdleStandby,
   openTrialOf,
   trialBlocker,
-} from '../library/availability/manager/model/program-trials.js'
-import { asReplicated } from '../library/availability/manager/plain-text.js'
-import { hasOrders } from '../library/availability/manager/progress.js'
+} from '../failover/manager/model/program-trials.js'
+import { asReplicated } from '../failover/manager/plain-text.js'
+import { hasOrders } from '../failover/manager/progress.js'
 import type { TrialOutcome } from './amf-trials.js'
 
 /** Where the changed programs of a group are tried. */

@@ -2,14 +2,14 @@
 // it changes without a restart. Out: why the file should be refused, and warnings where no trial was possible.
 
 import { randomUUID } from 'node:crypto'
-import { managerChanges } from '../library/availability/agent/manager-changes.js'
-import type { AmfService } from '../library/availability/agent/manager-service.js'
-import { peersOf } from '../library/availability/manager/copies/probe-rounds.js'
-import { nameInDn } from '../library/availability/manager/explanations/overview.js'
-import { AmfManager } from '../library/availability/manager/manager.js'
-import type { Catalog, CatalogComponent } from '../library/availability/manager/model/catalog.js'
-import { hasOtherMonitor, mayTryMonitor } from '../library/availability/manager/model/monitor-trials.js'
-import type { TrialResult } from '../library/availability/manager/state.js'
+import { managerChanges } from '../failover/agent/manager-changes.js'
+import type { AmfService } from '../failover/agent/manager-service.js'
+import { peersOf } from '../failover/manager/copies/probe-rounds.js'
+import { nameInDn } from '../failover/manager/explanations/overview.js'
+import { AmfManager } from '../failover/manager/manager.js'
+import type { Catalog, CatalogComponent } from '../failover/manager/model/catalog.js'
+import { hasOtherMonitor, mayTryMonitor } from '../failover/manager/model/monitor-trials.js'
+import type { TrialResult } from '../failover/manager/state.js'
 
 /** The time that an agent has beyond the timeouts of both monitors. */
 const REPORT_MS = 10_000

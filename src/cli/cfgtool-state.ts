@@ -4,7 +4,7 @@
 import { printableJson } from '../base/printable.js'
 import type { NodeStatus, RingStatusText } from '../base/wire/cfg-ipc.js'
 import { transportInForce } from '../engine/config/transport-in-force.js'
-import { wireOf } from '../library/health/explain/session.js'
+import { wireOf } from '../node/health/explain/session.js'
 import type { DaemonClient } from './daemon-client.js'
 import { errorOf, type Terminal } from './tool.js'
 

@@ -2,7 +2,7 @@
 // codes match the C tool (spec: tools 3). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { LOCAL_RELOAD_NOTICE, RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
-import { readJsonStat, wireOf } from '../library/health/explain/session.js'
+import { readJsonStat, wireOf } from '../node/health/explain/session.js'
 import { EXPLAIN_SICK } from '../runtime/observe/keys.js'
 import { missedReloadWarning, type SickReport } from '../runtime/observe/sickness.js'
 import { readClusterState, type StateWishes, showState } from './cfgtool-state.js'

@@ -2,9 +2,9 @@
 // or the C tool's error message.
 
 import { escapeControls, printableJson } from '../base/printable.js'
+import type { MapChange } from '../connection/core/cmap.js'
 import { findStoredKey, ignoredWord } from '../engine/config/keys.js'
 import type { MapValue } from '../engine/config/map.js'
-import type { MapChange } from '../library/core/cmap.js'
 
 const BACKSLASH = 0x5c
 

@@ -4,8 +4,8 @@
 import { FileTooLargeError } from '../base/file-limit.js'
 import { readLimitedFileSync } from '../base/sys/limited-file.js'
 import { textFileText, withPlainBlanks } from '../base/wire/text-file.js'
+import { ConfigurationMap, type MapChange } from '../connection/core/cmap.js'
 import { errorText } from '../engine/config/errors.js'
-import { ConfigurationMap, type MapChange } from '../library/core/cmap.js'
 import {
   changeJson,
   type KeyAndValue,

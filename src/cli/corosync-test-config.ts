@@ -3,6 +3,7 @@
 // opens the log files and changes into the state directory.
 
 import { closeSync, openSync } from 'node:fs'
+import { allowedLevel, HOLD_KEY } from '../coordination/upgrade/level-hold.js'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { withEngineLimits } from '../daemon/engine-limits.js'
 import { namedMonitorWarnings } from '../engine/config/amf/named-monitors.js'
@@ -20,12 +21,11 @@ import {
   successLines,
   unusedKeyWarnings,
 } from '../engine/config/index.js'
-import { SYSTEM_HOST } from '../library/availability/agent/host/system-host.js'
-import { loadAmfModel } from '../library/availability/agent/model-source.js'
-import { lookUpMonitorNames } from '../library/availability/agent/monitor-names.js'
-import { allowedLevel, HOLD_KEY } from '../library/coordination/replica/level-hold.js'
-import { whyCredentialsInvalid } from '../library/health/credentials.js'
-import { hasRule } from '../library/replication/consensus/feature-rules.js'
+import { SYSTEM_HOST } from '../failover/agent/host/system-host.js'
+import { loadAmfModel } from '../failover/agent/model-source.js'
+import { lookUpMonitorNames } from '../failover/agent/monitor-names.js'
+import { whyCredentialsInvalid } from '../node/health/credentials.js'
+import { hasRule } from '../replication/consensus/feature-rules.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { compressionWarnings } from '../runtime/executive/host-compression.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'

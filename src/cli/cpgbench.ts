@@ -1,8 +1,8 @@
 // cpgbench: measures a group's throughput in messages per second, for sizes up to the largest unfragmented message
 // (spec: tools 10). Its output matches the C engine's test program.
 
-import type { Cluster } from '../library/cluster/cluster.js'
-import { connect } from '../library/startup/connect.js'
+import type { Cluster } from '../node/cluster/cluster.js'
+import { connect } from '../node/startup/connect.js'
 import { GroupLoad, roundLine, roundSeconds } from './load-rounds.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 

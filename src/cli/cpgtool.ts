@@ -3,7 +3,7 @@
 
 import { printableJson } from '../base/printable.js'
 import { textBytes } from '../base/wire/text.js'
-import { GroupDirectory } from '../library/core/group-directory.js'
+import { GroupDirectory } from '../connection/core/group-directory.js'
 import { escapedBytes } from './cmapctl-values.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt } from './getopt.js'

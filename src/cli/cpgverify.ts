@@ -3,8 +3,8 @@
 // program.
 
 import { randomInt } from 'node:crypto'
-import type { Cluster } from '../library/cluster/cluster.js'
-import { connect } from '../library/startup/connect.js'
+import type { Cluster } from '../node/cluster/cluster.js'
+import { connect } from '../node/startup/connect.js'
 import { checkedMessage, checkMessage } from './checked-message.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { errorOf, Failure, statusOf, type Terminal } from './tool.js'

@@ -1,8 +1,8 @@
 // A client for the two services of the local daemon that most tools need: cfg and cmap.
 
-import { ClusterConfiguration } from '../library/core/cfg.js'
-import { ConfigurationMap } from '../library/core/cmap.js'
-import type { ServiceAccess } from '../library/core/service-client.js'
+import { ClusterConfiguration } from '../connection/core/cfg.js'
+import { ConfigurationMap } from '../connection/core/cmap.js'
+import type { ServiceAccess } from '../connection/core/service-client.js'
 import { toolAccess } from './tool.js'
 
 /** Each service connects on first use. */

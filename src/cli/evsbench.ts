@@ -1,8 +1,8 @@
 // evsbench: measures the throughput of the EVS service, with the load and output of the corosync 1.x tool (spec: tools
 // 10).
 
-import type { Cluster } from '../library/cluster/cluster.js'
-import { connect } from '../library/startup/connect.js'
+import type { Cluster } from '../node/cluster/cluster.js'
+import { connect } from '../node/startup/connect.js'
 import { GroupLoad, roundLine, roundSeconds } from './load-rounds.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 

@@ -1,9 +1,9 @@
 // The services' verdicts for `corosync-explain health --without` on a host whose replicas are in other processes than a
 // coordination server, such as the availability agent. This process then opens replicas too, as `--ready` does.
 
-import { findStopVerdicts } from '../library/cluster/restart-check.js'
-import type { StopVerdict } from '../library/health/check/service-findings.js'
-import { completeStatus, isHeldByOthers, statusOnServer, untilReady } from '../library/operations/readiness.js'
+import { findStopVerdicts } from '../node/cluster/restart-check.js'
+import type { StopVerdict } from '../node/health/check/service-findings.js'
+import { completeStatus, isHeldByOthers, statusOnServer, untilReady } from '../node/operations/readiness.js'
 import { connectToDaemon } from './services/administration.js'
 import { resultUnlessLate } from './time-limit.js'
 

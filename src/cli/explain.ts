@@ -3,19 +3,19 @@
 // daemon, or a server's reply. With a C daemon only some topics are available.
 
 import { printableJson } from '../base/printable.js'
-import { ClusterError } from '../library/core/errors.js'
-import { ArgumentError } from '../library/core/validation/arguments.js'
-import { explainedHealth, HEALTH_EXIT_CODES } from '../library/health/check/findings.js'
-import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
+import { ClusterError } from '../connection/core/errors.js'
+import { ArgumentError } from '../connection/core/validation/arguments.js'
+import { explainedHealth, HEALTH_EXIT_CODES } from '../node/health/check/findings.js'
+import { withDaemonClients } from '../node/health/explain/daemon-clients.js'
 import {
   EXPLAIN_SCHEMA,
   EXPLAIN_TOPICS,
   EXPLAINED_CHANGES,
   type ExplainOptions,
   WATCHDOG_MAX_S,
-} from '../library/health/explain/options.js'
-import { ExplainError, type Explained, explainSession } from '../library/health/explain/session.js'
-import { explainTopic } from '../library/health/explain/topics.js'
+} from '../node/health/explain/options.js'
+import { ExplainError, type Explained, explainSession } from '../node/health/explain/session.js'
+import { explainTopic } from '../node/health/explain/topics.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { targetSettings, withServer } from './services/admin-connection.js'
 import { chooseTarget, splitTargetOptions, TARGET_USAGE, type Target } from './services/target.js'

@@ -5,7 +5,7 @@ import { constants } from 'node:os'
 import { basename } from 'node:path'
 import { exitBySignal, SIGNAL_STATUS } from '../base/sys/exit-by-signal.js'
 import { removeUnfinished, unfinishedPaths } from '../base/sys/unfinished-files.js'
-import { settledWithin } from '../library/core/validation/wait-options.js'
+import { settledWithin } from '../connection/core/validation/wait-options.js'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /** How long the removal may delay the exit. The disk may hang. */

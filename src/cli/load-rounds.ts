@@ -1,7 +1,7 @@
 // Shared code of the throughput benchmarks cpgbench and evsbench (spec: tools 10): timed rounds that send messages of
 // one size as fast as the ring accepts them, and the result line of a round.
 
-import type { Member } from '../library/core/events.js'
+import type { Member } from '../connection/core/events.js'
 import { getopt } from './getopt.js'
 import { Failure, type Terminal } from './tool.js'
 

@@ -2,9 +2,9 @@
 
 import { createInterface } from 'node:readline'
 import { CsError } from '../base/cs-errors.js'
+import type { ConfigurationMap, MapChange } from '../connection/core/cmap.js'
+import type { ClusterError } from '../connection/core/errors.js'
 import type { MapValue } from '../engine/config/map.js'
-import type { ConfigurationMap, MapChange } from '../library/core/cmap.js'
-import type { ClusterError } from '../library/core/errors.js'
 import { errorOf, Failure, type Terminal } from './tool.js'
 
 export async function setKey(map: ConfigurationMap, key: string, value: MapValue): Promise<void> {

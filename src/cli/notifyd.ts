@@ -2,12 +2,12 @@
 // options, messages and exit codes match the C tool (spec: tools 7).
 
 import { hostname } from 'node:os'
+import { ClusterConfiguration } from '../connection/core/cfg.js'
+import { ConfigurationMap } from '../connection/core/cmap.js'
+import { ClusterError } from '../connection/core/errors.js'
+import { Quorum } from '../connection/core/quorum.js'
 import { startInBackground } from '../daemon/background.js'
 import { ServiceManager } from '../daemon/service-manager.js'
-import { ClusterConfiguration } from '../library/core/cfg.js'
-import { ConfigurationMap } from '../library/core/cmap.js'
-import { ClusterError } from '../library/core/errors.js'
-import { Quorum } from '../library/core/quorum.js'
 import { nameOfAddress } from '../runtime/executive/name-service.js'
 import { getopt } from './getopt.js'
 import { DbusSignals } from './notifyd/dbus-signals.js'

@@ -7,11 +7,11 @@ import { CsError } from '../base/cs-errors.js'
 import { FileTooLargeError } from '../base/file-limit.js'
 import { readLimitedFileSync } from '../base/sys/limited-file.js'
 import { textFileText } from '../base/wire/text-file.js'
+import { ConfigurationMap } from '../connection/core/cmap.js'
 import { errorText } from '../engine/config/errors.js'
 import { findKey } from '../engine/config/keys.js'
 import type { MapValue } from '../engine/config/map.js'
 import { objectPath } from '../engine/services/confdb/paths.js'
-import { ConfigurationMap } from '../library/core/cmap.js'
 import {
   binaryText,
   changeJson,

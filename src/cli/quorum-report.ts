@@ -1,10 +1,10 @@
 // Collects the data that corosync-quorumtool prints: quorum, votes, voters and their names. In: the services of the
 // daemon. Out: plain data, which `--json` prints unchanged.
 
-import type { Quorum } from '../library/core/quorum.js'
-import type { VoteInfo, VoteQuorum } from '../library/core/votequorum.js'
-import { currentMembership } from '../library/health/explain/current-membership.js'
-import { listedNodes } from '../library/health/explain/listed-nodes.js'
+import type { Quorum } from '../connection/core/quorum.js'
+import type { VoteInfo, VoteQuorum } from '../connection/core/votequorum.js'
+import { currentMembership } from '../node/health/explain/current-membership.js'
+import { listedNodes } from '../node/health/explain/listed-nodes.js'
 import type { DaemonClient } from './daemon-client.js'
 import { hostNames } from './host-names.js'
 

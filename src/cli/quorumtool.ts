@@ -3,9 +3,9 @@
 
 import { printableJson } from '../base/printable.js'
 import { VOTES_MAX } from '../base/wire/votequorum-ipc.js'
-import { ClusterError } from '../library/core/errors.js'
-import { Quorum } from '../library/core/quorum.js'
-import { VoteQuorum } from '../library/core/votequorum.js'
+import { ClusterError } from '../connection/core/errors.js'
+import { Quorum } from '../connection/core/quorum.js'
+import { VoteQuorum } from '../connection/core/votequorum.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { type NodeNames, readReport } from './quorum-report.js'

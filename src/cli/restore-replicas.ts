@@ -1,7 +1,7 @@
 // What both commands that restore a backup say about the replicas of applications.
 
 import { escapeControls } from '../base/printable.js'
-import type { RestoreInfo } from '../library/startup/restore.js'
+import type { RestoreInfo } from '../node/startup/restore.js'
 
 export function restoredReplicaLines(replicas: RestoreInfo['replicas']): readonly string[] {
   if (replicas.length === 0) return []

@@ -3,15 +3,15 @@
 
 import { join } from 'node:path'
 import { REPLICATED_SERVICES } from '../base/service-traits.js'
+import { U32_MAX } from '../connection/core/validation/arguments.js'
+import { ALL_SERVICES } from '../coordination/service/service-status.js'
 import { configurationModulePath, mainFilePath } from '../engine/config/default-files.js'
-import { SECRET_FILES } from '../library/access/options.js'
-import { ALL_SERVICES } from '../library/coordination/replica/service-status.js'
-import { U32_MAX } from '../library/core/validation/arguments.js'
-import type { BackupInfo } from '../library/operations/backup.js'
-import type { BackupOmissions } from '../library/operations/backup-calls.js'
-import { uncoveredLine } from '../library/replication/uncovered.js'
-import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
-import type { StartOptions } from '../library/startup/start.js'
+import { SECRET_FILES } from '../node/access/options.js'
+import type { BackupInfo } from '../node/operations/backup.js'
+import type { BackupOmissions } from '../node/operations/backup-calls.js'
+import { backupStoppedNodeLazily } from '../node/startup/lazy-start.js'
+import type { StartOptions } from '../node/startup/start.js'
+import { uncoveredLine } from '../replication/uncovered.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { withoutPartialFiles } from './interruption.js'
@@ -111,7 +111,7 @@ async function restore(
   const module = configurationModulePath(process.env)
   if (module !== undefined && (file ?? clusterName ?? id) === undefined)
     throw wrong(`restore does not run the configuration module ${module}: save its text in a file, and pass --config`)
-  const { restoreOnHost } = await import('../library/startup/restore.js')
+  const { restoreOnHost } = await import('../node/startup/restore.js')
   let config: StartOptions['config'] = mainFilePath(file, process.env, HOST_FILES.read)
   if (clusterName !== undefined || id !== undefined) {
     if (clusterName === undefined || id === undefined || stateDir === undefined || file !== undefined) {

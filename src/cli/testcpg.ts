@@ -4,10 +4,10 @@
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
 import { escapeControls } from '../base/printable.js'
+import type { GroupEvent, Member, MemberChange } from '../connection/core/events.js'
 import { CpgReason } from '../engine/services/cpg/types.js'
 import { ringText } from '../engine/totem/types.js'
-import type { GroupEvent, Member, MemberChange } from '../library/core/events.js'
-import { connect } from '../library/startup/connect.js'
+import { connect } from '../node/startup/connect.js'
 import { getopt } from './getopt.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 

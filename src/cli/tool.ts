@@ -6,10 +6,10 @@ import { escapeControls } from '../base/printable.js'
 import { nameProcess } from '../base/sys/process-name.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import { textBytes } from '../base/wire/text.js'
+import { ClusterError } from '../connection/core/errors.js'
+import type { ServiceAccess } from '../connection/core/service-client.js'
+import { daemonAccess, daemonOptions } from '../connection/daemon-ipc/daemon-access.js'
 import { errorText } from '../engine/config/errors.js'
-import { ClusterError } from '../library/core/errors.js'
-import type { ServiceAccess } from '../library/core/service-client.js'
-import { daemonAccess, daemonOptions } from '../library/daemon-ipc/daemon-access.js'
 
 export interface Terminal {
   /** Prints text and appends a newline. Bytes that are not valid UTF-8 are represented as in base/wire/text.ts. */

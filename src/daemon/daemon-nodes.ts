@@ -2,9 +2,9 @@
 // In: a configuration. Out: the node's programs, and a function that starts its executive and watches the host for it.
 
 import { resolve } from 'node:path'
+import { hostReportOf, readMarker } from '../coordination/storage/host-marker.js'
+import { configuredFolderIn } from '../coordination/storage/service-directories.js'
 import type { Configuration } from '../engine/config/types.js'
-import { hostReportOf, readMarker } from '../library/coordination/replica/disk/host-marker.js'
-import { configuredFolderIn } from '../library/coordination/replica/disk/service-directories.js'
 import type { startExecutive } from '../runtime/executive/handle.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { ExecutiveListener } from '../runtime/executive/types.js'

@@ -3,10 +3,10 @@
 // reachable, and the problems of this host. It logs nothing.
 
 import { connect } from 'node:net'
+import { readMarker } from '../coordination/storage/host-marker.js'
+import { configuredFolderIn } from '../coordination/storage/service-directories.js'
 import type { MapValue } from '../engine/config/map.js'
 import type { Configuration } from '../engine/config/types.js'
-import { readMarker } from '../library/coordination/replica/disk/host-marker.js'
-import { configuredFolderIn } from '../library/coordination/replica/disk/service-directories.js'
 import type { HostInspection } from '../runtime/executive/node-reporter.js'
 import { findUnwritableFolder } from '../runtime/executive/unwritable-folder.js'
 
@@ -47,7 +47,7 @@ export class HostInspector {
 
   async #serverProblems(): Promise<readonly string[]> {
     // Imported lazily, because most daemons are never asked.
-    const { serverProblems } = await import('../library/health/server-checks.js')
+    const { serverProblems } = await import('../node/health/server-checks.js')
     return serverProblems(this.#start.ipcPrefix)
   }
 }

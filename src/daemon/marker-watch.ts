@@ -3,7 +3,7 @@
 
 import { type FSWatcher, watch } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { hostReportOf, readMarker } from '../library/coordination/replica/disk/host-marker.js'
+import { hostReportOf, readMarker } from '../coordination/storage/host-marker.js'
 
 /** The polling interval if the directory cannot be watched, for example at the limit of inotify instances. */
 const POLL_MS = 500

@@ -1,14 +1,14 @@
 // The daemon's health and status server. In: the running daemon, and the address from `system.status_listen`. Out: a
 // monitor, which the daemon feeds with membership changes. The replicas are those of this host's coordination server.
 
-import { serverSocket } from '../library/daemon-ipc/connect.js'
-import type { HealthSource } from '../library/health/api.js'
-import { Health } from '../library/health/api.js'
-import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
-import { absentServerReadings, serverReadings, serverRestartProblems, serverUsage } from '../library/health/replicas.js'
-import { serverChecks } from '../library/health/server-checks.js'
-import { reasonLines, standingOf } from '../library/health/standing.js'
-import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
+import { serverSocket } from '../connection/daemon-ipc/connect.js'
+import type { HealthSource } from '../node/health/api.js'
+import { Health } from '../node/health/api.js'
+import { withDaemonClients } from '../node/health/explain/daemon-clients.js'
+import { absentServerReadings, serverReadings, serverRestartProblems, serverUsage } from '../node/health/replicas.js'
+import { serverChecks } from '../node/health/server-checks.js'
+import { reasonLines, standingOf } from '../node/health/standing.js'
+import { StatusServer, type StatusServerOptions } from '../node/health/status-server.js'
 import type { AvailabilityReading } from '../runtime/observe/availability-reading.js'
 import { Fresh } from '../runtime/observe/fresh.js'
 import { type MonitoredEngine, NodeMonitor } from '../runtime/observe/node-monitor.js'

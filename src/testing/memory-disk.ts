@@ -3,13 +3,13 @@
 
 import { randomInt } from 'node:crypto'
 import { basename, dirname, resolve } from 'node:path'
-import { ServiceStorage } from '../library/coordination/replica/disk/service-storage.js'
-import type { ClusterHandle } from '../library/core/handle.js'
-import { FIRST_WITNESS } from '../library/replication/consensus/replica-id.js'
-import type { ApplicationDisk } from '../library/replication/storage/default-folder.js'
-import { ReplicaDirectory } from '../library/replication/storage/directory.js'
-import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from '../library/replication/storage/files.js'
-import type { LocationsDisk, StoredApplications } from '../library/replication/storage/stored-applications.js'
+import type { ClusterHandle } from '../connection/core/handle.js'
+import { ServiceStorage } from '../coordination/storage/service-storage.js'
+import { FIRST_WITNESS } from '../replication/consensus/replica-id.js'
+import type { ApplicationDisk } from '../replication/storage/default-folder.js'
+import { ReplicaDirectory } from '../replication/storage/directory.js'
+import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from '../replication/storage/files.js'
+import type { LocationsDisk, StoredApplications } from '../replication/storage/stored-applications.js'
 
 class MemoryFile implements StorageFile {
   #buffer = new Uint8Array()

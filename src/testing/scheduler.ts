@@ -2,7 +2,7 @@
 // their work. It counts turns of the event loop and reads no real clock, so the speed of the machine has no effect.
 // In: conditions to wait for. Out: steps of the clock and the network.
 
-import type { Timer, Timers } from '../library/core/timers.js'
+import type { Timer, Timers } from '../connection/core/timers.js'
 import type { MemoryNetwork } from './memory-network.js'
 import { VirtualClock } from './virtual-clock.js'
 

@@ -1,9 +1,7 @@
 // A cluster in one process for the unit tests of applications. In: faults, and time to pass. Out: nodes that are real
 // `Cluster` objects. Each fault resolves when the remaining nodes have recovered from it.
 
-import type { Cluster } from '../library/cluster/cluster.js'
-import { LEASE_MARGIN_MS, LeaseLength } from '../library/coordination/common/lease.js'
-import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
+import { ClosedError, EngineError, WaitTimeoutError } from '../connection/core/errors.js'
 import {
   checkAmount,
   checkBoolean,
@@ -11,8 +9,10 @@ import {
   checkWhole,
   isPromise,
   wrongArgument,
-} from '../library/core/validation/arguments.js'
-import { checkOptions } from '../library/core/validation/options.js'
+} from '../connection/core/validation/arguments.js'
+import { checkOptions } from '../connection/core/validation/options.js'
+import { LEASE_MARGIN_MS, LeaseLength } from '../coordination/leases/lease.js'
+import type { Cluster } from '../node/cluster/cluster.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { MemoryDisk } from './memory-disk.js'
 import { MemoryNetwork } from './memory-network.js'

@@ -1,7 +1,7 @@
 // The timers of all nodes of a test cluster. In: timers to set, and time to pass. Out: calls of those that are due.
 // It never moves by itself; scheduler.ts decides when time passes.
 
-import type { Timer } from '../library/core/timers.js'
+import type { Timer } from '../connection/core/timers.js'
 
 /** The minimum delay, as in Node.js. It keeps a timer that re-arms itself immediately from stopping the clock. */
 const MIN_DELAY_MS = 1

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { configurationText } from '../../src/connection/embedded/node-description.js'
 import {
   type Cluster,
   type ClusterMember,
@@ -15,8 +16,7 @@ import {
   startNode,
   WaitTimeoutError,
 } from '../../src/index.js'
-import { configurationText } from '../../src/library/embedded/node-description.js'
-import { membershipOf } from '../../src/library/membership/lookup.js'
+import { membershipOf } from '../../src/node/membership/lookup.js'
 import { addressed, changingCluster, idsOf, KEY, untilVoters } from '../support/library/changing-cluster.js'
 import { eventually, WAIT_MS } from '../support/processes/eventually.js'
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { FEATURE_LEVEL, V0_5_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../src/replication/consensus/feature-rules.js'
 import { PREVIOUS_RELEASE, previousBuild, THIS_BUILD } from '../support/releases/release.js'
 import { daemonCommand, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
@@ -15,7 +15,7 @@ const HOLD = `COROSYNC_MAX_FEATURE_LEVEL=${V0_5_LEVEL}`
 const urlOf = (path: string) => new URL(`../../src/${path}.js`, import.meta.url)
 /** `corosync-services --versions` would need a coordination server. */
 const PRINT_LEVEL = `import { connect } from '${urlOf('index')}'
-import { amfServiceOf } from '${urlOf('library/availability/agent/manager-service')}'
+import { amfServiceOf } from '${urlOf('failover/agent/manager-service')}'
 const cluster = await connect()
 await amfServiceOf(cluster).sync()
 console.log(amfServiceOf(cluster).replica.level)

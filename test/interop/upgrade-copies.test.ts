@@ -5,18 +5,18 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { NODE_VARIABLE } from '../../src/failover/agent/guard/guard-messages.js'
 import type { Cluster } from '../../src/index.js'
-import { NODE_VARIABLE } from '../../src/library/availability/agent/guard/guard-messages.js'
-import { FEATURE_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL } from '../../src/replication/consensus/feature-rules.js'
 import { newStateFolder } from '../support/library/loopback.js'
 import { Nodes } from '../support/releases/nodes.js'
-import { PREVIOUS_RELEASE, previousBuild, RELEASES, THIS_BUILD } from '../support/releases/release.js'
+import { moduleIn, PREVIOUS_RELEASE, previousBuild, RELEASES, THIS_BUILD } from '../support/releases/release.js'
 
 const previous = previousBuild(PREVIOUS_RELEASE)
 const { level } = RELEASES[PREVIOUS_RELEASE]
 const MODEL = { services: [{ name: 'web', nodes: ['n1'], components: [{ name: 'server', run: ['/bin/true'] }] }] }
 
-const moduleOf = (build: string, path: string) => import(pathToFileURL(join(build, `dist/src/${path}.js`)).href)
+const moduleOf = (build: string, path: string) => import(pathToFileURL(moduleIn(build, path)).href)
 
 async function start(t: TestContext, serverBuild: string, clientBuild: string, heldLevel: number) {
   const folder = newStateFolder('corosync-copies-')
@@ -25,13 +25,13 @@ async function start(t: TestContext, serverBuild: string, clientBuild: string, h
   const nodes = await Nodes.create({ build: serverBuild, library, sa: await moduleOf(serverBuild, 'sa') }, folder)
   const config = { ...nodes.options(1, [1]).config, quorum: { max_feature_level: heldLevel } }
   const node = await nodes.start(1, [1], { config })
-  const { CoordinationServer } = await moduleOf(serverBuild, 'library/coordination/server/server')
-  const { keepReplica } = await moduleOf(serverBuild, 'library/operations/services')
+  const { CoordinationServer } = await moduleOf(serverBuild, 'coordination/server/server')
+  const { keepReplica } = await moduleOf(serverBuild, 'node/operations/services')
   const replicaOf = (service: string) => keepReplica(node, service)
   const server = new CoordinationServer({ path, mode: 0o600, replicaOf, log: assert.fail })
   await server.listen()
   process.env[NODE_VARIABLE] = `1 ${path}`
-  const { clusterOfComponent } = await moduleOf(clientBuild, 'library/component/component-cluster')
+  const { clusterOfComponent } = await moduleOf(clientBuild, 'node/component/component-cluster')
   const client: Cluster = await clusterOfComponent()
   delete process.env[NODE_VARIABLE]
   t.after(async () => {

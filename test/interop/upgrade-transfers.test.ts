@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { MajorityReplica } from '../../src/library/replication/majority/replica.js'
+import { MajorityReplica } from '../../src/replication/majority/replica.js'
 import { Prng } from '../../src/sim/prng.js'
 import { PREVIOUS_RELEASE, previousBuild, RELEASES } from '../support/releases/release.js'
 import {

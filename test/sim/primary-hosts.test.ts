@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { FEATURE_LEVEL, V0_3_LEVEL } from '../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_3_LEVEL } from '../../src/replication/consensus/feature-rules.js'
 import { PrimaryCluster } from '../support/primary/cluster.js'
 import { runHostChanges } from '../support/primary/hosts.js'
 

@@ -10,85 +10,86 @@ import {
   hasRule,
   LOWEST_RUNNING_LEVEL,
   RULE_LEVELS,
-} from '../../src/library/replication/consensus/feature-rules.js'
+} from '../../src/replication/consensus/feature-rules.js'
 
 const SRC = fileURLToPath(new URL('../../../src/', import.meta.url))
 
 /** The top folders, bottom to top. */
-const LAYERS = ['base', 'engine', 'runtime', 'library', 'testing', 'sim', 'daemon', 'cli']
+const LAYERS =
+  'base engine runtime connection replication coordination client failover saforum node testing sim daemon cli'.split(
+    ' ',
+  )
+/** Those that applications import. */
+const LIBRARY = /^(connection|replication|coordination|client|failover|saforum|node)\//
 
 /**
- * What each folder may import, besides itself and base/. A name without a slash stands for the files directly in that
- * layer, and for all of base/, sim/, daemon/ and cli/. An unused permission fails the test, so the table stays true.
+ * What each folder may import, besides itself and base/. An unused permission fails the test, so the table stays true.
  */
 // biome-ignore format: a table
 const ALLOWED: Readonly<Record<string, string>> = {
-  'base':                   '',
-  'engine/totem':           '',
-  'engine/pg':              'engine/totem',
-  'engine/sync':            'engine/totem',
-  'engine/rrp':             'engine/totem',
-  'engine/iba':             'engine/rrp',
-  'engine/knet':            '',
-  'engine/config':          'engine/totem',
-  'engine/services':        'engine/totem engine/pg engine/sync engine/config',
-  'engine/node':            'engine/totem engine/config engine/services',
-  'runtime/log':            'engine/config',
-  'runtime/crypto':         'engine/knet',
-  'runtime/net':            'engine/knet engine/config',
-  'runtime/ipc':            '',
-  'runtime/recorder':       'engine/totem runtime/ipc',
-  'runtime/observe':        'engine/totem',
-  'runtime/executive':      `engine/totem engine/rrp engine/iba engine/knet engine/config engine/services engine/node
-                             runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
-  'library/codecs':         '',
-  'library/core':           'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe',
-  'library/embedded':       `engine/config engine/services engine/node runtime/log runtime/net runtime/ipc
-                             runtime/recorder runtime/observe runtime/executive library/core`,
-  'library/daemon-ipc':     'engine/totem engine/services runtime/log runtime/ipc library/core',
-  'library/replication':    'engine/services runtime/observe library/codecs library/core',
-  'library/call-protocol':  'library/core',
-  'library/coordination':   `engine/config engine/services runtime/observe library/codecs library/core
-                             library/replication library/call-protocol`,
-  'library/network-client': 'library/core library/call-protocol library/coordination',
-  'library/health':         `engine/config engine/services runtime/observe runtime/executive library/core
-                             library/daemon-ipc library/replication library/coordination`,
-  'library/membership':     `engine/config runtime/executive library/codecs library/core library/embedded
-                             library/replication library/coordination`,
-  'library/evs':            'engine/services library/codecs library/core',
-  'library/supervision':    'library/core',
-  'library/availability':   `engine/config runtime/observe runtime/executive library/core library/replication
-                             library/call-protocol library/coordination`,
-  'library/saforum':        `engine/config engine/services library/codecs library/core library/daemon-ipc
-                             library/call-protocol library/replication library/coordination library/evs
-                             library/supervision library/availability`,
-  'library/backup':         `engine/services library/codecs library/core library/replication library/coordination
-                             library/availability library/saforum`,
-  'library/operations':     `engine/services runtime/observe library/core library/call-protocol library/coordination
-                             library/replication library/availability library/saforum library/backup`,
-  'library/cluster':        `engine/config library/core library/embedded library/coordination library/health
-                             library/replication library/membership library/evs library/availability
-                             library/operations`,
-  'library/access':         `engine/services library/core library/call-protocol library/coordination library/health
-                             library/membership library/operations library/cluster`,
-  'library/startup':        `engine/config runtime/log runtime/recorder runtime/executive library/core
-                             library/embedded library/daemon-ipc library/replication library/coordination library/health
-                             library/membership library/backup library/operations library/cluster library/access`,
-  'library/component':      'engine/config library/core library/availability library/cluster library/startup',
-  'testing':                `engine/config engine/node runtime/log runtime/net runtime/executive library/core
-                             library/embedded library/replication library/coordination library/operations
-                             library/cluster`,
-  'sim':                    `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services engine/node
-                             runtime/ipc runtime/recorder runtime/observe runtime/executive library/core library/codecs
-                             library/replication library/membership testing`,
-  'daemon':                 `engine/config engine/services runtime/log runtime/ipc runtime/recorder runtime/observe
-                             runtime/executive library/daemon-ipc library/coordination library/health
-                             library/replication library/availability`,
-  'cli':                    `engine/totem engine/config engine/services runtime/log runtime/recorder runtime/observe
-                             runtime/executive library/core library/daemon-ipc library/coordination library/health
-                             library/availability library/call-protocol library/replication library/network-client
-                             library/membership library/operations library/cluster library/access library/startup sim
-                             daemon`,
+  'base':                      '',
+  'engine/totem':              '',
+  'engine/pg':                 'engine/totem',
+  'engine/sync':               'engine/totem',
+  'engine/rrp':                'engine/totem',
+  'engine/iba':                'engine/rrp',
+  'engine/knet':               '',
+  'engine/config':             'engine/totem',
+  'engine/services':           'engine/totem engine/pg engine/sync engine/config',
+  'engine/node':               'engine/totem engine/config engine/services',
+  'runtime/log':               'engine/config',
+  'runtime/crypto':            'engine/knet',
+  'runtime/net':               'engine/knet engine/config',
+  'runtime/ipc':               '',
+  'runtime/recorder':          'engine/totem runtime/ipc',
+  'runtime/observe':           'engine/totem',
+  'runtime/executive':         `engine/totem engine/rrp engine/iba engine/knet engine/config engine/services
+                                engine/node runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder
+                                runtime/observe`,
+  'connection/codecs':         '',
+  'connection/core':           'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe',
+  'connection/embedded':       `engine/config engine/services engine/node runtime/log runtime/net runtime/ipc
+                                runtime/recorder runtime/observe runtime/executive connection/core`,
+  'connection/daemon-ipc':     'engine/totem engine/services runtime/log runtime/ipc connection/core',
+  'connection/call-protocol':  'connection/core',
+  'connection/evs':            'engine/services connection/codecs connection/core',
+  'connection/supervision':    'connection/core',
+  'replication':               'engine/services runtime/observe connection/codecs connection/core',
+  'coordination':              `engine/config engine/services runtime/observe connection/codecs connection/core
+                                replication connection/call-protocol`,
+  'client':                    'connection/core connection/call-protocol coordination',
+  'failover':                  `engine/config runtime/observe runtime/executive connection/core replication
+                                connection/call-protocol coordination`,
+  'saforum':                   `engine/config engine/services connection/codecs connection/core connection/daemon-ipc
+                                connection/call-protocol replication coordination connection/evs
+                                connection/supervision failover`,
+  'node/health':               `engine/config engine/services runtime/observe runtime/executive connection/core
+                                connection/daemon-ipc replication coordination`,
+  'node/membership':           `engine/config runtime/executive connection/codecs connection/core connection/embedded
+                                replication coordination`,
+  'node/backup':               `engine/services connection/codecs connection/core replication coordination failover
+                                saforum`,
+  'node/operations':           `engine/services runtime/observe connection/core connection/call-protocol coordination
+                                replication failover saforum node/backup`,
+  'node/cluster':              `engine/config connection/core connection/embedded coordination node/health replication
+                                node/membership connection/evs failover node/operations`,
+  'node/access':               `engine/services connection/core connection/call-protocol coordination node/health
+                                node/membership node/operations node/cluster`,
+  'node/startup':              `engine/config runtime/log runtime/recorder runtime/executive connection/core
+                                connection/embedded connection/daemon-ipc replication coordination node/health
+                                node/membership node/backup node/operations node/cluster node/access`,
+  'node/component':            'engine/config connection/core failover node/cluster node/startup',
+  'testing':                   `engine/config engine/node runtime/log runtime/net runtime/executive connection/core
+                                connection/embedded replication coordination node/operations node/cluster`,
+  'sim':                       `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
+                                engine/node runtime/ipc runtime/recorder runtime/observe runtime/executive
+                                connection/core connection/codecs replication node/membership testing`,
+  'daemon':                    `engine/config engine/services runtime/log runtime/ipc runtime/recorder runtime/observe
+                                runtime/executive connection/daemon-ipc coordination node/health replication failover`,
+  'cli':                       `engine/totem engine/config engine/services runtime/log runtime/recorder
+                                runtime/observe runtime/executive connection/core connection/daemon-ipc coordination
+                                node/health failover connection/call-protocol replication client node/membership
+                                node/operations node/cluster node/access node/startup sim daemon`,
 }
 
 /**
@@ -96,13 +97,42 @@ const ALLOWED: Readonly<Record<string, string>> = {
  */
 // biome-ignore format: a table
 const PARTS: Readonly<Record<string, string>> = {
-  'engine/totem':           '. ordering membership failure-detection single-ring',
-  'library/replication':    'consensus primary machine storage majority optimistic application .',
-  'library/coordination':   `state common replica server-connection client-copy lifecycle maps queues locks channels
-                             handlers server`,
-  'library/health':         'explain check .',
-  'library/availability':   'manager agent .',
-  'library/saforum':        'common fencing amf ckpt clm evs evt lck msg sam tmr server-functions forwarding',
+  'engine/totem': '. ordering membership failure-detection single-ring',
+  'replication':  'consensus primary machine storage majority optimistic application .',
+  'failover':     'manager agent .',
+  'saforum':      'common fencing amf ckpt clm evs evt lck msg sam tmr server-functions forwarding',
+  'node/health':  'explain check .',
+}
+
+/**
+ * The layers of coordination/, bottom to top. Its folders are concepts, and most have files of several layers. A file
+ * is in the layer of its folder, unless it is listed itself. It imports only files of its own and of earlier layers.
+ */
+// biome-ignore format: a table
+const COORDINATION_LAYERS: Readonly<Record<string, string>> = {
+  'state':             `state-machine/ claims/tickets claims/wait-queue fencing/grant-gate fencing/holder-marks
+                        fencing/role-marks leases/absences quota/size-limit sessions/commands sessions/state
+                        time/clock-offsets time/retention-starts time/service-time`,
+  'common':            `time/ calls/event-sink calls/name-access calls/protocol claims/requester
+                        fencing/process-roles leases/lease server-connection/server-frames
+                        service/service-backend service/store-access sessions/protocol state-machine/background
+                        state-machine/violation-log upgrade/server-level`,
+  'replica':           `leases/ quota/ storage/ upgrade/ voters/ backup/backup-pause fencing/grant-keeper
+                        service/command-batches service/local-replica service/served-clients
+                        service/service-status sessions/session-expiry sessions/session-terms time/downtime
+                        time/time-keeper time/wall-clocks`,
+  'server-connection': 'server-connection/',
+  'client-copy':       'client-copy/',
+  'lifecycle':         `backup/ claims/ fencing/ service/ sessions/session-list upgrade/finalize
+                        voters/force-quorum`,
+  'maps':              'maps/',
+  'queues':            'queues/',
+  'locks':             'locks/',
+  'channels':          'channels/',
+  'handlers':          `calls/ sessions/ channels/channel-limits channels/handlers channels/publication-queue
+                        claims/handlers claims/ticket-feed fencing/handlers locks/handlers maps/handlers
+                        queues/handlers`,
+  'server':            'server/',
 }
 
 /**
@@ -114,17 +144,17 @@ const PURE = [
   /^runtime\/(executive\/(mailbox|local-members)|ipc\/ring-buffer|recorder\/(format|payload-hash|reader))$/,
   /^runtime\/executive\/(explanations|transport\/knet-readings)$/,
   /^runtime\/observe\/(departure|explain-(links|membership)|interval-histogram|keys|membership-\w+|recent|refused-packets|sick-nodes|sickness|token-losses|words)$/,
-  /^library\/codecs\//,
-  /^library\/core\/(validation\/arguments|errors|events|members)$/,
-  /^library\/replication\/(consensus|primary|machine|majority|optimistic)\//,
-  /^library\/coordination\/(state\/|locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|mass-delete|snapshot)$)/,
-  /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
-  /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
-  /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
-  /^library\/saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
-  /^library\/membership\/(changes|cluster-names|disks|first-contact|given-addresses|gossip|list-editor|member-checks|messages|node-list|places|retired|retired-hosts|unedited)$/,
-  /^library\/availability\/(manager|agent\/state)\//,
-  /^library\/replication\/(handover$|application\/(?!registry))/,
+  /^connection\/codecs\//,
+  /^connection\/core\/(validation\/arguments|errors|events|members)$/,
+  /^replication\/(consensus|primary|machine|majority|optimistic)\//,
+  /^coordination\/(locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|mass-delete|snapshot)$)/,
+  /^(coordination\/\w+|saforum\/\w+|connection\/evs)\/state$/,
+  /^saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
+  /^coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
+  /^saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
+  /^node\/membership\/(changes|cluster-names|disks|first-contact|given-addresses|gossip|list-editor|member-checks|messages|node-list|places|retired|retired-hosts|unedited)$/,
+  /^failover\/(manager|agent\/state)\//,
+  /^replication\/(handover$|application\/(?!registry))/,
   /^testing\/virtual-clock$/,
   // Membership histories give the event loop a turn, so that the promises of the list editor run.
   /^sim\/(?!replicas\/(campaign|membership\/run)$)/,
@@ -135,14 +165,13 @@ const PURE = [
  * service opens below that level, so all other code assumes these rules.
  */
 const REPLAYS_OLD_LEVELS = [
-  // State machines
-  /^library\/coordination\/state\//,
-  /^library\/(coordination|saforum)\/\w+\/state$/,
-  /^library\/availability\/manager\//,
+  // State machines, besides the layer `state` of coordination/
+  /^(coordination|saforum)\/\w+\/state$/,
+  /^failover\/manager\//,
   // Backups
-  /^library\/(backup\/|coordination\/lifecycle\/saved-histories$|replication\/majority\/restored$)/,
+  /^(node\/backup\/|coordination\/backup\/saved-histories$|replication\/majority\/restored$)/,
   // Consensus, which also runs the logs of `replicate()` at level 1
-  /^library\/replication\/(consensus\/|majority\/(quorum-follower|upgrade-status)$)/,
+  /^replication\/(consensus\/|majority\/(quorum-follower|upgrade-status)$)/,
 ]
 
 /** The rules up to the lowest running level that a source asks for. Some of their names are also plain words. */
@@ -183,16 +212,28 @@ function resolve(file: string, specifier: string): string {
 function folderOf(path: string): string {
   const [layer, folder, more] = path.split('/')
   if (folder === undefined) return ''
-  return more === undefined || !['engine', 'runtime', 'library'].includes(layer!) ? layer! : `${layer}/${folder}`
+  return more === undefined || !['engine', 'runtime', 'connection', 'node'].includes(layer!)
+    ? layer!
+    : `${layer}/${folder}`
 }
 
 const allowedTo = (folder: string): string[] => ALLOWED[folder]?.match(/\S+/g) ?? []
-const isPure = (file: string) => PURE.some(pattern => pattern.test(file))
+const isPure = (file: string) => isInLayer(file, 'state') || PURE.some(pattern => pattern.test(file))
 
-const partsOf = (folder: string): string[] => PARTS[folder]?.split(/\s+/) ?? []
+const COORDINATION = new Map<string, string>(
+  Object.entries(COORDINATION_LAYERS).flatMap(([layer, paths]) =>
+    paths.split(/\s+/).map(path => [`coordination/${path}`, layer] as const),
+  ),
+)
+const layerOf = (file: string) => COORDINATION.get(file) ?? COORDINATION.get(`${dirname(file)}/`)
+const isInLayer = (file: string, ...layers: string[]) => layers.includes(layerOf(file) ?? '')
+
+const partsOf = (folder: string): string[] =>
+  folder === 'coordination' ? Object.keys(COORDINATION_LAYERS) : (PARTS[folder]?.split(/\s+/) ?? [])
 
 function partOf(file: string): string {
-  const [, , part = '.', more] = file.split('/')
+  if (folderOf(file) === 'coordination') return layerOf(file) ?? 'no layer'
+  const [part = '.', more] = file.slice(folderOf(file).length + 1).split('/')
   return more !== undefined || partsOf(folderOf(file)).includes(part) ? part : '.'
 }
 
@@ -275,10 +316,15 @@ describe('the source folders (layers) of src/', () => {
   })
 
   it('contain exactly the subfolders that are listed for them', () => {
-    for (const folder of Object.keys(PARTS)) {
+    for (const folder of [...Object.keys(PARTS), 'coordination']) {
       const found = new Set(files.filter(({ file }) => folderOf(file) === folder).map(({ file }) => partOf(file)))
       assert.deepEqual(found, new Set(partsOf(folder)))
     }
+    const paths = new Set(files.flatMap(({ file }) => [file, `${dirname(file)}/`]))
+    assert.deepEqual(
+      [...COORDINATION.keys()].filter(path => !paths.has(path)),
+      [],
+    )
   })
 
   it('are ordered, so that a folder imports only folders listed before it', () => {
@@ -291,37 +337,36 @@ describe('the source folders (layers) of src/', () => {
   it('keep the engine out of the package entry point, which clients of a daemon import too', () => {
     const loaded = new Set(['index'])
     for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
-    const probes = [
-      'library/startup/connect',
-      'engine/node/node',
-      'engine/config/schema',
-      'library/coordination/server/server',
-    ]
+    const probes = ['node/startup/connect', 'engine/node/node', 'engine/config/schema', 'coordination/server/server']
     assert.deepEqual(
       probes.filter(file => loaded.has(file)),
-      ['library/startup/connect'],
+      ['node/startup/connect'],
     )
   })
 
   it('keep the engine, replication and state machines out of the imports of remote clients', () => {
     const parts =
-      /^library\/coordination\/(\w+\/remote|(maps|locks|queues)\/(api|service)|server-connection\/connection|lifecycle\/backend-lifecycle)$/
+      /^coordination\/(\w+\/remote|(maps|locks|queues)\/(api|service)|server-connection\/connection|service\/backend-lifecycle)$/
     const loaded = new Set([...valueImports.keys()].filter(file => parts.test(file)))
     assert.equal(loaded.size, 12)
     for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
     const forbidden =
-      /^(engine|runtime|base\/sys(?!\/errno)|library\/replication(?!\/consensus\/feature-rules))\/|coordination\/((replica|client-copy|handlers)\/|\w+\/(state|local|writes)$)/
+      /^(engine|runtime|base\/sys(?!\/errno)|replication(?!\/consensus\/feature-rules))\/|coordination\/(maps|locks|queues|channels)\/(state|local|writes)$/
     assert.deepEqual(
-      [...loaded].filter(file => forbidden.test(file)),
+      [...loaded].filter(file => forbidden.test(file) || isInLayer(file, 'replica', 'client-copy', 'handlers')),
       [],
     )
   })
 
   it('have no import from the API of locks, maps or queues into their local or remote implementations', () => {
     const found = files
-      .filter(({ file }) => /^library\/coordination\/\w+\/(api|service)$/.test(file))
-      .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))
-      .filter(line => /\/(server-connection|client-copy|replica)\/|\/(local|remote|state)$|replica$/.test(line))
+      .filter(({ file }) => /^coordination\/\w+\/(api|service)$/.test(file))
+      .flatMap(({ file, source }) => importsOf(source).map(each => ({ file, target: resolve(file, each) })))
+      .filter(
+        ({ target }) =>
+          isInLayer(target, 'server-connection', 'client-copy', 'replica') ||
+          /\/(local|remote|state)$|replica$/.test(target),
+      )
     assert.deepEqual(found, [])
   })
 
@@ -331,7 +376,7 @@ describe('the source folders (layers) of src/', () => {
     assert.deepEqual(oldRulesIn("hasRule(level, 'declaredFencing')"), [])
     const asking = files.flatMap(({ file, source }) => oldRulesIn(source).map(rule => ({ file, rule })))
     assert.deepEqual(
-      asking.filter(({ file }) => !REPLAYS_OLD_LEVELS.some(pattern => pattern.test(file))),
+      asking.filter(({ file }) => !isInLayer(file, 'state') && !REPLAYS_OLD_LEVELS.some(pattern => pattern.test(file))),
       [],
     )
     assert.deepEqual(
@@ -341,7 +386,7 @@ describe('the source folders (layers) of src/', () => {
   })
 
   it('have at most 30 files directly in each folder of the library', () => {
-    const folders = files.filter(({ file }) => file.startsWith('library/')).map(({ file }) => dirname(file))
+    const folders = files.filter(({ file }) => LIBRARY.test(file)).map(({ file }) => dirname(file))
     const crowded = [...new Set(folders)].filter(folder => folders.filter(each => each === folder).length > 30)
     assert.deepEqual(crowded, [])
   })
@@ -354,7 +399,7 @@ describe('the source folders (layers) of src/', () => {
       /^import (?!type |\{ (constants|createHash) \})[^']*'node:(?!path|util|events)/m,
     ]
     const found = files
-      .filter(({ file }) => file.startsWith('library/availability/agent/') && !exempt.test(file))
+      .filter(({ file }) => file.startsWith('failover/agent/') && !exempt.test(file))
       .filter(({ source }) => direct.some(pattern => pattern.test(withoutComments(source))))
     assert.deepEqual(
       found.map(({ file }) => file),
@@ -387,20 +432,20 @@ describe('the source folders (layers) of src/', () => {
 })
 
 describe('the consensus protocol', () => {
-  const CONSENSUS = 'library/replication/consensus/'
+  const CONSENSUS = 'replication/consensus/'
   const code = sourceFiles().map(name => [name, withoutComments(readFileSync(join(SRC, name), 'utf8'))] as const)
-  const filesWith = (pattern: RegExp, within = /^library\/replication\//) =>
+  const filesWith = (pattern: RegExp, within = /^replication\//) =>
     code.filter(([name, text]) => within.test(name) && pattern.test(text)).map(([name]) => name.replace(CONSENSUS, ''))
 
   it('gives a log that can be changed only to the kernel, and to code that builds one outside a running replica', () => {
     assert.deepEqual(filesWith(/\bReplicaLog\b/, /./), [
-      'library/coordination/replica/disk/stored-state.ts',
+      'coordination/storage/stored-state.ts',
       'kernel/kernel.ts',
       'log.ts',
       'stored-history.ts',
       'transfer/transfer-history.ts',
-      'library/replication/majority/restored.ts',
-      'library/replication/storage/saved-log.ts',
+      'replication/majority/restored.ts',
+      'replication/storage/saved-log.ts',
     ])
     const kernel = code.find(([name]) => name === `${CONSENSUS}kernel/kernel.ts`)![1]
     assert.match(kernel, /^ {2}get log\(\): ReadonlyLog /m)
@@ -408,7 +453,7 @@ describe('the consensus protocol', () => {
   })
 
   it('lets only the kernel change the term, the commit index and the log', () => {
-    const running = /^library\/replication\/(consensus|majority)\/(?!log\.ts|restored)/
+    const running = /^replication\/(consensus|majority)\/(?!log\.ts|restored)/
     const changesLog = /log\.(begin|inherit|rename|append|commit|skipCommitted|forgetData|terms\.add|features\.raise)\(/
     // A received log is completed before it is offered to the kernel.
     assert.deepEqual(filesWith(changesLog, running), ['kernel/kernel.ts', 'transfer/transfer-history.ts'])
@@ -419,14 +464,14 @@ describe('the consensus protocol', () => {
   })
 
   it('reads the options that select a quorum in one file', () => {
-    assert.deepEqual(filesWith(/\b(followsQuorum|commitsInMemory)\b/, /\/replication\/(consensus|majority)\//), [
+    assert.deepEqual(filesWith(/\b(followsQuorum|commitsInMemory)\b/, /^replication\/(consensus|majority)\//), [
       'context.ts',
       'quorum/rules.ts',
     ])
   })
 
   it('knows the flags of a status message only where it is encoded and decoded', () => {
-    assert.deepEqual(filesWith(/\b(forcesRecovery|StatusFields)\b/, /\/replication\/(consensus|majority)\//), [
+    assert.deepEqual(filesWith(/\b(forcesRecovery|StatusFields)\b/, /^replication\/(consensus|majority)\//), [
       'messages.ts',
       'status/codec.ts',
       'status/own-status.ts',
@@ -497,18 +542,23 @@ describe('the import checker', () => {
     assert.equal(why('engine/services/cpg/a', '../../totem/types.js'), 'fine')
     assert.equal(why('engine/sync/a', '../../base/log-types.js'), 'fine')
     assert.equal(why('engine/sync/a', '../../runtime/log/logger.js'), 'engine/sync/ must not know runtime/log/logger')
-    assert.equal(why('library/core/a', '../evs/api.js'), 'library/core/ must not know library/evs/api')
+    assert.equal(why('connection/core/a', '../evs/api.js'), 'connection/core/ must not know connection/evs/api')
     assert.equal(why('engine/totem/a', 'node:fs'), 'pure code imports no module from outside')
     assert.equal(
       why('engine/totem/ordering/a', '../membership/b.js'),
       'ordering/ must not know engine/totem/membership/b',
     )
     assert.equal(why('engine/totem/membership/a', '../ordering/b.js'), 'fine')
+    assert.equal(
+      why('coordination/sessions/state', './handlers.js'),
+      'state/ must not know coordination/sessions/handlers',
+    )
+    assert.equal(why('coordination/sessions/handlers', './state.js'), 'fine')
     assert.equal(why('daemon/a', 'koffi'), 'koffi belongs to base/sys/')
     assert.equal(why('base/sys/a', 'koffi'), 'fine')
     assert.equal(why('base/a', '../../test/b.js'), 'leads out of src/')
     assert.equal(why('base/a', '../index.js'), 'base/ must not know index')
     assert.equal(why('strange/a', '../sim/b.js'), 'strange/ is not in the table of layers')
-    assert.equal(why('index', './library/a.js'), 'fine')
+    assert.equal(why('index', './node/a.js'), 'fine')
   })
 })

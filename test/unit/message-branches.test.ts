@@ -23,12 +23,12 @@ const EXCEPTIONS = [
   'cli/services/server-log.ts',
   'cli/standalone.ts',
   'cli/standalone/service-log.ts',
-  // The errors of JSON.stringify have no codes. One with another text is passed on as it is.
-  'library/core/validation/values.ts',
-  // This also chooses only how a log line is shown.
-  'library/embedded/application-log.ts',
   // This only prints equal messages once. A message of another form is kept as it is.
-  'library/network-client/server-reasons.ts',
+  'client/server-reasons.ts',
+  // The errors of JSON.stringify have no codes. One with another text is passed on as it is.
+  'connection/core/validation/values.ts',
+  // This also chooses only how a log line is shown.
+  'connection/embedded/application-log.ts',
 ]
 
 const isBranch = (line: string) => BRANCHES.some(pattern => pattern.test(line))

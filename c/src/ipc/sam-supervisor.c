@@ -1,5 +1,5 @@
 /* One loop without threads, which never blocks on the child. It forks the next instance only after it has reaped the
- * last one. The rules are those of src/library/supervision/recovery.ts. */
+ * last one. The rules are those of src/connection/supervision/recovery.ts. */
 #include "sam-supervisor.h"
 
 #include <corosync/quorum.h>

@@ -1,11 +1,11 @@
 // Tracks a daemon's maps: members in the configuration map, clients and links in the stats map (spec: tools 7.1). Out:
 // an event for every change that the daemon reported before it stopped or before `close`.
 
-import type { ClusterConfiguration } from '../../library/core/cfg.js'
-import type { ConfigurationMap, MapChange } from '../../library/core/cmap.js'
-import { ClusterError } from '../../library/core/errors.js'
-import type { Tracking } from '../../library/core/event-stream.js'
-import type { Quorum } from '../../library/core/quorum.js'
+import type { ClusterConfiguration } from '../../connection/core/cfg.js'
+import type { ConfigurationMap, MapChange } from '../../connection/core/cmap.js'
+import { ClusterError } from '../../connection/core/errors.js'
+import type { Tracking } from '../../connection/core/event-stream.js'
+import type { Quorum } from '../../connection/core/quorum.js'
 import type { ClusterEvent, NamedNode } from './events.js'
 
 const MEMBERS = 'runtime.members.'

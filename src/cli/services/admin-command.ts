@@ -1,7 +1,7 @@
 // What the commands of two words, such as `job show`, have in common: their definition, and their output.
 
 import { escapeControls, printableJson } from '../../base/printable.js'
-import type { ClientSettings } from '../../library/network-client/settings.js'
+import type { ClientSettings } from '../../client/settings.js'
 import type { Terminal } from '../tool.js'
 import type { ShellArguments, ShellSyntax } from './shell-arguments.js'
 

@@ -2,7 +2,7 @@
 // of the command that it names, or its output as text or JSON.
 
 import { escapeControls } from '../../base/printable.js'
-import { ClusterError, conditionOf } from '../../library/core/errors.js'
+import { ClusterError, conditionOf } from '../../connection/core/errors.js'
 import { Failure, type Terminal } from '../tool.js'
 import type { AdminCommand, AdminCommands, AdminOutput } from './admin-command.js'
 import { targetSettings } from './admin-connection.js'

@@ -2,13 +2,13 @@
 // command is not safe to repeat. Of several servers, it prefers one with a majority.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ServedNodeStatus } from '../../library/access/admin-calls.js'
-import type { CallClient } from '../../library/call-protocol/client.js'
-import { refuseOldServer } from '../../library/coordination/server-connection/server-requests.js'
-import { ConnectionLostError } from '../../library/core/errors.js'
-import { ArgumentError } from '../../library/core/validation/arguments.js'
-import type { ServerAddress } from '../../library/network-client/addresses.js'
-import type { ClientSettings } from '../../library/network-client/settings.js'
+import type { ServerAddress } from '../../client/addresses.js'
+import type { ClientSettings } from '../../client/settings.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { ConnectionLostError } from '../../connection/core/errors.js'
+import { ArgumentError } from '../../connection/core/validation/arguments.js'
+import { refuseOldServer } from '../../coordination/server-connection/server-requests.js'
+import type { ServedNodeStatus } from '../../node/access/admin-calls.js'
 import { SILENT_SECONDS_MAX, unlessFrozen } from './frozen-server.js'
 import type { Target } from './target.js'
 
@@ -22,7 +22,7 @@ interface ServerChoice {
 
 export async function targetSettings(target: Target & Pick<ClientSettings, 'token'>): Promise<ClientSettings> {
   // Loading node:tls would delay every command for a daemon.
-  const { clientSettingsOf } = await import('../../library/network-client/settings.js')
+  const { clientSettingsOf } = await import('../../client/settings.js')
   return clientSettingsOf(target).catch(error => {
     if (!(error instanceof ArgumentError)) throw error
     const message = error.message.replace('pass credentialFile or token', 'pass --credential-file')
@@ -36,8 +36,8 @@ export async function withServer<Result>(
   work: (server: CallClient) => Promise<Result>,
   { avoided = [], connectMs = SILENT_SECONDS_MAX * 1000 }: ServerChoice = {},
 ): Promise<Result> {
-  const { joinFailures, openCallClient } = await import('../../library/network-client/connector.js')
-  const { resolveServer } = await import('../../library/network-client/addresses.js')
+  const { joinFailures, openCallClient } = await import('../../client/connector.js')
+  const { resolveServer } = await import('../../client/addresses.js')
   const clients: CallClient[] = []
   let isChosen = false
   const candidate = async (address: ServerAddress): Promise<CallClient> => {

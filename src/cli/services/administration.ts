@@ -1,18 +1,18 @@
 // What the listing, backups, upgrades and forced recovery need of a cluster. In: a target. Out: the same operations
 // through this host's daemon, or through the calls of a server.
 
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { nodesInWords } from '../../connection/core/members.js'
+import { isDaemonAbsent } from '../../connection/daemon-ipc/daemon-access.js'
+import type { ForcedRecovery } from '../../coordination/voters/force-quorum.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import type { CallClient } from '../../library/call-protocol/client.js'
-import type { Cluster } from '../../library/cluster/cluster.js'
-import type { ForcedRecovery } from '../../library/coordination/lifecycle/force-quorum.js'
-import { nodesInWords } from '../../library/core/members.js'
-import { isDaemonAbsent } from '../../library/daemon-ipc/daemon-access.js'
-import type { BackupInfo, BackupOptions } from '../../library/operations/backup.js'
-import type { BackupOmissions } from '../../library/operations/backup-calls.js'
-import { untilReady } from '../../library/operations/readiness.js'
-import { forceRecovery } from '../../library/operations/services.js'
-import { readHostReports } from '../../library/replication/stored-hosts.js'
-import { connect } from '../../library/startup/connect.js'
+import type { Cluster } from '../../node/cluster/cluster.js'
+import type { BackupInfo, BackupOptions } from '../../node/operations/backup.js'
+import type { BackupOmissions } from '../../node/operations/backup-calls.js'
+import { untilReady } from '../../node/operations/readiness.js'
+import { forceRecovery } from '../../node/operations/services.js'
+import { connect } from '../../node/startup/connect.js'
+import { readHostReports } from '../../replication/stored-hosts.js'
 import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
 import { servicesFailure } from './options.js'
 import { overviewOf, overviewOnServer, type SharedOverview } from './overview.js'
@@ -62,7 +62,7 @@ function throughServer(server: CallClient): ClusterAdministration {
     upgradeStatus: async () => (await nodeStatusOf(server)).upgrade,
     finalizeUpgrade: async () => (await changeOn<{ services: string[] }>(server, 'cluster.finalizeUpgrade')).services,
     backup: async (path, options) =>
-      (await import('../../library/operations/backup-calls.js')).backupByCalls(server, path, options),
+      (await import('../../node/operations/backup-calls.js')).backupByCalls(server, path, options),
     forceRecovery: () => recoverThroughServer(server),
   }
 }

@@ -2,9 +2,9 @@
 // until a coordination server with the same folder starts. In: the agent's connection to the daemon. Out: replicas.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { askServerStatus } from '../../library/coordination/server-connection/server-requests.js'
-import type { ClusterHandle } from '../../library/core/handle.js'
-import { holdServicesOnVoter, SERVICE_NAMES, serviceReplica } from '../../library/operations/services.js'
+import type { ClusterHandle } from '../../connection/core/handle.js'
+import { askServerStatus } from '../../coordination/server-connection/server-requests.js'
+import { holdServicesOnVoter, SERVICE_NAMES, serviceReplica } from '../../node/operations/services.js'
 import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.js'
 
 const MANAGER = 'amf'

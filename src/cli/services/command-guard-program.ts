@@ -5,10 +5,10 @@
 
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { SYSTEM_HOST } from '../../library/availability/agent/host/system-host.js'
-import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
-import { type FamilyIdentity, ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
-import { CallClient } from '../../library/call-protocol/client.js'
+import { CallClient } from '../../connection/call-protocol/client.js'
+import { SYSTEM_HOST } from '../../failover/agent/host/system-host.js'
+import { hostClock } from '../../failover/agent/processes/host-clock.js'
+import { type FamilyIdentity, ProcessFamily } from '../../failover/agent/processes/process-family.js'
 import type { CommandWatch } from './command-guard.js'
 
 const CONNECTION_FD = 3

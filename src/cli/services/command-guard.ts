@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
 import { packageFile } from '../../base/sys/package-files.js'
-import type { FamilyIdentity } from '../../library/availability/agent/processes/process-family.js'
+import type { FamilyIdentity } from '../../failover/agent/processes/process-family.js'
 import type { ShellBackend } from './shell-backend.js'
 
 export interface CommandWatch {

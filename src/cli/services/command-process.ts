@@ -10,8 +10,8 @@ import { type ReapedChild, reapChild } from '../../base/sys/child-exit.js'
 import { SIGNAL_STATUS } from '../../base/sys/exit-by-signal.js'
 import { killGroupOnExit } from '../../base/sys/group-kill.js'
 import { openPipe } from '../../base/sys/pipe.js'
-import type { ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
-import type { ProcessSupervisor } from '../../library/availability/agent/processes/process-supervisor.js'
+import type { ProcessFamily } from '../../failover/agent/processes/process-family.js'
+import type { ProcessSupervisor } from '../../failover/agent/processes/process-supervisor.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 
 /** The shell also searches PATH, and exits with 126 or 127 if it cannot run the command. */

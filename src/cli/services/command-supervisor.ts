@@ -2,10 +2,10 @@
 // Out: how the command exited, once its processes are gone or may continue (detached-processes.ts).
 
 import type { ReapedChild } from '../../base/sys/child-exit.js'
-import { SYSTEM_HOST } from '../../library/availability/agent/host/system-host.js'
-import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
-import type { FamilyReach, ProcessFamily } from '../../library/availability/agent/processes/process-family.js'
-import { ProcessSupervisor } from '../../library/availability/agent/processes/process-supervisor.js'
+import { SYSTEM_HOST } from '../../failover/agent/host/system-host.js'
+import { hostClock } from '../../failover/agent/processes/host-clock.js'
+import type { FamilyReach, ProcessFamily } from '../../failover/agent/processes/process-family.js'
+import { ProcessSupervisor } from '../../failover/agent/processes/process-supervisor.js'
 import type { CommandGuard } from './command-guard.js'
 import {
   type CommandExit,

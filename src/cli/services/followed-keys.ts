@@ -1,8 +1,8 @@
 // Keeps a copy of some keys of the daemon's configuration map. In: a prefix. Out: all its keys, after each change.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import type { ConfigurationMap } from '../../connection/core/cmap.js'
 import type { MapValue } from '../../engine/config/map.js'
-import type { ConfigurationMap } from '../../library/core/cmap.js'
 
 const RETRY_MS = 1000
 

@@ -1,8 +1,8 @@
 // `corosync-services --force-recovery`. In: one node that is to continue. Out: the recovered services, or a failure
 // unless a majority has confirmed a write of every service.
 
-import { linesByText } from '../../library/coordination/replica/service-status.js'
-import { uncoveredLine } from '../../library/replication/uncovered.js'
+import { linesByText } from '../../coordination/service/service-status.js'
+import { uncoveredLine } from '../../replication/uncovered.js'
 import type { Terminal } from '../tool.js'
 import { targetSettings } from './admin-connection.js'
 import { administer } from './administration.js'

@@ -1,7 +1,7 @@
 // Keeps a tool from waiting forever for a frozen server. In: a connection, and a pending reply. Out: pings.
 
-import type { CallClient } from '../../library/call-protocol/client.js'
-import { ConnectionLostError } from '../../library/core/errors.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { ConnectionLostError } from '../../connection/core/errors.js'
 
 const PING_MS = 1000
 /** A server that replies to no ping for this long is frozen. The library's default is the same. */

@@ -2,9 +2,9 @@
 // the variables and the lines of /etc/corosync-node/environment, and notes on what the operator has to check.
 
 import { parseIp } from '../../engine/config/ip.js'
-import { isLoopbackHost } from '../../library/access/advertised-address.js'
-import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
-import { endpointText, parseEndpoint } from '../../library/access/options.js'
+import { isLoopbackHost } from '../../node/access/advertised-address.js'
+import type { ListedNode, NodeListing } from '../../node/access/node-listing.js'
+import { endpointText, parseEndpoint } from '../../node/access/options.js'
 import { variableOf } from '../standalone/environment.js'
 import { isSameName } from './node-hosts.js'
 

@@ -1,7 +1,7 @@
 // The command `key list` of corosync-services. In: parsed arguments. Out: the keys of a map, read page by page.
 
-import type { CallClient } from '../../library/call-protocol/client.js'
-import { completeResult } from '../../library/coordination/common/call-protocol.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { completeResult } from '../../coordination/calls/protocol.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { withServer } from './admin-connection.js'
 import { tabSeparated } from './shell-values.js'

@@ -2,11 +2,11 @@
 // to a limit, with busy or contended items first, followed by a count of the rest.
 
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
-import type { SessionInfo } from '../../library/coordination/lifecycle/session-list.js'
-import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
-import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
-import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/operations/sa-overview.js'
-import { LISTED_SERVICES } from '../../library/operations/service-listing.js'
+import type { LockHolder, LockInfo } from '../../coordination/locks/store.js'
+import { linesByText, type ServiceStatus } from '../../coordination/service/service-status.js'
+import type { SessionInfo } from '../../coordination/sessions/session-list.js'
+import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../node/operations/sa-overview.js'
+import { LISTED_SERVICES } from '../../node/operations/service-listing.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 
 /** The maximum number of items listed per kind. */

@@ -1,12 +1,12 @@
 // The commands that change the node list. In: parsed arguments. Out: calls on one server, the result, and notes on
 // standard error. Each command checks all its operands before its first change, and can be repeated.
 
-import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
-import type { CallClient } from '../../library/call-protocol/client.js'
-import { oldReleaseError } from '../../library/core/errors.js'
-import { nodesInWords } from '../../library/core/members.js'
-import { checkAddress, normalAddress } from '../../library/membership/member-checks.js'
-import { type UncoveredReplica, uncoveredLine } from '../../library/replication/uncovered.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { oldReleaseError } from '../../connection/core/errors.js'
+import { nodesInWords } from '../../connection/core/members.js'
+import type { ListedNode, NodeListing } from '../../node/access/node-listing.js'
+import { checkAddress, normalAddress } from '../../node/membership/member-checks.js'
+import { type UncoveredReplica, uncoveredLine } from '../../replication/uncovered.js'
 import { withOptionNames } from '../standalone/option-names.js'
 import { type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { changeOn, nodeStatusOf, withServer } from './admin-connection.js'

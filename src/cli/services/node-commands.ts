@@ -1,9 +1,9 @@
 // The commands `node ...` of corosync-services, and the listing. In: parsed arguments. Out: calls on one server, and
 // their results. node-changes.ts has the commands that change the list.
 
-import type { ListedNode } from '../../library/access/node-listing.js'
-import { servicesInWords } from '../../library/coordination/replica/service-status.js'
-import { keyFileFingerprint } from '../../library/membership/key-files.js'
+import { servicesInWords } from '../../coordination/service/service-status.js'
+import type { ListedNode } from '../../node/access/node-listing.js'
+import { keyFileFingerprint } from '../../node/membership/key-files.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
 import { nodeStatusOf, withServer } from './admin-connection.js'
 import {

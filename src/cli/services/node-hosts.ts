@@ -1,11 +1,11 @@
 // Finds the node that an operator means. In: the node list, and an id or any name or address of a host. Out: one node
 // or none; a host that fits several nodes is an error. Names are looked up on this machine, each once.
 
+import { nodesInWords } from '../../connection/core/members.js'
+import { U32_MAX } from '../../connection/core/validation/arguments.js'
 import { parseIp } from '../../engine/config/ip.js'
-import { isLoopbackHost } from '../../library/access/advertised-address.js'
-import type { ListedNode, NodeListing } from '../../library/access/node-listing.js'
-import { nodesInWords } from '../../library/core/members.js'
-import { U32_MAX } from '../../library/core/validation/arguments.js'
+import { isLoopbackHost } from '../../node/access/advertised-address.js'
+import type { ListedNode, NodeListing } from '../../node/access/node-listing.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
 import { wholeNumber } from '../getopt.js'
 import { servicesFailure } from './options.js'

@@ -1,17 +1,17 @@
 // Collects the current locks, queues, maps and other objects of the coordination services, for inspection. It does not
 // start services that run on no node. Without quorum, it returns this node's local state.
 
-import type { CallClient } from '../../library/call-protocol/client.js'
-import type { Cluster } from '../../library/cluster/cluster.js'
-import { ServerCaller } from '../../library/coordination/server-connection/server-caller.js'
-import { SYSTEM_TIMERS } from '../../library/core/timers.js'
-import { type ServicesInUse, servicesInUse } from '../../library/operations/in-use.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { SYSTEM_TIMERS } from '../../connection/core/timers.js'
+import { ServerCaller } from '../../coordination/server-connection/server-caller.js'
+import type { Cluster } from '../../node/cluster/cluster.js'
+import { type ServicesInUse, servicesInUse } from '../../node/operations/in-use.js'
 import {
   listOnServer,
   listService,
   type ServiceListing,
   type UncertainService,
-} from '../../library/operations/service-listing.js'
+} from '../../node/operations/service-listing.js'
 
 export type { UncertainService }
 

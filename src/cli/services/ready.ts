@@ -3,18 +3,18 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
-import type { CallClient } from '../../library/call-protocol/client.js'
-import type { ServedHistory } from '../../library/call-protocol/served-history.js'
-import type { Cluster } from '../../library/cluster/cluster.js'
-import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
-import { ConfiguredNodes } from '../../library/core/nodelist/configured-nodes.js'
-import type { HealthCheck } from '../../library/health/api.js'
-import { serverUsage } from '../../library/health/replicas.js'
-import type { ServerAddress } from '../../library/network-client/addresses.js'
-import { joinServerReasons } from '../../library/network-client/server-reasons.js'
-import type { ClientSettings } from '../../library/network-client/settings.js'
-import { isHeldByOthers, statusOnServer, untilReady, whatIsMissing } from '../../library/operations/readiness.js'
-import { type UncoveredReplica, uncoveredLine, uncoveredReplicas } from '../../library/replication/uncovered.js'
+import type { ServerAddress } from '../../client/addresses.js'
+import { joinServerReasons } from '../../client/server-reasons.js'
+import type { ClientSettings } from '../../client/settings.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import type { ServedHistory } from '../../connection/call-protocol/served-history.js'
+import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../connection/core/errors.js'
+import { ConfiguredNodes } from '../../connection/core/nodelist/configured-nodes.js'
+import type { Cluster } from '../../node/cluster/cluster.js'
+import type { HealthCheck } from '../../node/health/api.js'
+import { serverUsage } from '../../node/health/replicas.js'
+import { isHeldByOthers, statusOnServer, untilReady, whatIsMissing } from '../../node/operations/readiness.js'
+import { type UncoveredReplica, uncoveredLine, uncoveredReplicas } from '../../replication/uncovered.js'
 import { resultUnlessLate } from '../time-limit.js'
 import { Failure, type Terminal } from '../tool.js'
 import { isAccessRefused, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
@@ -118,7 +118,7 @@ async function findMissingOnName(
   listed: ServerAddress,
   ask: (address: ServerAddress) => Promise<string | undefined>,
 ): Promise<readonly string[]> {
-  const { byIpVersion, resolveServer } = await import('../../library/network-client/addresses.js')
+  const { byIpVersion, resolveServer } = await import('../../client/addresses.js')
   const servers = await Promise.all(
     (await resolveServer(listed)).map(async address => ({ address, missing: await ask(address).catch(reasonToWait) })),
   )

@@ -1,11 +1,11 @@
 // Finds servers that accept a cluster's credentials, but serve another history, as lost hosts do that boot after a
 // forced recovery. A new process cannot tell them from the real cluster. In: connections. Out: a reason, or a refusal.
 
-import type { CallClient } from '../../library/call-protocol/client.js'
-import { CALLS_PORT } from '../../library/call-protocol/network.js'
-import type { ServedHistory } from '../../library/call-protocol/served-history.js'
-import { relationOf } from '../../library/network-client/own-history.js'
-import type { ClientSettings } from '../../library/network-client/settings.js'
+import { relationOf } from '../../client/own-history.js'
+import type { ClientSettings } from '../../client/settings.js'
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import { CALLS_PORT } from '../../connection/call-protocol/network.js'
+import type { ServedHistory } from '../../connection/call-protocol/served-history.js'
 import { withServer } from './admin-connection.js'
 import { servicesFailure } from './options.js'
 

@@ -2,9 +2,9 @@
 // Out: checked values, or a Failure that names the option.
 
 import { escapeControls } from '../../base/printable.js'
-import { LEASE_CAP_MS, type ListenOptions, networkSettingsOf } from '../../library/access/options.js'
-import { QUOTA_BYTES_MIN } from '../../library/coordination/state/size-limit.js'
-import { MEMORY_BYTES_MIN } from '../../library/core/node-memory.js'
+import { MEMORY_BYTES_MIN } from '../../connection/core/node-memory.js'
+import { QUOTA_BYTES_MIN } from '../../coordination/quota/size-limit.js'
+import { LEASE_CAP_MS, type ListenOptions, networkSettingsOf } from '../../node/access/options.js'
 import { userOrGroup } from '../../runtime/executive/host.js'
 import { getopt, wholeNumber } from '../getopt.js'
 import { Failure } from '../tool.js'

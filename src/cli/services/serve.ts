@@ -7,21 +7,21 @@ import { availableMemory } from '../../base/sys/available-memory.js'
 import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { tuneForMemory } from '../../base/sys/memory-tuning.js'
 import { hasNativeBinding } from '../../base/sys/native.js'
+import { memoryOf } from '../../connection/core/node-memory.js'
+import { unlessAborted } from '../../connection/core/validation/wait-options.js'
+import { batchMulticasts, daemonStreamSocket } from '../../connection/daemon-ipc/daemon-access.js'
+import { spaceOf } from '../../coordination/quota/service-space.js'
+import { directoryAdmission, type SocketAccess } from '../../coordination/server/directory-admission.js'
+import { AdministratorCheck } from '../../coordination/server/server-access.js'
+import { SocketAdmission } from '../../coordination/server/socket-admission.js'
+import { commandLimitOf } from '../../coordination/service/local-replica.js'
+import { loadedReplicas } from '../../coordination/service/service-replica.js'
+import { storageOf } from '../../coordination/storage/service-storage.js'
+import { awaitFolder } from '../../coordination/storage/storage-wait.js'
+import { LevelHold } from '../../coordination/upgrade/level-hold.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
-import type { Cluster } from '../../library/cluster/cluster.js'
-import { loadedReplicas } from '../../library/coordination/lifecycle/service-replica.js'
-import { spaceOf } from '../../library/coordination/replica/disk/service-space.js'
-import { storageOf } from '../../library/coordination/replica/disk/service-storage.js'
-import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
-import { LevelHold } from '../../library/coordination/replica/level-hold.js'
-import { commandLimitOf } from '../../library/coordination/replica/local-replica.js'
-import { directoryAdmission, type SocketAccess } from '../../library/coordination/server/directory-admission.js'
-import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
-import { SocketAdmission } from '../../library/coordination/server/socket-admission.js'
-import { memoryOf } from '../../library/core/node-memory.js'
-import { unlessAborted } from '../../library/core/validation/wait-options.js'
-import { batchMulticasts, daemonStreamSocket } from '../../library/daemon-ipc/daemon-access.js'
-import { holdServices } from '../../library/operations/services.js'
+import type { Cluster } from '../../node/cluster/cluster.js'
+import { holdServices } from '../../node/operations/services.js'
 import { Failure, type Terminal } from '../tool.js'
 import { followKeys, type KeyFollower } from './followed-keys.js'
 import type { ServeOptions } from './serve-options.js'
@@ -117,7 +117,7 @@ export async function serve(
   // This process has no application, and each client has its own limit.
   commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
   const sharedSocket = { ...access, hasSessions: options.hasSessions, log }
-  const { ClientListener } = await import('../../library/access/listener.js')
+  const { ClientListener } = await import('../../node/access/listener.js')
   const server = await ClientListener.start(cluster, { ...options.listen, socket: path }, { sharedSocket }).catch(
     error => {
       throw new Failure(`${PROGRAM}: ${(error as Error).message}`)

@@ -2,8 +2,8 @@
 // the coordination services. Out: keys in the configuration map.
 
 import { SHARED_COUNTS, SHARED_TIME_KEY, sharedCountKey } from '../../base/wire/shared-counts.js'
-import type { Cluster } from '../../library/cluster/cluster.js'
-import { countsOf } from '../../library/operations/usage/counts.js'
+import type { Cluster } from '../../node/cluster/cluster.js'
+import { countsOf } from '../../node/operations/usage/counts.js'
 
 const MS_PER_S = 1000
 

@@ -1,8 +1,8 @@
 // The commands of corosync-services for shell scripts (docs/how-to/other-languages.md). In: the command line. Out: the
 // command that it names, and the exit status for its errors.
 
-import { ClusterError } from '../../library/core/errors.js'
-import { ArgumentError } from '../../library/core/validation/arguments.js'
+import { ClusterError } from '../../connection/core/errors.js'
+import { ArgumentError } from '../../connection/core/validation/arguments.js'
 import { Failure, type Terminal } from '../tool.js'
 import { SERVICES_PROGRAM, ShellOutcome } from './options.js'
 import { parseShellArguments, type ShellArguments, type ShellSyntax } from './shell-arguments.js'

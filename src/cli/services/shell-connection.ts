@@ -1,13 +1,13 @@
 // The connection of a shell command to the coordination server. In: the environment, calls. Out: results, or an error
 // that says what to do about a server that is missing or frozen.
 
-import { hostClock } from '../../library/availability/agent/processes/host-clock.js'
-import { CallClient } from '../../library/call-protocol/client.js'
-import { completeResult } from '../../library/coordination/common/call-protocol.js'
-import { ACCESS_ADVICE } from '../../library/coordination/server-connection/server-refusal.js'
-import { ConnectionLostError } from '../../library/core/errors.js'
-import { serverSocket } from '../../library/daemon-ipc/connect.js'
-import { daemonOptions } from '../../library/daemon-ipc/daemon-access.js'
+import { CallClient } from '../../connection/call-protocol/client.js'
+import { ConnectionLostError } from '../../connection/core/errors.js'
+import { serverSocket } from '../../connection/daemon-ipc/connect.js'
+import { daemonOptions } from '../../connection/daemon-ipc/daemon-access.js'
+import { completeResult } from '../../coordination/calls/protocol.js'
+import { ACCESS_ADVICE } from '../../coordination/server-connection/server-refusal.js'
+import { hostClock } from '../../failover/agent/processes/host-clock.js'
 import { unlessFrozen } from './frozen-server.js'
 import { servicesFailure } from './options.js'
 import type { Holding, ShellBackend, ShellChange, ShellClaim, ShellWatch } from './shell-backend.js'

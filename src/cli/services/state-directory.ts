@@ -2,17 +2,17 @@
 // configuration map, the environment, the command line. Out: the folder of this node, and the host's marker.
 
 import { dirname } from 'node:path'
+import type { ClusterHandle } from '../../connection/core/handle.js'
+import { readSetup } from '../../connection/core/nodelist/shared-state-setup.js'
+import { folderProblem } from '../../coordination/storage/folder-check.js'
+import { mayHoldState } from '../../coordination/storage/host-marker.js'
+import { daemonFolderIn, isForbidden } from '../../coordination/storage/host-storage.js'
+import { findOtherFolders, formerFolderProblem } from '../../coordination/storage/other-folders.js'
+import { DEFAULT_STATE_DIR } from '../../coordination/storage/service-directories.js'
+import { storageOf } from '../../coordination/storage/service-storage.js'
+import { awaitFolder } from '../../coordination/storage/storage-wait.js'
 import { hasPrimaryComponent } from '../../engine/config/shared-state.js'
-import { folderProblem } from '../../library/coordination/replica/disk/folder-check.js'
-import { mayHoldState } from '../../library/coordination/replica/disk/host-marker.js'
-import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/disk/host-storage.js'
-import { findOtherFolders, formerFolderProblem } from '../../library/coordination/replica/disk/other-folders.js'
-import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
-import { storageOf } from '../../library/coordination/replica/disk/service-storage.js'
-import { awaitFolder } from '../../library/coordination/replica/disk/storage-wait.js'
-import type { ClusterHandle } from '../../library/core/handle.js'
-import { readSetup } from '../../library/core/nodelist/shared-state-setup.js'
-import { readHostReports } from '../../library/replication/stored-hosts.js'
+import { readHostReports } from '../../replication/stored-hosts.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */
 export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'

@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { escapeControls } from '../../base/printable.js'
-import { hasHostName, type ServerAddress } from '../../library/network-client/addresses.js'
+import { hasHostName, type ServerAddress } from '../../client/addresses.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
 import type { Terminal } from '../tool.js'
 import { targetSettings } from './admin-connection.js'

@@ -3,11 +3,11 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { readLimitedFileSync } from '../../base/sys/limited-file.js'
+import { localSocketPath } from '../../client/local-socket.js'
+import { ArgumentError } from '../../connection/core/validation/arguments.js'
+import { daemonStreamSocket } from '../../connection/daemon-ipc/daemon-access.js'
+import { DEFAULT_STATE_DIR } from '../../coordination/storage/service-directories.js'
 import { configurationModulePath } from '../../engine/config/default-files.js'
-import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/disk/service-directories.js'
-import { ArgumentError } from '../../library/core/validation/arguments.js'
-import { daemonStreamSocket } from '../../library/daemon-ipc/daemon-access.js'
-import { localSocketPath } from '../../library/network-client/local-socket.js'
 
 export const TARGET_USAGE = `options that select a standalone or embedded node, instead of this host's daemon:
   --server ADDRESS,...     HOST[:PORT] or the path of a socket (COROSYNC_SERVERS, or those in the credential file)

@@ -1,10 +1,10 @@
 // `corosync-services --versions` and `--finalize-upgrade`, and the listing's lines about an upgrade. In: a cluster, or
 // the upgrade status of its services. Out: lines of text.
 
-import { checkServerRelease } from '../../library/coordination/lifecycle/finalize.js'
-import { linesByText } from '../../library/coordination/replica/service-status.js'
-import { isOfService, type UpgradeStatus } from '../../library/coordination/server-connection/server-requests.js'
-import { isUpgradePending } from '../../library/replication/finalize.js'
+import { isOfService, type UpgradeStatus } from '../../coordination/server-connection/server-requests.js'
+import { linesByText } from '../../coordination/service/service-status.js'
+import { checkServerRelease } from '../../coordination/upgrade/finalize.js'
+import { isUpgradePending } from '../../replication/finalize.js'
 import type { Terminal } from '../tool.js'
 import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'

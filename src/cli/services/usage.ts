@@ -1,7 +1,7 @@
 // The help of corosync-services. In: the name of a command, or none. Out: the help of that command alone, or of all.
 // Commands of two words, such as `node add`, keep their details beside their code.
 
-import { HAND_OVER_MS } from '../../library/core/departure.js'
+import { HAND_OVER_MS } from '../../connection/core/departure.js'
 import { CREDENTIAL_OPTIONS, NODE_LIST_OPTIONS, SERVICES_PROGRAM as PROGRAM, UPDATE_OPTIONS } from './options.js'
 import { SOCKET_MODE } from './serve-options.js'
 import { TARGET_USAGE } from './target.js'

@@ -2,8 +2,8 @@
 // which quote the group of their service. Out: one line for each event, with the services that it concerns.
 
 import { traitsOf } from '../../base/service-traits.js'
+import { servicesInWords } from '../../coordination/service/service-status.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import { servicesInWords } from '../../library/coordination/replica/service-status.js'
 
 /** The services report one event within this time. */
 export const GATHER_MS = 500

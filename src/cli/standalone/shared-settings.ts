@@ -2,7 +2,7 @@
 // variables for /etc/corosync-node/environment. They name files, and never have their content.
 
 import { resolve } from 'node:path'
-import { HOLD_VARIABLE } from '../../library/coordination/replica/level-hold.js'
+import { HOLD_VARIABLE } from '../../coordination/upgrade/level-hold.js'
 import type { OptionValues } from '../services/options.js'
 import { type OptionEnvironment, variableOf } from './environment.js'
 import { UNIT_OPTIONS } from './unit.js'

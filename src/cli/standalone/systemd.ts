@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { escapeControls } from '../../base/printable.js'
 import { openUnixDatagrams } from '../../base/sys/unix-datagram.js'
 import { aliveIntervalMs } from '../../daemon/service-manager.js'
-import type { Health } from '../../library/health/api.js'
+import type { Health } from '../../node/health/api.js'
 
 const STATUS_MS = 2000
 const PROGRAM_TIMEOUT_MS = 10_000

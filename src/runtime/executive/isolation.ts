@@ -1,4 +1,4 @@
-// The engine's side of an isolated start (library/membership/first-contact.ts). In: signs of other nodes, and calls of
+// The engine's side of an isolated start (node/membership/first-contact.ts). In: signs of other nodes, and calls of
 // the main thread. Out: one report of ring traffic, and the end of the isolation. It keeps a deadline of its own,
 // because a busy application must not keep its node out of the ring.
 

@@ -4,7 +4,7 @@
 // steps of individual nodes. Output: events for the nodes' clients.
 
 import { earlyKindOf, isDirectReceipt } from '../../base/wire/cpg-safety-ipc.js'
-import { compareAddresses, type ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
+import { compareAddresses, type ReplicaAddress } from '../../replication/consensus/replica-id.js'
 import type { Prng } from '../prng.js'
 import { asOrderedReport, type DirectReport, type DirectReportNetwork } from './direct-reports.js'
 

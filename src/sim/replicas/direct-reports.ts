@@ -1,8 +1,8 @@
 // The direct reports of storage on the idealised ring. They are lost, repeated, reordered and delayed, also into later
 // rings. Input: reports, and the turns of nodes. Output: the reports that arrive.
 
-import { GroupMessage } from '../../library/replication/consensus/messages.js'
-import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
+import { GroupMessage } from '../../replication/consensus/messages.js'
+import type { ReplicaAddress } from '../../replication/consensus/replica-id.js'
 import { Prng } from '../prng.js'
 
 /** The share of the histories in which the replicas use direct reports. */

@@ -2,16 +2,16 @@
 // prefix of the pending ones. Input: writes, and the moments at which they complete. Output: how much of the log is
 // stored, and the stored data after a restart.
 
-import { bytesOf, viewOf } from '../../library/codecs/snapshot-view.js'
+import { bytesOf, viewOf } from '../../connection/codecs/snapshot-view.js'
 import type {
   ImageSource,
   ReplicaImage,
   ReplicaStorage,
   SavedReplica,
   StoredEntry,
-} from '../../library/replication/consensus/journal.js'
-import type { ReplicaId } from '../../library/replication/consensus/replica-id.js'
-import { NO_TERM, type Term } from '../../library/replication/consensus/term.js'
+} from '../../replication/consensus/journal.js'
+import type { ReplicaId } from '../../replication/consensus/replica-id.js'
+import { NO_TERM, type Term } from '../../replication/consensus/term.js'
 
 type Write =
   | { readonly kind: 'entry'; readonly stored: StoredEntry }

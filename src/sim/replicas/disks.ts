@@ -2,9 +2,9 @@
 // replica starts and crashes. Output: directories. It has its own random stream, so histories without disks are
 // unaffected.
 
-import type { ConsensusCore } from '../../library/replication/consensus/core.js'
-import { type ReplicaId, sameReplica } from '../../library/replication/consensus/replica-id.js'
-import { majorityOf } from '../../library/replication/consensus/voters.js'
+import type { ConsensusCore } from '../../replication/consensus/core.js'
+import { type ReplicaId, sameReplica } from '../../replication/consensus/replica-id.js'
+import { majorityOf } from '../../replication/consensus/voters.js'
 import { Prng } from '../prng.js'
 import { SimDirectory } from './disk.js'
 

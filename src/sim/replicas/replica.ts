@@ -1,12 +1,12 @@
 // A client process with a replica on the idealised ring. Its state consists of a state id and an entry count. Input:
 // events from its inbox, handled at its own pace. Output: messages, and its commits for the checker.
 
-import { ConfirmedDelivery } from '../../library/replication/consensus/confirmed/delivery.js'
-import type { ConsensusOutput } from '../../library/replication/consensus/context.js'
-import { ConsensusCore } from '../../library/replication/consensus/core.js'
-import { type CommittedEntry, EntryKind, type LogEntry } from '../../library/replication/consensus/log.js'
-import type { LoggedMembersChange } from '../../library/replication/consensus/logged-members.js'
-import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../library/replication/consensus/replica-id.js'
+import { ConfirmedDelivery } from '../../replication/consensus/confirmed/delivery.js'
+import type { ConsensusOutput } from '../../replication/consensus/context.js'
+import { ConsensusCore } from '../../replication/consensus/core.js'
+import { type CommittedEntry, EntryKind, type LogEntry } from '../../replication/consensus/log.js'
+import type { LoggedMembersChange } from '../../replication/consensus/logged-members.js'
+import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { BusEvent, BusProgram } from './bus.js'
 import { type CheckedReplica, type CommitChecker, CommitViolation, type StateContent } from './checker.js'
 import type { SimDirectory } from './disk.js'

@@ -3,9 +3,9 @@
 // faults are repaired, and commands must commit again. Input: a seed. Output: the first violation, if any, and the
 // events covered.
 
-import { FIRST_WITNESS } from '../../library/replication/consensus/replica-id.js'
-import { compareTerms } from '../../library/replication/consensus/term.js'
-import { blockingOf, majorityOf } from '../../library/replication/consensus/voters.js'
+import { FIRST_WITNESS } from '../../replication/consensus/replica-id.js'
+import { compareTerms } from '../../replication/consensus/term.js'
+import { blockingOf, majorityOf } from '../../replication/consensus/voters.js'
 import { Prng } from '../prng.js'
 import { type BusHost, SafeBus } from './bus.js'
 import { CommitChecker, CommitViolation, type ReplicaSight } from './checker.js'

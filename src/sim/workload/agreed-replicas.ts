@@ -1,10 +1,10 @@
 // Simulated replicas that acknowledge a command once it is applied. They run the library's optimistic core over agreed
 // delivery, and report their state and their clients' results to the replica checker.
 
+import { NoQuorumError } from '../../connection/core/errors.js'
+import { type MemberChange, toMember, toMemberChange } from '../../connection/core/events.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
-import { NoQuorumError } from '../../library/core/errors.js'
-import { type MemberChange, toMember, toMemberChange } from '../../library/core/events.js'
-import { OptimisticReplica } from '../../library/replication/optimistic/replica.js'
+import { OptimisticReplica } from '../../replication/optimistic/replica.js'
 import { Copy } from '../checker/replicas.js'
 import type { SimHost } from '../host.js'
 import type { ReplicaPlan } from '../scenario.js'

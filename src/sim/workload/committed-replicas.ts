@@ -2,11 +2,11 @@
 // delivery, and report applied entries and their clients' results to the checker of committed histories.
 
 import { earlyKindOf, isDirectReceipt } from '../../base/wire/cpg-safety-ipc.js'
+import { ClusterError } from '../../connection/core/errors.js'
+import { toMember, toMemberChange } from '../../connection/core/events.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
-import { ClusterError } from '../../library/core/errors.js'
-import { toMember, toMemberChange } from '../../library/core/events.js'
-import { MajorityReplica } from '../../library/replication/majority/replica.js'
+import { MajorityReplica } from '../../replication/majority/replica.js'
 import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
 import { Occurs } from '../fast-path-coverage.js'
 import type { SimHost } from '../host.js'

@@ -2,7 +2,7 @@
 // the applied entries, so that each state includes its position in the history. Input: commands and membership changes.
 // Must not depend on replicas, groups or time.
 
-import type { LogMachine, ReplicasChange } from '../../library/replication/machine/types.js'
+import type { LogMachine, ReplicasChange } from '../../replication/machine/types.js'
 import type { HistoryPlace } from '../checker/committed.js'
 import { hashText } from '../trace.js'
 import { type Applied, AuditedMachine, type MachineName } from './machines.js'

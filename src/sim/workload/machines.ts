@@ -2,7 +2,7 @@
 // JSON. Output: results and state digests. The state includes each client's last command number, so that a duplicate is
 // detected even after a state transfer. Must not depend on replicas, groups or time.
 
-import type { LogMachine } from '../../library/replication/machine/types.js'
+import type { LogMachine } from '../../replication/machine/types.js'
 import { hashBytes } from '../../runtime/recorder/payload-hash.js'
 import type { Prng } from '../prng.js'
 import { hashText } from '../trace.js'

@@ -1,10 +1,10 @@
 // One replica's view of its node's disk. Writes complete asynchronously, and those pending when the replica exits are
 // lost. Input: the core's writes. Output: notifications of how much is on disk.
 
-import type { ImageSource, SavedReplica, StoredEntry } from '../../library/replication/consensus/journal.js'
-import type { ReplicaId } from '../../library/replication/consensus/replica-id.js'
-import type { Term } from '../../library/replication/consensus/term.js'
-import type { StateDirectory } from '../../library/replication/majority/replica.js'
+import type { ImageSource, SavedReplica, StoredEntry } from '../../replication/consensus/journal.js'
+import type { ReplicaId } from '../../replication/consensus/replica-id.js'
+import type { Term } from '../../replication/consensus/term.js'
+import type { StateDirectory } from '../../replication/majority/replica.js'
 import type { SimHost } from '../host.js'
 import type { SimDirectory } from '../replicas/disk.js'
 import type { WorkloadContext } from './types.js'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { connectClient } from '../../../src/library/network-client/client.js'
+import { connectClient } from '../../../src/client/client.js'
 import { unless } from '../../support/requirements.js'
 import { StandaloneSite } from '../../support/tools/standalone-site.js'
 

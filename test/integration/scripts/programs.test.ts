@@ -86,7 +86,7 @@ describe('the command-line programs', () => {
        require('./start.cjs')(['cli/standalone'], () => {})`,
     )
     const { stdout } = run(join(root, 'bin/list'))
-    assert.match(stdout, /library\/startup\/start\.js/)
+    assert.match(stdout, /node\/startup\/start\.js/)
     assert.doesNotMatch(stdout, /daemon-ipc\/ipc-member|config\/amf\/read-model|generation-legacy|sober128/)
   })
 

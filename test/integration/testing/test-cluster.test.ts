@@ -146,12 +146,10 @@ describe('the virtual clock of a test cluster', () => {
     // Timers for real disks, backups and the coordination server keep real time.
     const withIo = /storage|backup-|server|served-clients|moved-folder|primary-file/
     const files = ['coordination', 'replication'].flatMap(folder =>
-      readdirSync(`${ROOT}src/library/${folder}`, { recursive: true, encoding: 'utf8' }).map(
-        name => `src/library/${folder}/${name}`,
-      ),
+      readdirSync(`${ROOT}src/${folder}`, { recursive: true, encoding: 'utf8' }).map(name => `src/${folder}/${name}`),
     )
     const checked = files.filter(file => file.endsWith('.ts') && !withIo.test(file))
-    assert.ok(checked.includes('src/library/coordination/locks/api.ts'))
+    assert.ok(checked.includes('src/coordination/locks/api.ts'))
     const bypassing = checked.filter(file => real.test(readFileSync(ROOT + file, 'utf8')))
     assert.deepEqual(bypassing, [], 'use cluster.context.timers')
   })

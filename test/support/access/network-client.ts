@@ -2,15 +2,15 @@
 
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { parseEndpoint } from '../../../src/library/access/options.js'
-import { CALLS_GREETING } from '../../../src/library/call-protocol/client.js'
-import { FrameReader } from '../../../src/library/call-protocol/frame-reader.js'
+import { CALLS_GREETING } from '../../../src/connection/call-protocol/client.js'
+import { FrameReader } from '../../../src/connection/call-protocol/frame-reader.js'
 import {
   type CallMessage,
   decodeCallMessage,
   encodeCallMessage,
   errorOfCallFailure,
-} from '../../../src/library/call-protocol/messages.js'
+} from '../../../src/connection/call-protocol/messages.js'
+import { parseEndpoint } from '../../../src/node/access/options.js'
 
 export function tokenHandshake(token: string): Buffer {
   return Buffer.concat([CALLS_GREETING, encodeCallMessage({ token })])

@@ -6,14 +6,14 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls'
 import { CsError } from '../../../src/base/cs-errors.js'
 import { certifyServer, createAuthority, createCertificateKey } from '../../../src/cli/services/certificates.js'
-import { FrameReader } from '../../../src/library/call-protocol/frame-reader.js'
+import { FrameReader } from '../../../src/connection/call-protocol/frame-reader.js'
 import {
   callFailureOf,
   decodeCallMessage,
   encodeCallMessage,
   isCallMessage,
-} from '../../../src/library/call-protocol/messages.js'
-import { ClusterError } from '../../../src/library/core/errors.js'
+} from '../../../src/connection/call-protocol/messages.js'
+import { ClusterError } from '../../../src/connection/core/errors.js'
 
 /** A server that is `down` closes each connection at once, so that attempts can be counted. */
 export type ServerState = 'up' | 'down' | 'silent' | 'refusing'

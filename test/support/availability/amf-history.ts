@@ -4,11 +4,11 @@
 // forever.
 
 import assert from 'node:assert/strict'
-import { AMF_OPERATIONS } from '../../../src/library/availability/manager/administration.js'
-import { checkAmf } from '../../../src/library/availability/manager/explanations/problems.js'
-import { AmfManager, type AmfOrder } from '../../../src/library/availability/manager/manager.js'
-import { Catalog } from '../../../src/library/availability/manager/model/catalog.js'
-import { FEATURE_LEVEL, V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { AMF_OPERATIONS } from '../../../src/failover/manager/administration.js'
+import { checkAmf } from '../../../src/failover/manager/explanations/problems.js'
+import { AmfManager, type AmfOrder } from '../../../src/failover/manager/manager.js'
+import { Catalog } from '../../../src/failover/manager/model/catalog.js'
+import { FEATURE_LEVEL, V0_1_LEVEL, V0_2_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { randomEdit } from './amf-random-edit.js'
 import { reportFitness, withStandbyChecks } from './amf-random-fitness.js'

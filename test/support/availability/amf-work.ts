@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import type { AmfModel, Component, ServiceInstance } from '../../../src/engine/config/amf/model.js'
-import type { AmfOrder } from '../../../src/library/availability/manager/manager.js'
+import type { AmfOrder } from '../../../src/failover/manager/manager.js'
 import type { RunningComponent } from './amf-world.js'
 
 type Assignment = AmfOrder & { readonly kind: 'assign' }

@@ -11,9 +11,9 @@ import {
   AmfManager,
   type AmfOrder,
   amfCommand,
-} from '../../../src/library/availability/manager/manager.js'
-import type { AmfOwner, CleanupDoubt } from '../../../src/library/availability/manager/state.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+} from '../../../src/failover/manager/manager.js'
+import type { AmfOwner, CleanupDoubt } from '../../../src/failover/manager/state.js'
+import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { AmfWork } from './amf-work.js'
 
 /** The outcome of an order: undefined for success, `hangs` for a timeout. */

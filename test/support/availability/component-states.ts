@@ -1,7 +1,7 @@
 // States of a component for the tests of the guard and of run records. Its start has left no process.
 
-import type { ComponentCleanups } from '../../../src/library/availability/agent/components/component-cleanups.js'
-import type { LocalState, Run } from '../../../src/library/availability/agent/state/component-state.js'
+import type { ComponentCleanups } from '../../../src/failover/agent/components/component-cleanups.js'
+import type { LocalState, Run } from '../../../src/failover/agent/state/component-state.js'
 
 const RUN: Run = { workload: 'untracked', last: 'unverified', origin: 'service' }
 

@@ -3,8 +3,8 @@
 // the holder may run, if a connected holder loses its lease, or if the lease of a lost holder never expires.
 
 import assert from 'node:assert/strict'
-import { type LeaseMessage, LeaseVotes } from '../../../src/library/coordination/replica/lease-votes.js'
-import { majorityOf } from '../../../src/library/replication/consensus/voters.js'
+import { type LeaseMessage, LeaseVotes } from '../../../src/coordination/leases/lease-votes.js'
+import { majorityOf } from '../../../src/replication/consensus/voters.js'
 import { Prng } from '../../../src/sim/prng.js'
 
 /** In steps of the simulation. */

@@ -3,10 +3,10 @@
 // mode, or if the manager does not know what runs afterwards.
 
 import assert from 'node:assert/strict'
-import type { ManagerContext } from '../../../src/library/availability/manager/context.js'
-import { needsFence } from '../../../src/library/availability/manager/fencing.js'
-import { AmfManager } from '../../../src/library/availability/manager/manager.js'
-import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import type { ManagerContext } from '../../../src/failover/manager/context.js'
+import { needsFence } from '../../../src/failover/manager/fencing.js'
+import { AmfManager } from '../../../src/failover/manager/manager.js'
+import { FEATURE_LEVEL, V0_2_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { readModel } from './amf-models.js'
 import { AmfWorld } from './amf-world.js'

@@ -1,19 +1,19 @@
 // One side of a cluster, as its availability manager sees it. A test plays the agents, and lets timers end by name.
 
 import assert from 'node:assert/strict'
-import type { ManagerContext } from '../../../src/library/availability/manager/context.js'
-import { encodeDoubt } from '../../../src/library/availability/manager/copies/evidence-codec.js'
-import { explainAmf } from '../../../src/library/availability/manager/explanations/explain.js'
+import type { ManagerContext } from '../../../src/failover/manager/context.js'
+import { encodeDoubt } from '../../../src/failover/manager/copies/evidence-codec.js'
+import { explainAmf } from '../../../src/failover/manager/explanations/explain.js'
 import {
   type AmfAnswer,
   type AmfCommand,
   AmfManager,
   type AmfOrder,
   amfCommand,
-} from '../../../src/library/availability/manager/manager.js'
-import type { JoinRequest } from '../../../src/library/availability/manager/node-agents.js'
-import type { AmfOwner, CleanupDoubt } from '../../../src/library/availability/manager/state.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+} from '../../../src/failover/manager/manager.js'
+import type { JoinRequest } from '../../../src/failover/manager/node-agents.js'
+import type { AmfOwner, CleanupDoubt } from '../../../src/failover/manager/state.js'
+import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { readModel } from './amf-models.js'
 
 const ORDERS_MAX = 1000

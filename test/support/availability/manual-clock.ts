@@ -1,7 +1,7 @@
 // The timers of a `Host`, on a clock that a test advances.
 
 import { setImmediate as turn } from 'node:timers/promises'
-import type { HostTimer } from '../../../src/library/availability/agent/host/host.js'
+import type { HostTimer } from '../../../src/failover/agent/host/host.js'
 
 export function manualClock() {
   const timers = new Map<HostTimer | undefined, { readonly at: number; readonly act: () => void }>()

@@ -2,10 +2,10 @@
 // the child may run after SIGUSR2; AWAKE_MS, after which this process counts as hung; LAST_COMMAND, a script to run at
 // the end. SIGUSR2 sets the deadlines and freezes this process.
 
-import { ProcessGroup } from '../../../src/library/availability/agent/guard/process-group.js'
-import { guardOf } from '../../../src/library/availability/agent/guard/process-guard.js'
-import { SYSTEM_HOST } from '../../../src/library/availability/agent/host/system-host.js'
-import { hostClock } from '../../../src/library/availability/agent/processes/host-clock.js'
+import { ProcessGroup } from '../../../src/failover/agent/guard/process-group.js'
+import { guardOf } from '../../../src/failover/agent/guard/process-guard.js'
+import { SYSTEM_HOST } from '../../../src/failover/agent/host/system-host.js'
+import { hostClock } from '../../../src/failover/agent/processes/host-clock.js'
 import { WAIT_MS } from '../processes/eventually.js'
 import { STATES } from './component-states.js'
 

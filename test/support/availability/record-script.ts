@@ -1,6 +1,6 @@
 // Lets another process write a run record, so that the record names that process as its guard.
 
-const AGENT = new URL('../../../src/library/availability/agent/', import.meta.url)
+const AGENT = new URL('../../../src/failover/agent/', import.meta.url)
 
 /** A script for `node -e`, in which `code` may use `host`, `writeRunRecord` and `openRunFolder`. */
 export function recordScript(code: string): string {

@@ -2,9 +2,9 @@
 
 // The mutation campaign passes its mutant in the environment.
 if (process.env.MUTATED_MODULE !== undefined) await import('../mutants/mutated-import.js')
-const { GuardCleanups } = await import('../../../src/library/availability/agent/guard/guard-cleanups.js')
-const { guardProcessesOf } = await import('../../../src/library/availability/agent/guard/guard-processes.js')
-const { SYSTEM_HOST } = await import('../../../src/library/availability/agent/host/system-host.js')
+const { GuardCleanups } = await import('../../../src/failover/agent/guard/guard-cleanups.js')
+const { guardProcessesOf } = await import('../../../src/failover/agent/guard/guard-processes.js')
+const { SYSTEM_HOST } = await import('../../../src/failover/agent/host/system-host.js')
 
 guardProcessesOf(SYSTEM_HOST).supervisor.start()
 const { STATES } = await import('./component-states.js')

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { AmfOverview } from '../../../src/library/availability/manager/explanations/overview.js'
+import type { AmfOverview } from '../../../src/failover/manager/explanations/overview.js'
 import type { ServiceCluster } from '../testbed/service-cluster.js'
 import { type HostProcess, until } from '../testbed/testbed.js'
 

@@ -5,16 +5,16 @@ import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { CallDispatcher } from '../../../src/library/call-protocol/dispatcher.js'
-import { FrameReader } from '../../../src/library/call-protocol/frame-reader.js'
+import { CallDispatcher } from '../../../src/connection/call-protocol/dispatcher.js'
+import { FrameReader } from '../../../src/connection/call-protocol/frame-reader.js'
 import {
   decodeCallMessage,
   encodeCallMessage,
   errorOfCallFailure,
-} from '../../../src/library/call-protocol/messages.js'
-import type { CallTable } from '../../../src/library/call-protocol/session.js'
-import type { ClusterHandle } from '../../../src/library/core/handle.js'
-import { NodeMemory } from '../../../src/library/core/node-memory.js'
+} from '../../../src/connection/call-protocol/messages.js'
+import type { CallTable } from '../../../src/connection/call-protocol/session.js'
+import type { ClusterHandle } from '../../../src/connection/core/handle.js'
+import { NodeMemory } from '../../../src/connection/core/node-memory.js'
 import { Prng } from '../../../src/sim/prng.js'
 
 const NAMES = ['id', 'handle', 'name', 'number', 'message', '$bytes', '$int', 'constructor', 'then', 'toJSON']

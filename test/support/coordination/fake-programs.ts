@@ -1,7 +1,7 @@
 // Three nodes on a fake ring, for tests of the coordination services.
 
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import { keepReplica } from '../../../src/library/operations/services.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
+import { keepReplica } from '../../../src/node/operations/services.js'
 import { fakeCluster, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 

@@ -1,9 +1,9 @@
 // A replicated state at feature level 4 in which every owner holds a lock. It records the time and the releases.
 
-import { ConnectedMachine } from '../../../src/library/coordination/state/connections.js'
-import type { OwnedMachine } from '../../../src/library/coordination/state/owned-machine.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
-import type { ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
+import { ConnectedMachine } from '../../../src/coordination/state-machine/connections.js'
+import type { OwnedMachine } from '../../../src/coordination/state-machine/owned-machine.js'
+import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
+import type { ReplicaId } from '../../../src/replication/consensus/replica-id.js'
 
 export const OBSERVER: ReplicaId = { nodeId: 1, pid: process.pid, incarnation: 1 }
 export const HOLDER: ReplicaId = { nodeId: 2, pid: 20, incarnation: 1 }

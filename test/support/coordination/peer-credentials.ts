@@ -1,7 +1,7 @@
 // Lets the coordination servers of tests run without the native binding, which reads the credentials of their clients.
 
 import { hasNativeBinding } from '../../../src/base/sys/native.js'
-import type { CoordinationServerOptions } from '../../../src/library/coordination/server/server.js'
+import type { CoordinationServerOptions } from '../../../src/coordination/server/server.js'
 
 /** Options for a server. Without the binding, every client counts as this process. */
 export function peerCredentials(): Pick<CoordinationServerOptions, 'credentialsOf'> {

@@ -1,10 +1,10 @@
 // Lists one queue of a state machine, with copies of its jobs and tickets.
 
-import { ownJob } from '../../../src/library/coordination/queues/job-records.js'
-import type { QueueLists } from '../../../src/library/coordination/queues/queue-set.js'
-import type { JobTicket } from '../../../src/library/coordination/queues/records.js'
-import type { QueueTable } from '../../../src/library/coordination/queues/state.js'
-import { runAtOnce } from '../../../src/library/coordination/state/steps.js'
+import { ownJob } from '../../../src/coordination/queues/job-records.js'
+import type { QueueLists } from '../../../src/coordination/queues/queue-set.js'
+import type { JobTicket } from '../../../src/coordination/queues/records.js'
+import type { QueueTable } from '../../../src/coordination/queues/state.js'
+import { runAtOnce } from '../../../src/coordination/state-machine/steps.js'
 
 const copyOf = (ticket: JobTicket): JobTicket => ({ ...ticket })
 const COPIES = { jobs: ownJob, delayed: ownJob, dead: ownJob, taken: copyOf, waiting: copyOf }

@@ -1,6 +1,6 @@
 // Active roles for tests that assign them without an availability manager.
 
-import type { ActiveRole } from '../../../src/library/coordination/state/role-marks.js'
+import type { ActiveRole } from '../../../src/coordination/fencing/role-marks.js'
 
 /** The role of `holder` after the manager's order with this number. */
 export function role(holder: string, number: number, more: Partial<ActiveRole> = {}): ActiveRole {

@@ -2,16 +2,16 @@
 // step asserts that the client's copy, which knows nothing of the gate or the size limit, has the same state.
 
 import assert from 'node:assert/strict'
-import { ConnectedMachine } from '../../../src/library/coordination/state/connections.js'
+import type { GateCommand } from '../../../src/coordination/fencing/grant-gate.js'
+import { ConnectedMachine } from '../../../src/coordination/state-machine/connections.js'
 import {
   controlCommand,
   directCommand,
   gateCommand,
   stampedCommand,
-} from '../../../src/library/coordination/state/envelope.js'
-import type { GateCommand } from '../../../src/library/coordination/state/grant-gate.js'
-import type { OwnedMachine } from '../../../src/library/coordination/state/owned-machine.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+} from '../../../src/coordination/state-machine/envelope.js'
+import type { OwnedMachine } from '../../../src/coordination/state-machine/owned-machine.js'
+import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 
 /** An output that ignores every call. */
 export const IGNORED: never = new Proxy({}, { get: () => () => {} }) as never

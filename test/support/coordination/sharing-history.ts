@@ -2,8 +2,8 @@
 // restart. The whole library runs in virtual time, and every choice follows from the seed. In: a seed. Out: counts of
 // what has happened. Throws an AssertionError when a promise of docs/reference/coordination.md is broken.
 
-import { ClusterError } from '../../../src/library/core/errors.js'
-import { preloadServices } from '../../../src/library/operations/services.js'
+import { ClusterError } from '../../../src/connection/core/errors.js'
+import { preloadServices } from '../../../src/node/operations/services.js'
 import { FailoverWorkload } from '../whole-nodes/failover.js'
 import type { Client } from './history/deployment.js'
 import { Faults } from './history/faults.js'

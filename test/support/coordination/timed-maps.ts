@@ -1,17 +1,17 @@
 // The state machine of the maps with its watches, without a cluster. The test sets the service time.
 
+import { JSON_VALUES } from '../../../src/connection/core/validation/values.js'
+import type { Owner } from '../../../src/coordination/claims/tickets.js'
 import {
   changeCommand,
   incrementCommand,
   type MapChangeRequest,
   type MapWriteRequest,
   transactCommand,
-} from '../../../src/library/coordination/maps/commands.js'
-import { type MapAnswer, MapTable, type SharedEntry } from '../../../src/library/coordination/maps/state.js'
-import { type MapTracking, MapWatchers } from '../../../src/library/coordination/maps/watchers.js'
-import type { Owner } from '../../../src/library/coordination/state/tickets.js'
-import { JSON_VALUES } from '../../../src/library/core/validation/values.js'
-import { hasRule, V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+} from '../../../src/coordination/maps/commands.js'
+import { type MapAnswer, MapTable, type SharedEntry } from '../../../src/coordination/maps/state.js'
+import { type MapTracking, MapWatchers } from '../../../src/coordination/maps/watchers.js'
+import { hasRule, V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 
 export const MAPS_START = 1_800_000_000_000_000
 

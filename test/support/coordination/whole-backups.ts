@@ -1,11 +1,11 @@
 // Backups with each state in one piece, for tests that make or inspect them.
 
-import { type BackupOrigin, counterFloor } from '../../../src/library/backup/counter-floors.js'
-import * as file from '../../../src/library/backup/file.js'
-import { emptyMachine } from '../../../src/library/backup/machines.js'
-import type { SnapshotOrigin } from '../../../src/library/coordination/lifecycle/backup-snapshots.js'
-import { splitHistories } from '../../../src/library/coordination/lifecycle/saved-histories.js'
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import type { SnapshotOrigin } from '../../../src/coordination/backup/backup-snapshots.js'
+import { splitHistories } from '../../../src/coordination/backup/saved-histories.js'
+import { type BackupOrigin, counterFloor } from '../../../src/node/backup/counter-floors.js'
+import * as file from '../../../src/node/backup/file.js'
+import { emptyMachine } from '../../../src/node/backup/machines.js'
+import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 
 export type ServiceSnapshot = SnapshotOrigin & { readonly state: Uint8Array }
 

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import type { AmfOverview } from '../../../src/library/availability/manager/explanations/overview.js'
+import type { AmfOverview } from '../../../src/failover/manager/explanations/overview.js'
 import { until } from '../testbed/testbed.js'
 import { LoopDisk } from './loop-disk.js'
 import { Postgres } from './postgres.js'

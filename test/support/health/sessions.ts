@@ -1,10 +1,10 @@
 // Sessions without a connection, for tests of listings.
 
 import { randomInt } from 'node:crypto'
+import { LockKind } from '../../../src/coordination/locks/kind.js'
+import { acquireCommand } from '../../../src/coordination/locks/state.js'
+import { loadedReplicas } from '../../../src/coordination/service/service-replica.js'
 import type { Cluster } from '../../../src/index.js'
-import { loadedReplicas } from '../../../src/library/coordination/lifecycle/service-replica.js'
-import { LockKind } from '../../../src/library/coordination/locks/kind.js'
-import { acquireCommand } from '../../../src/library/coordination/locks/state.js'
 
 /** Opens a session of the lock service through this node, and requests a lock in it. */
 export async function lockInSession(node: Cluster, label: string, credentialName: string, name: string): Promise<void> {

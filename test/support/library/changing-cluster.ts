@@ -12,7 +12,7 @@ import {
   type StartOptions,
   startNode,
 } from '../../../src/index.js'
-import { followingReplicas } from '../../../src/library/membership/local-voters.js'
+import { followingReplicas } from '../../../src/node/membership/local-voters.js'
 import { eventually } from '../processes/eventually.js'
 import { freePort } from '../processes/free-port.js'
 

@@ -1,7 +1,7 @@
 // The configuration map of a node, as far as it lists nodes, for cluster handles on the fake ring.
 
 import type { MapValue } from '../../../src/engine/config/map.js'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 
 /** `shared_state` by node id; undefined where the file does not say it. */
 export type ListedNodes = Readonly<Record<number, 'yes' | 'no' | undefined>>

@@ -1,6 +1,6 @@
 // Real timers on a clock that a test can move forward, for clusters that also use real sockets.
 
-import { SYSTEM_TIMERS, type Timer, type Timers } from '../../../src/library/core/timers.js'
+import { SYSTEM_TIMERS, type Timer, type Timers } from '../../../src/connection/core/timers.js'
 
 /** Short enough that the library does not take a step for a stall. */
 const STEP_MS = 50

@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'corosync-ts/client'
-import { replicaBudgetsOf } from '../../../src/library/core/node-memory.js'
+import { replicaBudgetsOf } from '../../../src/connection/core/node-memory.js'
 import { PROJECT, run } from '../qemu/guest-image.js'
 import { SHAPES, type Shape, type ShapeSite } from './shapes.js'
 

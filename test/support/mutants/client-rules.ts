@@ -4,11 +4,11 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set } from './edits.js'
 
 export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('unit/library/network-client/connector', {
+  ...caughtIn('unit/client/connector', {
     'are contacted only over TLS': [['a client learns addresses without TLS', set('learned-server-needs-tls', 'true')]],
     'are not replaced by an older list': [['an older list wins', force('older-server-list-is-ignored', false)]],
   }),
-  ...caughtIn('unit/library/network-client/contacts', {
+  ...caughtIn('unit/client/contacts', {
     'waits while one of its own servers may run': [
       ['a client follows a successor at once', set('own-history-comes-first', 'false')],
     ],
@@ -16,7 +16,7 @@ export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
       ['the main thread keeps its history', force('main-thread-follows-lease-thread', false)],
     ],
   }),
-  ...caughtIn('integration/library/access/server-exchange', {
+  ...caughtIn('integration/node/access/server-exchange', {
     'without a majority': [['a retired server lists its peers', set('server-list-needs-majority', 'true')]],
   }),
 ]

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'
 
 export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('integration/library/coordination/replica/downtime', {
+  ...caughtIn('integration/coordination/time/downtime', {
     'is exact if the last writer': [['a node uses the clock of another', set('downtime-on-own-clock', '$2')]],
     'is exact if one of three clocks jumps': [
       ['the longest downtime wins', set('downtime-is-the-median', 'Math.max(...measured)')],
@@ -34,7 +34,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
   }),
-  ...caughtIn('unit/library/coordination/replica/time-keeper', {
+  ...caughtIn('unit/coordination/time/time-keeper', {
     'sends its own reading before the peer': [
       ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
     ],
@@ -42,10 +42,10 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/state/time-and-absences', {
+  ...caughtIn('unit/coordination/time/time-and-absences', {
     'ignores the wall clock': [['the time of day moves a running clock', skip('running-time-ignores-wall-clock')]],
   }),
-  ...caughtIn('integration/library/backup/counter-floors', {
+  ...caughtIn('integration/node/backup/counter-floors', {
     'do not drift ahead': [
       ['a restart adds a minute', set('restart-adds-no-margin', 'MARGIN')],
       ['a restart skips many tokens', set('room-grows-with-uptime', 'MARGIN')],

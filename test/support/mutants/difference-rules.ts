@@ -4,12 +4,12 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip, unfiltered } from './edits.js'
 
 export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('unit/library/replication/application/differences', {
+  ...caughtIn('unit/replication/application/differences', {
     'counts neither a tally nor': [['an inherited tally stops a replica', force('tally-casts-no-vote', true)]],
     'counts a node only if all': [['one of two replicas votes for its node', set('divided-node-casts-no-vote', '[]')]],
     'are not compared across histories': [['histories are mixed', unfiltered('outcomes-of-one-history')]],
   }),
-  ...caughtIn('integration/library/replication/differences', {
+  ...caughtIn('integration/replication/differences', {
     'all emit stateLost': [['a replica stops unannounced', force('stop-follows-announcement', true)]],
     'sends no snapshot to a member': [
       ['a snapshot is sent uncompared', set('snapshot-waits-for-comparison', '() => true')],

@@ -2,7 +2,7 @@
 // `npm run campaign mutations` runs them.
 
 import { fileURLToPath } from 'node:url'
-import { NO_TERM } from '../../../src/library/replication/consensus/term.js'
+import { NO_TERM } from '../../../src/replication/consensus/term.js'
 import { type Change, force, rewrite, set, skip } from './edits.js'
 
 export interface NamedTest {
@@ -32,23 +32,23 @@ export function caughtIn(path: string, table: Table): readonly TestedMutation[] 
 const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('unit/library/coordination/replica/disk/service-storage', {
+  ...caughtIn('unit/coordination/storage/service-storage', {
     'fails with the cause while its state': [
       ['an unusable directory gives way to memory', skip('unusable-directory-is-an-error')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/replica/ring-pauses', {
+  ...caughtIn('unit/coordination/leases/ring-pauses', {
     'counts an engine delay above the token': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
     'counts any long process stall if the engine': [['no record means no pause', set('gap-is-pause', '0')]],
     'counts a system suspend, but not a clock': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
-  ...caughtIn('unit/library/replication/report-timer', {
+  ...caughtIn('unit/replication/report-timer', {
     'expires once for each lost acknowledgement': [
       ['each loss lengthens the timeout', skip('lost-report-is-no-sample')],
     ],
     'grows so that slow disks no longer': [['the timeout is fixed', set('report-timeout-adapts', '25')]],
   }),
-  ...caughtIn('sim/library/replication/majority/steps', {
+  ...caughtIn('sim/replication/majority/steps', {
     'releases its snapshot, and leaves': [
       ['an aborted transfer keeps its view', skip('donor-closes-view')],
       ['a restart applies uncommitted entries', set('replay-only-committed', 'log.point.length')],
@@ -68,7 +68,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'releases its view of the state when too': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
     'keeps entries intact for a state': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
-  ...caughtIn('integration/library/coordination/replica/lease-revocation', {
+  ...caughtIn('integration/coordination/leases/lease-revocation', {
     'its lock passes on after two leases': [
       ['a hung replica stops all locks', force('silent-holders-are-revoked', true)],
       ['locks are recovered beside a hung holder', set('recovery-waits-for-revocation', 'true')],
@@ -86,12 +86,12 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['an older release counts as revoked', skip('only-obeying-replicas-are-revoked')],
     ],
   }),
-  ...caughtIn('unit/library/replication/consensus/chunk-window', {
+  ...caughtIn('unit/replication/consensus/chunk-window', {
     'uses a slow link fully': [['chunks queue for seconds', set('window-follows-link', '$2')]],
     'grows to its full size': [['a busy donor counts as a slow link', skip('drained-window-grows')]],
     'opens again without a delivery': [['each tick opens the window', force('only-lost-chunks-reopen-window', true)]],
   }),
-  ...caughtIn('sim/library/replication/majority/long-transfers', {
+  ...caughtIn('sim/replication/majority/long-transfers', {
     'completes while the lowest holder blocks': [
       ['holders wait for an idle leader', force('idle-leader-is-not-awaited', true)],
     ],
@@ -122,7 +122,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'may take 30 s, while the other': [['a slow snapshot counts as frozen', set('snapshot-extends-timeout', 'false')]],
     'may take as long behind C daemons': [['a slow donor is excluded', set('view-waits-for-snapshot', '0')]],
   }),
-  ...caughtIn('integration/library/replication/storage/damage', {
+  ...caughtIn('integration/replication/storage/damage', {
     'is not reported after a mere torn': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
     'never loses data silently if': [
       ['checksums are not compared', skip('block-checksum')],
@@ -183,13 +183,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a migration trusts a torn log of version 1', force('doubtful-migration-is-unreadable', false)],
     ],
   }),
-  ...caughtIn('integration/library/replication/storage/lock', {
+  ...caughtIn('integration/replication/storage/lock', {
     'thread that holds it': [['the socket of a running holder is removed', skip('listener-keeps-lock')]],
     'needs the native binding once, after the crash': [
       ['a holder without a socket is overlooked', skip('holder-without-socket')],
     ],
   }),
-  ...caughtIn('integration/library/replication/storage/storage', {
+  ...caughtIn('integration/replication/storage/storage', {
     'are recycled on a full volume, unless': [['a spare file replaces a log', skip('spare-replaces-no-file')]],
     'whenever the power fails': [
       ['batches are not synced', force('log-waits-for-disk', false)],
@@ -215,7 +215,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['files of a later release are read', skip('refuse-newer-block')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/state/grant-gate', {
+  ...caughtIn('unit/coordination/fencing/grant-gate', {
     'stay below that bound until it is raised': [
       ['a token follows the clock past the ceiling', set('clamp-to-ceiling', '$1')],
     ],
@@ -238,23 +238,23 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'applies to SA Forum locks': [['SA Forum locks outlast a restore', skip('restore-drops-sa-locks')]],
   }),
-  ...caughtIn('integration/library/coordination/replica/grant-keeper', {
+  ...caughtIn('integration/coordination/fencing/grant-keeper', {
     'confirms a new upper bound for fencing': [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
   }),
-  ...caughtIn('integration/library/coordination/replica/late-replies', {
+  ...caughtIn('integration/coordination/leases/late-replies', {
     'waits one lease period if the third': [
       ['the first grant does not wait for a frozen server', set('pause-waits-for-silent-replicas', 'isInRing')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/maps/state', {
+  ...caughtIn('unit/coordination/maps/state', {
     'applies a conditional write only if the entry': [['a write ignores its version', skip('compare-version')]],
   }),
-  ...caughtIn('sim/library/codecs/record-tree', {
+  ...caughtIn('sim/connection/codecs/record-tree', {
     'behaves like a sorted map, and its views': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
-  ...caughtIn('integration/library/coordination/maps/large', {
+  ...caughtIn('integration/coordination/maps/large', {
     'give the same results as single deletes': [
       ['ephemeral entries are visible until they are freed', skip('departure-hides-entries')],
       ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],
@@ -267,7 +267,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'when its entry is overwritten': [['a read returns the bytes of a page', set('reads-copy-values', 'entry.value')]],
   }),
-  ...caughtIn('unit/library/coordination/maps/revisions', {
+  ...caughtIn('unit/coordination/maps/revisions', {
     'gets every kind of change, each with its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
     'gets the same changes if its replica': [
       ['a snapshot is always a resync', set('watch-replays-history', 'undefined')],
@@ -295,7 +295,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['the history passes the size limit', set('history-within-size-limit', 'Infinity')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/maps/operations', {
+  ...caughtIn('unit/coordination/maps/operations', {
     'survives a snapshot, and makes commands': [
       ['a snapshot has no deadlines', set('deadline-in-snapshot', '0')],
       ['a condition sees an expired entry', set('commands-see-no-expired-entry', 'false')],
@@ -315,14 +315,14 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['new map commands apply at any level', skip('map-commands-begin-at-switch')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/maps/cluster', {
+  ...caughtIn('unit/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
     'hide an expired entry even before the expiry': [
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
   }),
-  ...caughtIn('integration/library/saforum/fencing', {
+  ...caughtIn('integration/saforum/fencing', {
     'cannot write checkpoints until it': [
       ['a former holder repeats its revoked write', skip('lost-lock-ends-changes')],
       ['a checkpoint accepts a revoked write', skip('ended-epoch-refuses-changes')],
@@ -334,7 +334,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'sees a checkpoint write that preceded': [['a release overtakes a write', skip('release-follows-changes')]],
   }),
-  ...caughtIn('integration/library/saforum/pipelined-histories', {
+  ...caughtIn('integration/saforum/pipelined-histories', {
     'keep their guarantees': [
       ['a queued write follows a failed one', skip('failed-write-drops-later-changes')],
       ['a new write follows a failed one', skip('failed-write-refuses-new-changes')],
@@ -351,7 +351,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['the batch of a former holder is applied', skip('ended-epoch-refuses-changes')],
     ],
   }),
-  ...caughtIn('integration/library/saforum/durable-handles', {
+  ...caughtIn('integration/saforum/durable-handles', {
     'by a rolling restart': [
       ['a state transfer restarts retention times', set('retention-travels-with-state', 'undefined')],
       [
@@ -373,7 +373,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ],
     ],
   }),
-  ...caughtIn('sim/library/coordination/state/steps', {
+  ...caughtIn('sim/coordination/state-machine/steps', {
     'keeps a snapshot consistent while': [
       ['a view sees later fields', skip('view-saves-object')],
       ['a view sees later bytes', skip('view-saves-bytes')],
@@ -382,7 +382,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a late cleanup forgets the id of another job', force('cleanup-spares-reused-id', true)],
     ],
   }),
-  ...caughtIn('unit/library/coordination/state/retention-starts', {
+  ...caughtIn('unit/coordination/time/retention-starts', {
     'is the wall-clock time if the period': [
       ['the switch restarts retention times', skip('retention-from-before-the-switch')],
     ],
@@ -393,7 +393,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['open handles of a backup count the downtime', skip('restore-starts-retention-later')],
     ],
   }),
-  ...caughtIn('sim/library/coordination/full-volumes', {
+  ...caughtIn('sim/coordination/full-volumes', {
     'is the lowest value that any node': [['concurrent writers pass the quota', skip('quota-at-apply')]],
     'keeps room for compaction under bursts': [
       ['data takes the room to compact', skip('keep-room-to-compact')],
@@ -412,13 +412,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'keeps another voter from stopping': [['a full voter counts', skip('stop-needs-room')]],
     'causes no refused writes if it is one': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
-  ...caughtIn('unit/library/backup/stopped-node', {
+  ...caughtIn('unit/node/backup/stopped-node', {
     'last write, changes no file, and refuses': [
       ['a running node is backed up', skip('backup-needs-stopped-node')],
       ['the last acknowledged write is missing', set('backup-has-whole-log', '0')],
     ],
   }),
-  ...caughtIn('integration/library/backup/replicas', {
+  ...caughtIn('integration/node/backup/replicas', {
     'fails instead of waiting': [['a backup waits for a hung replica', skip('backup-refuses-unfit-replica')]],
     'fails and keeps the earlier file': [['a replica without a majority is backed up', skip('backup-syncs-replica')]],
     'refuses a directory of the old cluster': [
@@ -428,10 +428,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a killed node restores only its snapshot', set('restore-keeps-later-entries', '{ entries: [] }')],
     ],
   }),
-  ...caughtIn('integration/library/coordination/stop-of-all', {
+  ...caughtIn('integration/coordination/stop-of-all', {
     'issue higher fencing tokens even': [['the first grant does not wait', skip('first-grant-waits')]],
   }),
-  ...caughtIn('integration/library/coordination/stores', {
+  ...caughtIn('integration/coordination/stores', {
     'a multi-lock request takes each name': [
       ['locks are taken in the order of UTF-16', set('locks-have-one-order', '$0.sort()')],
     ],
@@ -443,7 +443,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a lost set keeps its other locks', force('lost-set-holds-nothing', false)],
     ],
   }),
-  ...caughtIn('unit/library/coordination/state/connections', {
+  ...caughtIn('unit/coordination/state-machine/connections', {
     'fill up exactly to the size limit': [['there is no size limit', skip('size-limit')]],
     'have no size limit in the oldest': [
       ['the limit applies before all replicas have it', force('rules-begin-at-switch', true)],
@@ -460,7 +460,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['restored job ids ignore the backup', set('restore-raises-job-ids', '$2')],
     ],
   }),
-  ...caughtIn('sim/library/coordination/queues/retries', {
+  ...caughtIn('sim/coordination/queues/retries', {
     'is not delivered before it is due': [
       ['a delayed job is due at once', set('delayed-job-waits', 'Number.MAX_SAFE_INTEGER')],
     ],
@@ -483,7 +483,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['job options apply before the switch', force('job-options-begin-at-switch', true)],
     ],
   }),
-  ...caughtIn('integration/library/coordination/stores', {
+  ...caughtIn('integration/coordination/stores', {
     'a cancelled take': [
       [
         'a cancelled take uses an attempt',
@@ -492,10 +492,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'undecodable jobs': [['an undecodable job stays in its queue', skip('undecodable-job-leaves-queue')]],
   }),
-  ...caughtIn('unit/library/coordination/replica/backup-pause', {
+  ...caughtIn('unit/coordination/backup/backup-pause', {
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
-  ...caughtIn('isolated/library/coordination/lifecycle/backup-snapshots', {
+  ...caughtIn('isolated/coordination/backup/backup-snapshots', {
     'are taken again if the services may': [['a late marker is accepted', force('late-marker-repeats-backup', false)]],
     'are taken again if another node uses': [
       ['a first write during a backup is missed', force('unused-service-stays-unused', true)],
@@ -509,14 +509,14 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('sim/regressions', {
     'founder exits': [['a failed first start has writes', skip('commands-wait-for-first-commit')]],
   }),
-  ...caughtIn('unit/library/backup/file', {
+  ...caughtIn('unit/node/backup/file', {
     'is refused if it is truncated at any': [['a damaged backup is restored', skip('backup-checksum')]],
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],
     'accepts an empty target folder, and refuses': [
       ['the folder is not checked first', skip('restore-needs-empty-folder')],
     ],
   }),
-  ...caughtIn('integration/library/coordination/replica/late-replies', {
+  ...caughtIn('integration/coordination/leases/late-replies', {
     'still has its full time to live when the client': [
       ['a late grant is not renewed', force('late-grant-is-renewed', false)],
     ],
@@ -538,11 +538,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'gets the service time, and serves': [['a slow reply never counts', set('reply-waits-on-slow-ring', 'REPLY_MS')]],
     'polls the wall clocks only once': [['a first start is repeated', skip('own-start-is-trusted')]],
   }),
-  ...caughtIn('unit/library/coordination/replica/time-keeper', {
+  ...caughtIn('unit/coordination/time/time-keeper', {
     'does not shorten deadlines that an older': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'does not jump if another replica': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
-  ...caughtIn('integration/library/availability/agent/guard/guard-cleanups', {
+  ...caughtIn('integration/failover/agent/guard/guard-cleanups', {
     'reverse start order': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'ignore a failed stop command': [
       ['a stop command always succeeds', force('stop-may-find-nothing', true)],
@@ -560,12 +560,12 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'are never kept in a folder that other': [['any folder has the records', skip('run-folder-is-private')]],
   }),
-  ...caughtIn('integration/library/availability/agent/components/component-probes', {
+  ...caughtIn('integration/failover/agent/components/component-probes', {
     'does not trust a monitor': [
       ['a remote reply gets the standby fenced', force('remote-reply-proves-nothing', true)],
     ],
   }),
-  ...caughtIn('unit/library/availability/agent/reporting/monitoring', {
+  ...caughtIn('unit/failover/agent/reporting/monitoring', {
     'tests a fence device only with the monitor': [
       ['a test powers off the node', set('fence-test-replaces-action', 'parameters')],
     ],
@@ -573,7 +573,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a test runs any script', set('unknown-fence-agent-is-not-tested', 'true')],
     ],
   }),
-  ...caughtIn('integration/library/availability/agent/components/scripts', {
+  ...caughtIn('integration/failover/agent/components/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
     'stays blocked': [
       ['a retry excuses a failed stop', set('retry-is-no-repair', '$it || this.#failedCleanups.has(dn)')],
@@ -583,7 +583,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a start does not wait for the monitor', force('start-waits-for-monitor', true)],
     ],
   }),
-  ...caughtIn('isolated/library/availability/agent/processes/process-supervisor', {
+  ...caughtIn('isolated/failover/agent/processes/process-supervisor', {
     'recorded identity, even when the supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
     'is stopped even if it has reset the inherited': [
       ['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')],
@@ -596,37 +596,37 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')],
     ],
   }),
-  ...caughtIn('isolated/library/availability/agent/addresses/address-lifetime', {
+  ...caughtIn('isolated/failover/agent/addresses/address-lifetime', {
     'ends before another node takes over': [
       ["the kernel's delay is ignored", set('address-expires-before-takeover', 'endsWithinMs')],
     ],
     'is not refreshed': [['a late refresh reaches the kernel', skip('late-refresh-is-killed')]],
   }),
-  ...caughtIn('unit/library/availability/manager/copies/observations', {
+  ...caughtIn('unit/failover/manager/copies/observations', {
     'whose stop has failed': [['a move relies on a stop that has failed', skip('move-needs-working-stop')]],
     'until a node that has just joined': [
       ['a move does not wait for other nodes', set('move-awaits-probes', 'undefined')],
     ],
   }),
-  ...caughtIn('unit/library/availability/manager/fitness', {
+  ...caughtIn('unit/failover/manager/fitness', {
     'must be reported before the preferred': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
     'makes the service move from a node': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],
   }),
-  ...caughtIn('integration/library/availability/agent/guard/process-guard', {
+  ...caughtIn('integration/failover/agent/guard/process-guard', {
     'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
   }),
-  ...caughtIn('unit/library/availability/agent/guard/guard-watchdog', {
+  ...caughtIn('unit/failover/agent/guard/guard-watchdog', {
     'is neither fed': [
       ['the watchdog is always fed', force('unsafe-host-is-not-fed', true)],
       ['the watchdog can always be disarmed', skip('unsafe-host-keeps-countdown')],
     ],
   }),
-  ...caughtIn('isolated/library/availability/agent/fencing/fencer', {
+  ...caughtIn('isolated/failover/agent/fencing/fencer', {
     'does not fence a node that is still': [
       ['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)],
     ],
   }),
-  ...caughtIn('unit/library/availability/manager/fencing', {
+  ...caughtIn('unit/failover/manager/fencing', {
     'has its services taken over as soon': [['a failed fence releases the work', force('only-success-releases', true)]],
     'does not have its services taken': [
       ['the lease replaces the fence', force('fenced-node-needs-confirmation', false)],
@@ -643,20 +643,20 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a lost standby runs nothing', skip('doubt-blocks-activation')],
     ],
   }),
-  ...caughtIn('unit/library/availability/manager/dependencies', {
+  ...caughtIn('unit/failover/manager/dependencies', {
     'stop in reverse': [['all components stop at once', set('stops-reverse-the-starts', '$1')]],
     'keep running while a component that depends': [
       ['the stops go on after a failure', force('failed-stop-halts-the-stops', false)],
     ],
     'restart together with a failed component': [['dependents keep running', skip('dependents-stop-too')]],
   }),
-  ...caughtIn('isolated/library/availability/agent/components/component-commands', {
+  ...caughtIn('isolated/failover/agent/components/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],
   }),
-  ...caughtIn('unit/library/replication/consensus/election/choice', {
+  ...caughtIn('unit/replication/consensus/election/choice', {
     'for a slow member': [['locks are recovered beside a slow member', skip('recovery-waits-for-slow-member')]],
   }),
-  ...caughtIn('unit/library/coordination/replica/evictor', {
+  ...caughtIn('unit/coordination/leases/evictor', {
     'waits for an up-to-date member list': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'counts the lease from about the end': [
       ['a lost heartbeat shortens the wait', set('lease-counts-from-end-of-ring', '$1')],
@@ -670,7 +670,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a lost node stays in the ring until the next one', skip('lost-node-leaves-with-its-members')],
     ],
   }),
-  ...caughtIn('unit/library/coordination/state/time-and-absences', {
+  ...caughtIn('unit/coordination/time/time-and-absences', {
     'does not go back': [
       [
         'an old stamp sets the time back',
@@ -688,7 +688,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/engine/node/exited-nodes', {
     'is recorded as cleanly exited only if it': [['a silent node counts as exited', force('exit-needs-proof', true)]],
   }),
-  ...caughtIn('integration/library/backup/cluster', {
+  ...caughtIn('integration/node/backup/cluster', {
     'issues ids above those of a backup': [['the cluster id is the local time', set('restore-floor', 'clock()')]],
     'has the entries, events and jobs': [
       ['counters ignore the time of the restore', set('restore-floor', 'content.takenAt + 1')],

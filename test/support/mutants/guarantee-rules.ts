@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { rewrite, set, skip } from './edits.js'
 
 export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('integration/library/replication/guarantees', {
+  ...caughtIn('integration/replication/guarantees', {
     'continues or names their option': [
       ['an empty replica waits beside an optimistic state', skip('optimistic-state-stops-empty-replica')],
       ['an optimistic replica waits beside a majority', skip('majority-stops-empty-optimistic-replica')],
@@ -23,13 +23,13 @@ export const GUARANTEE_MUTATIONS: readonly TestedMutation[] = [
       ['a majority changes the durability', set('durability-changes-with-all-voters', '[]')],
     ],
   }),
-  ...caughtIn('unit/library/replication/consensus/election/durability', {
+  ...caughtIn('unit/replication/consensus/election/durability', {
     'starts no state': [['a state starts beside a replica that must close', skip('misfit-blocks-start')]],
   }),
-  ...caughtIn('integration/library/replication/defaults', {
+  ...caughtIn('integration/replication/defaults', {
     'needs a directory or memoryOnly': [['the state is in memory by default', rewrite('replica-needs-disk', 'return')]],
   }),
-  ...caughtIn('integration/library/replication/voters', {
+  ...caughtIn('integration/replication/voters', {
     'last with followConfiguration: false': [['the lowest replica decides alone', skip('voter-modes-must-agree')]],
   }),
 ]

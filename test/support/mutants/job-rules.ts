@@ -4,7 +4,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'
 
 export const JOB_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('sim/library/coordination/queues/retries', {
+  ...caughtIn('sim/coordination/queues/retries', {
     'uses up no attempt when its worker': [
       ['a postponed job uses an attempt', set('attempt-returns-on-evidence', '$1')],
     ],

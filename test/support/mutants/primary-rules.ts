@@ -71,7 +71,7 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'had left behind': [['a continued history wins', force('continued-history-ranks-last', true)]],
   }),
-  ...caughtIn('unit/library/replication/primary/ranking', {
+  ...caughtIn('unit/replication/primary/ranking', {
     'treats a component recorded by release': [
       ['an upgraded cluster counts as new', set('older-release-is-older', '0')],
     ],
@@ -88,16 +88,16 @@ export const PRIMARY_MUTATIONS: readonly TestedMutation[] = [
       ['an interrupted merge is forgotten', set('defeat-outlasts-merge', '[]')],
     ],
   }),
-  ...caughtIn('integration/library/coordination/replica/disk/primary-file', {
+  ...caughtIn('integration/coordination/voters/primary-file', {
     'another daemon': [['a daemon takes the folder of another', set('neighbour-keeps-its-folder', 'false')]],
   }),
-  ...caughtIn('unit/library/coordination/replica/memory-leases', {
+  ...caughtIn('unit/coordination/leases/memory-leases', {
     'outside the primary': [
       ['outdated voters renew the lease of a lock', skip('heartbeat-needs-primary')],
       ['outdated voters renew the lease of an agent', force('renewal-needs-primary', true)],
     ],
   }),
-  ...caughtIn('unit/library/replication/primary/decision', {
+  ...caughtIn('unit/replication/primary/decision', {
     'does not count': [['a former member counts', set('abandoned-history-does-not-count', '[]')]],
     'ignores a record of earlier primary': [['an abandoned history wins', force('abandoned-history-ranks-last', true)]],
   }),

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'
 
 export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('integration/library/coordination/replica/partitioned-holders', {
+  ...caughtIn('integration/coordination/leases/partitioned-holders', {
     'does not get its grant': [
       ['own deliveries renew a lease', rewrite('heartbeat-reaches-every-node', 'return this.#sendTwice()')],
     ],
@@ -24,7 +24,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['lone nodes refuse each other in every round', set('lone-node-ignores-last-refusals', '[]')],
     ],
   }),
-  ...caughtIn('integration/library/coordination/replica/short-removals', {
+  ...caughtIn('integration/coordination/leases/short-removals', {
     'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
     'loses its lock at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
@@ -40,10 +40,10 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['an old heartbeat counts', skip('follower-counts-from-absence')],
     ],
   }),
-  ...caughtIn('unit/library/availability/agent/short-removals', {
+  ...caughtIn('unit/failover/agent/short-removals', {
     'keeps its component': [['a removal stops the components', force('removed-agent-keeps-running', false)]],
   }),
-  ...caughtIn('unit/library/coordination/replica/memory-leases', {
+  ...caughtIn('unit/coordination/leases/memory-leases', {
     'never expires': [
       ['a restart forgets renewals', skip('restart-counts-as-renewal')],
       ['a minority renews', force('renewal-needs-majority', true)],
@@ -56,7 +56,7 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     ],
     'runs from the departure of its holder': [['a merge expires a lease', skip('blocked-follower-assumes-renewals')]],
   }),
-  ...caughtIn('isolated/library/availability/agent/leases/lease', {
+  ...caughtIn('isolated/failover/agent/leases/lease', {
     'stays expired': [['a late renewal counts', skip('expired-lease-stays-expired')]],
     'lasts while it is renewed in memory': [
       ['an uncommitted lease counts', set('renewal-keeps-committed-time', 'this.#owner.times()')],
@@ -66,12 +66,12 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
       ['any answer ends a lease', force('renewed-lease-is-not-reported', false)],
     ],
   }),
-  ...caughtIn('isolated/library/availability/agent/guard/watchdog-feeder', {
+  ...caughtIn('isolated/failover/agent/guard/watchdog-feeder', {
     'with nowayout keeps being fed after a clean': [
       ['a clean stop resets the host', force('nowayout-stays-fed', false)],
     ],
   }),
-  ...caughtIn('unit/library/coordination/replica/lease-marker', {
+  ...caughtIn('unit/coordination/leases/lease-marker', {
     'keeps its lock, whether or not the cluster': [
       ['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)],
     ],

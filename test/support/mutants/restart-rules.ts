@@ -4,7 +4,7 @@
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { set, skip } from './edits.js'
 
-export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integration/library/health/restart-check', {
+export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integration/node/health/restart-check', {
   'fails and names the frozen voter': [
     ['an old report counts', set('probe-needs-new-entry', '0')],
     ['a bare majority is enough', set('probe-needs-spare-voter', 'true')],
@@ -19,7 +19,7 @@ export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integratio
 })
 
 export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('integration/library/health/application-replicas', {
+  ...caughtIn('integration/node/health/application-replicas', {
     'may restart only while the others are healthy': [
       ['a hung replica permits a restart', set('restart-discounts-hung-replica', 'true')],
       ['a hung replica permits a stop', skip('stop-discounts-hung-replica')],
@@ -32,7 +32,7 @@ export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
       ['a stopped application is overruled', skip('cluster-recovery-needs-present-voters')],
     ],
   }),
-  ...caughtIn('integration/library/replication/stored-hosts', {
+  ...caughtIn('integration/replication/stored-hosts', {
     'keeps the others from creating': [
       ['a stored application is ignored', skip('stored-application-blocks-new-state')],
     ],

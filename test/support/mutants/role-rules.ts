@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const ROLE_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('unit/library/coordination/state/role-marks', {
+  ...caughtIn('unit/coordination/fencing/role-marks', {
     'ends with the claim of its successor': [
       ['a former role is claimed again', set('older-role-is-refused', "'current'")],
       ['a conflict needs no challenge', force('conflict-needs-challenge', false)],
@@ -14,10 +14,10 @@ export const ROLE_MUTATIONS: readonly TestedMutation[] = [
       ['an old challenge counts', set('new-role-drops-challenges', 'known?.challenges ?? []')],
     ],
   }),
-  ...caughtIn('unit/library/availability/manager/recovered', {
+  ...caughtIn('unit/failover/manager/recovered', {
     'numbers its activations above': [['a recovery repeats numbers', skip('recovery-skips-numbers')]],
   }),
-  ...caughtIn('integration/library/coordination/lifecycle/role-calls', {
+  ...caughtIn('integration/coordination/fencing/role-calls', {
     'commit their writes before a handover': [
       ['a handover leaves writes behind', force('handover-waits-for-writes', true)],
     ],

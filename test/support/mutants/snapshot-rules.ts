@@ -5,16 +5,16 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('unit/library/replication/application/snapshots', {
+  ...caughtIn('unit/replication/application/snapshots', {
     'cannot be in chunks at version 0': [['chunks lose their boundaries', force('chunks-need-version', false)]],
     'is not restored at version 0 by code': [
       ['code that needs a version takes an older state', force('unversioned-state-needs-whole-snapshot', false)],
     ],
   }),
-  ...caughtIn('unit/library/replication/handover', {
+  ...caughtIn('unit/replication/handover', {
     'departs when its log is committed': [['the last commands stay in the log', skip('close-waits-for-commits')]],
   }),
-  ...caughtIn('integration/library/replication/snapshots', {
+  ...caughtIn('integration/replication/snapshots', {
     'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],
     'stores no command that follows': [
       ['entries follow the last image', skip('no-entry-after-last-image')],

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const VERSION_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('integration/library/replication/versions', {
+  ...caughtIn('integration/replication/versions', {
     'waits for a voter whose replica is stopped': [
       ['a finalize shuts out a voter that restarts', skip('unrecorded-voter-may-return')],
     ],
@@ -13,7 +13,7 @@ export const VERSION_MUTATIONS: readonly TestedMutation[] = [
       ['old code replays a later version', set('unsupported-level-halts', 'false')],
     ],
   }),
-  ...caughtIn('integration/library/replication/time', {
+  ...caughtIn('integration/replication/time', {
     'ignores one clock that is off': [['a node stamps with its own clock', set('time-is-median', 'timeOfDay')]],
     'while its replica is alone': [['a lone replica trusts its clock', force('clock-vote-needs-majority', true)]],
     'ignores a clock that is behind': [['the lower clock always wins', set('clock-behind-loses-tie', 'false')]],

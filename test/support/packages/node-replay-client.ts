@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
-import { connectClient } from '../../../src/library/network-client/client.js'
+import { connectClient } from '../../../src/client/client.js'
 
 const WRITE_PAUSE_MS = 20
 

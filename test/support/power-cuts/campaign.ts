@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { wholeNumber } from '../../../bench/command-line.js'
 import { readOptions } from '../../../bench/options.js'
-import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
+import { DAMAGED_PREFIX } from '../../../src/replication/storage/file-names.js'
 import { buildGuest, type GuestImage } from '../qemu/guest-image.js'
 
 const NODE_IDS = [1, 2, 3]

@@ -44,7 +44,7 @@ if (process.env.fsync === 'no') await disableSyncs()
 // Every second boot writes as corosync-node and the coordination server do.
 else if (boot % 2 === 1) diskThreads.substitute = new DiskPool()
 const { startNode } = await import('../../../src/index.js')
-const { SERVICE_NAMES } = await import('../../../src/library/operations/services.js')
+const { SERVICE_NAMES } = await import('../../../src/node/operations/services.js')
 // The replicas of the unused services would take most of the time of a boot.
 ;(SERVICE_NAMES as string[]).splice(0, SERVICE_NAMES.length, 'maps')
 

@@ -5,12 +5,8 @@
 // would have stored, which is one of the other cases.
 
 import assert from 'node:assert/strict'
-import {
-  emptyRecord,
-  type PrimaryMessage,
-  type PrimaryRecord,
-} from '../../../src/library/replication/primary/records.js'
-import { PrimaryVoting } from '../../../src/library/replication/primary/voting.js'
+import { emptyRecord, type PrimaryMessage, type PrimaryRecord } from '../../../src/replication/primary/records.js'
+import { PrimaryVoting } from '../../../src/replication/primary/voting.js'
 
 interface State {
   readonly records: readonly PrimaryRecord[]

@@ -2,7 +2,7 @@
 // throws if two rings are primary, a service serves outside the primary, or an acknowledged write is lost.
 
 import assert from 'node:assert/strict'
-import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { SafeBus } from '../../../src/sim/replicas/bus.js'
 import { DirectReportNetwork } from '../../../src/sim/replicas/direct-reports.js'

@@ -3,8 +3,8 @@
 // not serve once each node has only the folder that it used last.
 
 import assert from 'node:assert/strict'
-import { findOtherFolders } from '../../../src/library/coordination/replica/disk/other-folders.js'
-import { emptyRecord } from '../../../src/library/replication/primary/records.js'
+import { findOtherFolders } from '../../../src/coordination/storage/other-folders.js'
+import { emptyRecord } from '../../../src/replication/primary/records.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { PrimaryCluster } from './cluster.js'
 import { NodeDisks } from './node.js'

@@ -1,18 +1,18 @@
 // A node with the shipped voting and two logs, one of which commits in memory. In: turns, and the events of three
 // idealised process groups. Out: messages, and writes to its simulated disks.
 
-import { decodeWith, encodeWith } from '../../../src/library/codecs/codecs.js'
-import { NO_REPLICA, type ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
-import { decodeHistory } from '../../../src/library/replication/consensus/stored-history.js'
-import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
-import { identitiesAt, saltedId } from '../../../src/library/replication/primary/identities.js'
+import { decodeWith, encodeWith } from '../../../src/connection/codecs/codecs.js'
+import { NO_REPLICA, type ReplicaId } from '../../../src/replication/consensus/replica-id.js'
+import { decodeHistory } from '../../../src/replication/consensus/stored-history.js'
+import { MajorityReplica } from '../../../src/replication/majority/replica.js'
+import { identitiesAt, saltedId } from '../../../src/replication/primary/identities.js'
 import {
   emptyRecord,
   PRIMARY_MESSAGE,
   type PrimaryRecord,
   type RecordDetails,
-} from '../../../src/library/replication/primary/records.js'
-import { PrimaryVoting } from '../../../src/library/replication/primary/voting.js'
+} from '../../../src/replication/primary/records.js'
+import { PrimaryVoting } from '../../../src/replication/primary/voting.js'
 import type { Prng } from '../../../src/sim/prng.js'
 import type { BusEvent, BusProgram } from '../../../src/sim/replicas/bus.js'
 import { modelDisk, type NodeDisk } from '../../../src/sim/replicas/operator/node-disk.js'

@@ -4,15 +4,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
+import { CallClient } from '../../../src/connection/call-protocol/client.js'
+import type { EventBatch } from '../../../src/coordination/calls/protocol.js'
+import { mapsOf } from '../../../src/coordination/maps/replica.js'
+import { askServerStatus, type ServerStatus } from '../../../src/coordination/server-connection/server-requests.js'
+import { thinServicesOf } from '../../../src/coordination/service/server-choice.js'
 import { connect, RevisionUnavailableError } from '../../../src/index.js'
-import { CallClient } from '../../../src/library/call-protocol/client.js'
-import type { EventBatch } from '../../../src/library/coordination/common/call-protocol.js'
-import { thinServicesOf } from '../../../src/library/coordination/lifecycle/server-choice.js'
-import { mapsOf } from '../../../src/library/coordination/maps/replica.js'
-import {
-  askServerStatus,
-  type ServerStatus,
-} from '../../../src/library/coordination/server-connection/server-requests.js'
 import { eventually } from '../processes/eventually.js'
 import { collect, nextReconnect, type Site } from './site.js'
 

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import type { ClusterClient } from '../../../src/client.js'
 import type { Cluster } from '../../../src/index.js'
-import type { ListedSession } from '../../../src/library/operations/sessions.js'
+import type { ListedSession } from '../../../src/node/operations/sessions.js'
 import { sampleError } from './content.js'
 import { WAIT } from './nodes.js'
 import type { Programs } from './programs.js'

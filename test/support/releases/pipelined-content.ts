@@ -2,7 +2,7 @@
 // protocol of a coordination server with `checkpoint.pipelining`.
 
 import assert from 'node:assert/strict'
-import { CallClient } from '../../../src/library/call-protocol/client.js'
+import { CallClient } from '../../../src/connection/call-protocol/client.js'
 import { SA_AIS_OK, SA_CKPT_CHECKPOINT_CREATE, SA_CKPT_WR_ACTIVE_REPLICA, SA_TIME_END } from '../../../src/sa.js'
 
 const TEXT = 'pipelined'

@@ -1,10 +1,10 @@
-// The builds that the upgrade tests run: this checkout, and the earlier releases. All are used through their public
-// entry points only.
+// The builds that the upgrade tests run: this checkout, and the earlier releases.
 
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, type FeatureRule, hasRule } from '../../../src/replication/consensus/feature-rules.js'
 
 export const THIS_BUILD = fileURLToPath(new URL('../../../../', import.meta.url))
 
@@ -48,6 +48,16 @@ export interface Release {
 /** Needs the git history, so `npm test` must not call it. */
 export function previousBuild(version: ReleasedVersion): string {
   return execFileSync(join(THIS_BUILD, 'scripts/build-previous-release.sh'), [version], { encoding: 'utf8' }).trimEnd()
+}
+
+/** The path of a compiled module, by its name below src/ in this checkout. 0.5.0 has most of them in library/. */
+export function moduleIn(build: string, module: string): string {
+  const isPrevious = existsSync(join(build, 'dist/src/library'))
+  return join(
+    build,
+    'dist/src',
+    `${isPrevious ? module.replace(/^node\/|^(?=coordination|replication)/, 'library/') : module}.js`,
+  )
 }
 
 export function entryPoint(build: string, name: 'index' | 'sa' | 'client'): string {

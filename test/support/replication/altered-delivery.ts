@@ -1,7 +1,7 @@
 // Makes real replicas diverge, by changing what the consensus cores of one node receive.
 
 import type { TestContext } from 'node:test'
-import { ConsensusCore } from '../../../src/library/replication/consensus/core.js'
+import { ConsensusCore } from '../../../src/replication/consensus/core.js'
 
 /** `alter` gets a copy of each message, and returns false to drop it. The result ends the change. */
 export function alterDelivery(t: TestContext, nodeId: number, alter: (bytes: Buffer) => boolean): () => void {

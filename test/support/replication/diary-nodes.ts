@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { type Replica, type ReplicaOptions, replicate } from '../../../src/library/replication/replicate.js'
+import { type Replica, type ReplicaOptions, replicate } from '../../../src/replication/replicate.js'
 import { createTestCluster, type TestCluster } from '../../../src/testing/test-cluster.js'
 import { Diary } from './diary.js'
 

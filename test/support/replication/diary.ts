@@ -1,6 +1,6 @@
 // A replicated state machine for tests: each command is appended to a text.
 
-import type { LogMachine } from '../../../src/library/replication/machine/types.js'
+import type { LogMachine } from '../../../src/replication/machine/types.js'
 
 export class Diary implements LogMachine<number> {
   text = ''

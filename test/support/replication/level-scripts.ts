@@ -2,12 +2,7 @@
 // Others start from logs below the lowest running level.
 // The cluster itself fails a script in which a replica is refused unexpectedly, or a write is lost.
 
-import {
-  FEATURE_LEVEL,
-  V0_1_LEVEL,
-  V0_4_LEVEL,
-  V0_5_LEVEL,
-} from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_1_LEVEL, V0_4_LEVEL, V0_5_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'

@@ -3,7 +3,7 @@
 
 import cluster from 'node:cluster'
 import { once } from 'node:events'
-import { DirectoryFiles } from '../../../src/library/replication/storage/files.js'
+import { DirectoryFiles } from '../../../src/replication/storage/files.js'
 
 const [mode, ...paths] = process.argv.slice(2)
 const directories = paths.map(path => new DirectoryFiles(path))

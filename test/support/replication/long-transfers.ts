@@ -1,7 +1,7 @@
 // A stepped ring on which a state transfer takes longer than the time between two disturbances.
 
 import assert from 'node:assert/strict'
-import { ELECTION_TIMEOUT_TICKS } from '../../../src/library/replication/consensus/election-timeout.js'
+import { ELECTION_TIMEOUT_TICKS } from '../../../src/replication/consensus/election-timeout.js'
 import { SimulatedFiles } from './simulated-files.js'
 import { CHUNKS_PER_SECOND, type Process, Ring } from './stepped-ring.js'
 

@@ -1,6 +1,6 @@
 // Scripted membership histories that each depend on one rule. A script fixes the steps, and a seed the timing.
 
-import type { ListChange } from '../../../src/library/membership/changes.js'
+import type { ListChange } from '../../../src/node/membership/changes.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { Administrator } from '../../../src/sim/replicas/membership/administrator.js'
 import type { MemberHost, MembershipPlan } from '../../../src/sim/replicas/membership/cluster.js'

@@ -1,10 +1,10 @@
 // Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
 // seed the timing. The checker checks every step; a script adds only the checks that the checker cannot make.
 
-import { V0_1_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
-import { EntryKind } from '../../../src/library/replication/consensus/log.js'
-import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
-import { restoredImage } from '../../../src/library/replication/majority/restored.js'
+import { V0_1_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
+import { EntryKind } from '../../../src/replication/consensus/log.js'
+import { decodeGroupMessage, GroupMessage } from '../../../src/replication/consensus/messages.js'
+import { restoredImage } from '../../../src/replication/majority/restored.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import { oneSickDisk, setDiskFault } from '../../../src/sim/replicas/operator/disk-faults.js'

@@ -2,11 +2,11 @@
 // storage is asynchronous, so the event loop runs after each turn; the history still depends on its seed alone.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Timer } from '../../../src/library/core/timers.js'
-import { ConsensusCore } from '../../../src/library/replication/consensus/core.js'
-import type { ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
-import { ReplicaDirectory, type StoredCore } from '../../../src/library/replication/storage/directory.js'
-import { createWithImage } from '../../../src/library/replication/storage/recovery.js'
+import type { Timer } from '../../../src/connection/core/timers.js'
+import { ConsensusCore } from '../../../src/replication/consensus/core.js'
+import type { ReplicaId } from '../../../src/replication/consensus/replica-id.js'
+import { ReplicaDirectory, type StoredCore } from '../../../src/replication/storage/directory.js'
+import { createWithImage } from '../../../src/replication/storage/recovery.js'
 import type { Prng } from '../../../src/sim/prng.js'
 import { diskFaultHistory } from '../../../src/sim/replicas/operator/disk-faults.js'
 import type { DiskFault, NodeDisk, RestoredLog } from '../../../src/sim/replicas/operator/node-disk.js'

@@ -2,7 +2,7 @@
 // and asserts the outcome.
 
 import assert from 'node:assert/strict'
-import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { GroupMessage } from '../../../src/replication/consensus/messages.js'
 import { ReplicaStage } from './replica-stage.js'
 import { WITNESS_HISTORIES } from './witness-histories.js'
 

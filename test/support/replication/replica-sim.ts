@@ -2,15 +2,12 @@
 // commands applied, so that every difference in number or order shows.
 
 import { CsError } from '../../../src/base/cs-errors.js'
+import { type Member, type MemberChange, toMember, toMemberChange } from '../../../src/connection/core/events.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../../src/engine/services/cpg/types.js'
 import type { RingIdentity } from '../../../src/engine/totem/types.js'
-import { type Member, type MemberChange, toMember, toMemberChange } from '../../../src/library/core/events.js'
-import type { Discarded, LogMachine, ReplicationAlgorithm } from '../../../src/library/replication/machine/types.js'
-import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
-import {
-  OptimisticReplica,
-  type OptimisticReplicaOptions,
-} from '../../../src/library/replication/optimistic/replica.js'
+import type { Discarded, LogMachine, ReplicationAlgorithm } from '../../../src/replication/machine/types.js'
+import { MajorityReplica } from '../../../src/replication/majority/replica.js'
+import { OptimisticReplica, type OptimisticReplicaOptions } from '../../../src/replication/optimistic/replica.js'
 import type { FakeCpg, FakeNode } from '../library/fake-cpg.js'
 
 const GROUP = new TextEncoder().encode('replicas')

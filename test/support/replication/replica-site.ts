@@ -1,8 +1,8 @@
 // Nodes with replicas of a diary, on the fake ring: the library as programs use it, through changes of the nodes.
 
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import { type Replica, type ReplicaOptions, replicate } from '../../../src/library/replication/replicate.js'
-import { type Witness, witness } from '../../../src/library/replication/witness.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
+import { type Replica, type ReplicaOptions, replicate } from '../../../src/replication/replicate.js'
+import { type Witness, witness } from '../../../src/replication/witness.js'
 import { fakeCluster, quiesce, settled } from '../library/fake-cluster.js'
 import { FakeCpg, type FakeNode } from '../library/fake-cpg.js'
 import { Diary } from './diary.js'

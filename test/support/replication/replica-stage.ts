@@ -1,7 +1,7 @@
 // Replicas that acknowledge on commit, on the simulator's idealised ring. A test scripts rings, processes and commands
 // step by step, and compares each replica's state as text.
 
-import { FIRST_WITNESS, type ReplicaAddress } from '../../../src/library/replication/consensus/replica-id.js'
+import { FIRST_WITNESS, type ReplicaAddress } from '../../../src/replication/consensus/replica-id.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { type BusHost, SafeBus } from '../../../src/sim/replicas/bus.js'
 import { CommitChecker } from '../../../src/sim/replicas/checker.js'

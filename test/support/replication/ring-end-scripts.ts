@@ -1,6 +1,6 @@
 // Operator scripts in which one node gets a message only while its ring ends, although others had a safe delivery.
 
-import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { GroupMessage } from '../../../src/replication/consensus/messages.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import { setDiskFault } from '../../../src/sim/replicas/operator/disk-faults.js'

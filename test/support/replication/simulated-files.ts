@@ -2,12 +2,7 @@
 // fail, and lists what a power cut may leave. A random history mounts it, and the seed decides when writes finish, what
 // survives a crash, and what is damaged.
 
-import type {
-  StorageFile,
-  StorageFiles,
-  StorageReader,
-  StorageSpace,
-} from '../../../src/library/replication/storage/files.js'
+import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from '../../../src/replication/storage/files.js'
 import type { Prng } from '../../../src/sim/prng.js'
 
 export const SECTOR_BYTES = 512

@@ -7,10 +7,11 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Cluster, Replica } from '../../../src/index.js'
-import type { ConsensusCore } from '../../../src/library/replication/consensus/core.js'
+import type { ConsensusCore } from '../../../src/replication/consensus/core.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { STEADY_RING } from '../library/loopback.js'
 import { pause, WAIT_MS } from '../processes/eventually.js'
+import { moduleIn } from '../releases/release.js'
 import { appended, EMPTY_LEDGER, NODE_IDS, WRITES_MAX } from './starts-ledger.js'
 
 export interface ThreadSetup {
@@ -39,9 +40,9 @@ const POLL_MS = 10
 const { build, folder, port, nodeId } = workerData as ThreadSetup
 
 // The hooks need the separate modules, because the bundle does not export the core.
-const load = (module: string) => import(pathToFileURL(join(build, 'dist/src', module)).href)
-const { replicate, startNode }: typeof import('../../../src/index.js') = await load('index.js')
-const core: ConsensusCore = (await load('library/replication/consensus/core.js')).ConsensusCore.prototype
+const load = (module: string) => import(pathToFileURL(moduleIn(build, module)).href)
+const { replicate, startNode }: typeof import('../../../src/index.js') = await load('index')
+const core: ConsensusCore = (await load('replication/consensus/core')).ConsensusCore.prototype
 
 let cluster: Cluster
 let replica: Replica<void> | undefined

@@ -1,14 +1,14 @@
 // Replicas on the real storage code, on a ring that a test turns by hand. Their state machines count commands.
 
 import assert from 'node:assert/strict'
-import { FieldReader } from '../../../src/library/codecs/fields.js'
-import type { RestoreSteps, SnapshotInput } from '../../../src/library/codecs/snapshot-input.js'
-import { chunksOf, type SnapshotView, viewOfChunks } from '../../../src/library/codecs/snapshot-view.js'
-import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
-import { isStateChunk } from '../../../src/library/replication/consensus/messages.js'
-import { FIRST_WITNESS } from '../../../src/library/replication/consensus/replica-id.js'
-import { MajorityReplica } from '../../../src/library/replication/majority/replica.js'
-import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
+import { FieldReader } from '../../../src/connection/codecs/fields.js'
+import type { RestoreSteps, SnapshotInput } from '../../../src/connection/codecs/snapshot-input.js'
+import { chunksOf, type SnapshotView, viewOfChunks } from '../../../src/connection/codecs/snapshot-view.js'
+import { FEATURE_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
+import { isStateChunk } from '../../../src/replication/consensus/messages.js'
+import { FIRST_WITNESS } from '../../../src/replication/consensus/replica-id.js'
+import { MajorityReplica } from '../../../src/replication/majority/replica.js'
+import { ReplicaDirectory } from '../../../src/replication/storage/directory.js'
 import { SimulatedFiles } from './simulated-files.js'
 import { settle } from './stored-writer.js'
 

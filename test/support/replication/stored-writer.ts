@@ -1,15 +1,11 @@
 // A stand-in for the consensus core, for tests of replica directories.
 
-import { FieldReader, FieldWriter } from '../../../src/library/codecs/fields.js'
-import { EntryKind, ReplicaLog } from '../../../src/library/replication/consensus/log.js'
-import { NO_TERM, type Term } from '../../../src/library/replication/consensus/term.js'
-import {
-  type DirectoryOptions,
-  ReplicaDirectory,
-  type StoredCore,
-} from '../../../src/library/replication/storage/directory.js'
-import type { StorageFiles } from '../../../src/library/replication/storage/files.js'
-import type { FoundFiles } from '../../../src/library/replication/storage/read-files.js'
+import { FieldReader, FieldWriter } from '../../../src/connection/codecs/fields.js'
+import { EntryKind, ReplicaLog } from '../../../src/replication/consensus/log.js'
+import { NO_TERM, type Term } from '../../../src/replication/consensus/term.js'
+import { type DirectoryOptions, ReplicaDirectory, type StoredCore } from '../../../src/replication/storage/directory.js'
+import type { StorageFiles } from '../../../src/replication/storage/files.js'
+import type { FoundFiles } from '../../../src/replication/storage/read-files.js'
 
 export const SELF = { nodeId: 1, pid: 2, incarnation: 3 }
 export const STATE_BYTES = 10

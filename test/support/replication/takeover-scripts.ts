@@ -1,6 +1,6 @@
 // Operator scripts in which a takeover misses a member, or reaches only the disk of a non-voter.
 
-import { decodeViewMessage, ViewMessage } from '../../../src/library/replication/consensus/confirmed/messages.js'
+import { decodeViewMessage, ViewMessage } from '../../../src/replication/consensus/confirmed/messages.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import { setDiskFault } from '../../../src/sim/replicas/operator/disk-faults.js'

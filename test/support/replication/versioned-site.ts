@@ -2,7 +2,7 @@
 
 import type { TestContext } from 'node:test'
 import { type CommandMeta, type Replica, type ReplicaOptions, replicate } from '../../../src/index.js'
-import type { MachineMeta } from '../../../src/library/replication/application/types.js'
+import type { MachineMeta } from '../../../src/replication/application/types.js'
 import { createTestCluster, type TestCluster } from '../../../src/testing/test-cluster.js'
 
 export interface LedgerLine {

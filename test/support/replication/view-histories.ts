@@ -2,8 +2,8 @@
 // agreed delivery.
 
 import assert from 'node:assert/strict'
-import { ViewMessage } from '../../../src/library/replication/consensus/confirmed/messages.js'
-import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { ViewMessage } from '../../../src/replication/consensus/confirmed/messages.js'
+import { GroupMessage } from '../../../src/replication/consensus/messages.js'
 import { ReplicaStage } from './replica-stage.js'
 import { ViewModel } from './view-model.js'
 

@@ -3,14 +3,14 @@
 // deliver it in the same view. In: a seed. Throws at the first violation.
 
 import assert from 'node:assert/strict'
-import { ConfirmedDelivery } from '../../../src/library/replication/consensus/confirmed/delivery.js'
-import type { ConsensusCore } from '../../../src/library/replication/consensus/core.js'
+import { ConfirmedDelivery } from '../../../src/replication/consensus/confirmed/delivery.js'
+import type { ConsensusCore } from '../../../src/replication/consensus/core.js'
 import {
   addressKey,
   compareAddresses,
   type ReplicaAddress,
   type ReplicaId,
-} from '../../../src/library/replication/consensus/replica-id.js'
+} from '../../../src/replication/consensus/replica-id.js'
 import { Prng } from '../../../src/sim/prng.js'
 
 const STEPS = 600

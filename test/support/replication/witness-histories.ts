@@ -1,7 +1,7 @@
 // Histories in which a wrong protocol decision would lose what a witness knows, or wait for data that no node has.
 
 import assert from 'node:assert/strict'
-import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { GroupMessage } from '../../../src/replication/consensus/messages.js'
 import { ReplicaStage } from './replica-stage.js'
 
 function withWitness(node: number): ReplicaStage {

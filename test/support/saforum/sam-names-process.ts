@@ -1,6 +1,6 @@
 // A program on the names of the C library, for tests. The argument is its policy. It ends by itself in its second
 // instance, and with SAM_RECOVERY_POLICY_CMAP marks itself as failed in the first one.
-import * as sam from '../../../src/library/saforum/sam/api.js'
+import * as sam from '../../../src/saforum/sam/api.js'
 
 const policy = Number(process.argv[2])
 const say = (what: string, result: unknown) => process.stdout.write(`${what} ${JSON.stringify(result)}\n`)

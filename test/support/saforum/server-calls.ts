@@ -1,12 +1,12 @@
 // A connection to the SA Forum calls of the coordination server, without a socket.
 
-import type { CallMessage } from '../../../src/library/call-protocol/messages.js'
-import { CallSession } from '../../../src/library/call-protocol/session.js'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import { FIRST_CONNECTION } from '../../../src/library/coordination/state/envelope.js'
-import { SA_BULK_CALLS } from '../../../src/library/saforum/forwarding/bulk-calls.js'
-import type { SaReply } from '../../../src/library/saforum/server-functions/connection.js'
-import { SA_CALLS } from '../../../src/library/saforum/server-functions/table.js'
+import type { CallMessage } from '../../../src/connection/call-protocol/messages.js'
+import { CallSession } from '../../../src/connection/call-protocol/session.js'
+import { FIRST_CONNECTION } from '../../../src/coordination/state-machine/envelope.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
+import { SA_BULK_CALLS } from '../../../src/saforum/forwarding/bulk-calls.js'
+import type { SaReply } from '../../../src/saforum/server-functions/connection.js'
+import { SA_CALLS } from '../../../src/saforum/server-functions/table.js'
 
 let connection = FIRST_CONNECTION
 

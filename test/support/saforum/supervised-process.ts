@@ -1,6 +1,6 @@
 // A supervised process for tests. Each instance reports its number and the stored data, and then performs its action
 // from the list in the first argument.
-import { supervised } from '../../../src/library/supervision/child.js'
+import { supervised } from '../../../src/connection/supervision/child.js'
 
 const DEEDS: Readonly<Record<string, () => unknown>> = {
   exit: () => process.exit(3),

@@ -1,6 +1,6 @@
 // A process that supervises a child and exits as the child does. It prints the id of each process.
 import { fileURLToPath } from 'node:url'
-import { supervise } from '../../../src/library/supervision/supervise.js'
+import { supervise } from '../../../src/connection/supervision/supervise.js'
 import { WAIT_MS } from '../processes/eventually.js'
 
 await supervise(fileURLToPath(new URL('supervised-process.js', import.meta.url)), process.argv.slice(2), {

@@ -1,10 +1,10 @@
 // The faults of a session history: those of nodes (../coordination/history/faults.ts), of the clients' network, and of
 // clients. Each resolves when it is repaired.
 
-import { calledReplica } from '../../../src/library/coordination/handlers/services.js'
-import { listedSessionId } from '../../../src/library/coordination/lifecycle/session-list.js'
-import { ClusterError } from '../../../src/library/core/errors.js'
-import { endSession } from '../../../src/library/operations/sessions.js'
+import { ClusterError } from '../../../src/connection/core/errors.js'
+import { calledReplica } from '../../../src/coordination/calls/services.js'
+import { listedSessionId } from '../../../src/coordination/sessions/session-list.js'
+import { endSession } from '../../../src/node/operations/sessions.js'
 import type { Host } from '../coordination/history/deployment.js'
 import { Faults } from '../coordination/history/faults.js'
 import type { SimulatedHost } from '../simulation/scheduler.js'

@@ -2,10 +2,10 @@
 // happened. Throws an AssertionError when a guarantee of docs/spec/sessions.md is broken.
 
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import { encodeWith } from '../../../src/library/codecs/codecs.js'
-import { loadedReplicas } from '../../../src/library/coordination/lifecycle/service-replica.js'
-import { SESSIONS_STATE, type SessionTable } from '../../../src/library/coordination/state/sessions.js'
+import { encodeWith } from '../../../src/connection/codecs/codecs.js'
+import { loadedReplicas } from '../../../src/coordination/service/service-replica.js'
+import { SESSIONS_STATE, type SessionTable } from '../../../src/coordination/sessions/state.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import type { Host } from '../coordination/history/deployment.js'
 import { Liveness } from '../coordination/history/liveness.js'
 import type { Focus } from '../coordination/history/setup.js'

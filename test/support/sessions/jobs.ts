@@ -2,9 +2,9 @@
 // Each delivery uses an attempt, unless its holder postpones it.
 
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import type { Job } from '../../../src/library/coordination/queues/job.js'
-import { OwnershipLostError, WaitTimeoutError } from '../../../src/library/core/errors.js'
+import { OwnershipLostError, WaitTimeoutError } from '../../../src/connection/core/errors.js'
+import type { Job } from '../../../src/coordination/queues/job.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import { Holders } from './holders.js'
 import type { SessionWorkload, Site, Worker } from './site.js'
 

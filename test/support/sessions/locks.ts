@@ -1,7 +1,7 @@
 // Clients compete for two locks. Tokens must grow in the order in which the clients see their grants.
 
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import { Holders } from './holders.js'
 import type { SessionWorkload, Site, Worker } from './site.js'
 

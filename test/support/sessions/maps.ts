@@ -2,8 +2,8 @@
 // map's history shows which were applied, how often, and in which order.
 
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import type { EntryChange } from '../../../src/library/coordination/maps/watchers.js'
+import type { EntryChange } from '../../../src/coordination/maps/watchers.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import type { SessionWorkload, Site, Worker } from './site.js'
 
 const MAP = 'm'

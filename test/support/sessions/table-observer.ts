@@ -1,7 +1,7 @@
 // Observes the session tables of all replicas. In: the commands that they apply. Out: counts, and a failure if a
 // session expires within its lease or is renewed after its revocation, or if an earlier connection writes for it.
 
-import { SessionTable } from '../../../src/library/coordination/state/sessions.js'
+import { SessionTable } from '../../../src/coordination/sessions/state.js'
 import type { Site } from './site.js'
 
 /** Returns the function that ends the observation. */

@@ -3,7 +3,7 @@
 // transfer takes two of them, and a deposit one.
 
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import type { Focus } from '../coordination/history/setup.js'
 import type { SessionWorkload, Site, Worker } from './site.js'
 

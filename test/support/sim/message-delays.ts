@@ -4,7 +4,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { NodeNetwork } from '../../../src/engine/node/types.js'
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import { MemoryNetwork } from '../../../src/testing/memory-network.js'
 import { createTestCluster, type TestCluster } from '../../../src/testing/test-cluster.js'
 

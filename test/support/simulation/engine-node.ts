@@ -2,11 +2,11 @@
 // the ring simulator, and continues while the application's event loop is blocked, like the native engine's thread.
 // In: calls of the library. Out: a `Cluster`, whose events are tasks of its process, and the protocol events.
 
-import { Cluster } from '../../../src/library/cluster/cluster.js'
-import type { EngineConnection, EngineListener } from '../../../src/library/core/engine-connection.js'
-import type { MemberConnection } from '../../../src/library/core/member-connection.js'
-import { createInlineNode, type InlineNode } from '../../../src/library/embedded/inline-node.js'
-import { decodeGroupMessage, GroupMessage, versionOf } from '../../../src/library/replication/consensus/messages.js'
+import type { EngineConnection, EngineListener } from '../../../src/connection/core/engine-connection.js'
+import type { MemberConnection } from '../../../src/connection/core/member-connection.js'
+import { createInlineNode, type InlineNode } from '../../../src/connection/embedded/inline-node.js'
+import { Cluster } from '../../../src/node/cluster/cluster.js'
+import { decodeGroupMessage, GroupMessage, versionOf } from '../../../src/replication/consensus/messages.js'
 import { PauseRecord } from '../../../src/runtime/executive/pause-record.js'
 import type { ExecutiveSetup } from '../../../src/runtime/executive/setup.js'
 import type { SimHost } from '../../../src/sim/host.js'

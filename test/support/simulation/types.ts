@@ -1,7 +1,7 @@
 // What the histories of the coordination services need from a ring. ring.ts idealises one, and engine-ring.ts runs the
 // real engine.
 
-import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import type { Cluster } from '../../../src/node/cluster/cluster.js'
 import type { SimulatedProcess } from './scheduler.js'
 
 /** One run of a node. */

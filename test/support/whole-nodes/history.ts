@@ -2,7 +2,7 @@
 // Each seed draws its own settings and a few kinds of faults (swarm testing), within the conditions of the guarantees
 // in docs/choosing.md. In: a seed. Out: counts. Throws an AssertionError when a guarantee is broken.
 
-import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { testSetup } from '../../../src/testing/test-node.js'
 import type { EngineSetup, FaultName, Focus, Setup } from '../coordination/history/setup.js'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { escapeControls, printableJson } from '../../../src/base/printable.js'
 import { valueLine } from '../../../src/cli/cmapctl-values.js'
-import { ClusterContext } from '../../../src/library/core/context.js'
+import { ClusterContext } from '../../../src/connection/core/context.js'
 
 const HOSTILE = 'a\n\r\x1b[1m\x7f\x9b\u2028\u202e\udc9b'
 const ESCAPED = 'a\\x0a\\x0d\\x1b[1m\\x7f\\x9b\\u2028\\u202e\\udc9b'

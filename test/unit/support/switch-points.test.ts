@@ -27,8 +27,8 @@ import { selectMutations, TESTED_MUTATIONS } from '../../support/mutants/selecti
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { SESSION_RULES } from '../../support/sessions/rules.js'
 import { WHOLE_NODE_RULES } from '../../support/whole-nodes/rules.js'
-import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
-import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
+import { BROKEN_RULES as COORDINATION_RULES } from '../coordination/broken-rules.js'
+import { BROKEN_RULES as MANAGER_RULES } from '../failover/manager/broken-rules.js'
 
 const SRC = fileURLToPath(new URL('../../../../src/', import.meta.url))
 

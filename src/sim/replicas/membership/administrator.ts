@@ -1,11 +1,11 @@
 // The steps that all membership histories share: starting nodes, calling for changes, and checking that the cluster has
 // recovered. A step is a generator that yields once for each turn of the cluster.
 
-import { ClosedError, ClusterError, NoQuorumError, WaitTimeoutError } from '../../../library/core/errors.js'
-import type { ListChange } from '../../../library/membership/changes.js'
-import type { ListEditor } from '../../../library/membership/list-editor.js'
-import { compareLists, findNode, givenList, listedVoters } from '../../../library/membership/node-list.js'
-import { isUnedited } from '../../../library/membership/unedited.js'
+import { ClosedError, ClusterError, NoQuorumError, WaitTimeoutError } from '../../../connection/core/errors.js'
+import type { ListChange } from '../../../node/membership/changes.js'
+import type { ListEditor } from '../../../node/membership/list-editor.js'
+import { compareLists, findNode, givenList, listedVoters } from '../../../node/membership/node-list.js'
+import { isUnedited } from '../../../node/membership/unedited.js'
 import type { Prng } from '../../prng.js'
 import type { OperatedNode } from '../operator/cluster.js'
 import { Operator, type Turns } from '../operator/operator.js'

@@ -2,9 +2,9 @@
 // a write replaces by compare-and-set. Input: states of the service, stored lists, and nodes that stop. Output: the
 // entry of a state, and violations.
 
-import { describeList } from '../../../library/membership/gossip.js'
-import { compareLists, findNode, type NodeList } from '../../../library/membership/node-list.js'
-import { isUnedited } from '../../../library/membership/unedited.js'
+import { describeList } from '../../../node/membership/gossip.js'
+import { compareLists, findNode, type NodeList } from '../../../node/membership/node-list.js'
+import { isUnedited } from '../../../node/membership/unedited.js'
 import type { OperatorChecker } from '../operator/checker.js'
 import type { StateNode } from '../operator/state-tree.js'
 

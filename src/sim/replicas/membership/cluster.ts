@@ -2,8 +2,8 @@
 // get the same rings and faults. In: what an operator or a fault does to a host, and turns. The real ring
 // (ring.ts) decides the membership. Its packets pass only between nodes that have each other's current address.
 
-import type { GossipMessage, JoinedPlace, KnownList } from '../../../library/membership/gossip.js'
-import { findNode, givenList, type NodeList } from '../../../library/membership/node-list.js'
+import type { GossipMessage, JoinedPlace, KnownList } from '../../../node/membership/gossip.js'
+import { findNode, givenList, type NodeList } from '../../../node/membership/node-list.js'
 import { Prng } from '../../prng.js'
 import { OperatedCluster, type OperatedNode } from '../operator/cluster.js'
 import { modelDisk } from '../operator/node-disk.js'

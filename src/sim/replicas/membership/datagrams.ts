@@ -1,7 +1,7 @@
 // The network of the side datagrams, which loses, delays and duplicates them. Input: messages and turns. Output: the
 // messages that arrive in a turn.
 
-import type { GossipMessage } from '../../../library/membership/gossip.js'
+import type { GossipMessage } from '../../../node/membership/gossip.js'
 import type { Prng } from '../../prng.js'
 import { TURNS_PER_SECOND } from '../operator/process.js'
 

@@ -3,9 +3,9 @@
 // its process, so the editor of a stalled or crashed process makes no progress.
 
 import type { LogLevel } from '../../../base/log-types.js'
-import { ClosedError, NoQuorumError } from '../../../library/core/errors.js'
-import type { EditorHost, FollowingReplica } from '../../../library/membership/list-editor.js'
-import type { NodeList } from '../../../library/membership/node-list.js'
+import { ClosedError, NoQuorumError } from '../../../connection/core/errors.js'
+import type { EditorHost, FollowingReplica } from '../../../node/membership/list-editor.js'
+import type { NodeList } from '../../../node/membership/node-list.js'
 import { VirtualClock } from '../../../testing/virtual-clock.js'
 import type { ServiceProcess } from '../operator/process.js'
 import type { ListEntry } from './checker.js'

@@ -1,16 +1,11 @@
-// The process of an embedded node, without its replicas. It runs the real gossip and editor, as membership/driver.ts
-// does, the real ring, and a model of its peers. Input: datagrams, rings and turns. Output: datagrams, the stored list,
-// and the lists that the engine and the services use, each with a delay.
+// The process of an embedded node, without its replicas. It runs the real gossip and editor, as
+// node/membership/driver.ts does, the real ring, and a model of its peers. Input: datagrams, rings and turns. Output:
+// datagrams, the stored list, and the lists that the engine and the services use, each with a delay.
 
-import {
-  type GossipMessage,
-  type GossipOutput,
-  type JoinedPlace,
-  ListGossip,
-} from '../../../library/membership/gossip.js'
-import { ListEditor } from '../../../library/membership/list-editor.js'
-import { KNET_NODE_ID_MAX } from '../../../library/membership/member-checks.js'
-import { type ClusterMember, leavingVoters, memberOf, type NodeList } from '../../../library/membership/node-list.js'
+import { type GossipMessage, type GossipOutput, type JoinedPlace, ListGossip } from '../../../node/membership/gossip.js'
+import { ListEditor } from '../../../node/membership/list-editor.js'
+import { KNET_NODE_ID_MAX } from '../../../node/membership/member-checks.js'
+import { type ClusterMember, leavingVoters, memberOf, type NodeList } from '../../../node/membership/node-list.js'
 import type { OperatedNode } from '../operator/cluster.js'
 import { MS_PER_TURN, TURNS_PER_SECOND } from '../operator/process.js'
 import type { MemberHost, MembershipCluster } from './cluster.js'

@@ -1,7 +1,7 @@
 // Random changes of the node list, and the faults that occur during them. No acknowledged write may be lost, except
 // locks that were not flushed, and no recovery is forced.
 
-import { findNode, listedVoters } from '../../../library/membership/node-list.js'
+import { findNode, listedVoters } from '../../../node/membership/node-list.js'
 import type { Turns } from '../operator/operator.js'
 import { TURNS_PER_SECOND } from '../operator/process.js'
 import type { Administrator } from './administrator.js'

@@ -3,7 +3,7 @@
 // availability: such a host costs the members no more than a dead one. No side datagram is lost while a superseded host
 // asks its peers.
 
-import { findNode, givenList, listedVoters, retiredAddresses } from '../../../library/membership/node-list.js'
+import { findNode, givenList, listedVoters, retiredAddresses } from '../../../node/membership/node-list.js'
 import { CommitViolation } from '../checker.js'
 import type { Turns } from '../operator/operator.js'
 import { TURNS_PER_SECOND } from '../operator/process.js'

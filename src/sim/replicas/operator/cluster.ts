@@ -3,9 +3,9 @@
 
 import { PACKAGE_VERSION } from '../../../base/version.js'
 import type { HostReport } from '../../../base/wire/host-report.js'
-import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
-import { FEATURE_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
-import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
+import type { ChangingList, NodeLists } from '../../../connection/core/nodelist/configured-nodes.js'
+import { FEATURE_LEVEL } from '../../../replication/consensus/feature-rules.js'
+import type { ReplicaId } from '../../../replication/consensus/replica-id.js'
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
 import { CommitViolation } from '../checker.js'

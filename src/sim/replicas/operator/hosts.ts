@@ -1,8 +1,8 @@
-// A replica's view of the host reports, which it reads late, as coordination/replica/disk/host-reports.ts does. Input:
+// A replica's view of the host reports, which it reads late, as coordination/storage/host-reports.ts does. Input:
 // the markers of the simulated hosts. Output: `RingHosts` for the consensus core.
 
 import type { HostReport } from '../../../base/wire/host-report.js'
-import type { RingHosts, StoredStateFacts } from '../../../library/replication/consensus/context.js'
+import type { RingHosts, StoredStateFacts } from '../../../replication/consensus/context.js'
 
 export class SimHosts implements RingHosts {
   areKnown = false

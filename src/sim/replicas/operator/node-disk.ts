@@ -2,15 +2,10 @@
 // outcomes for damage: no effect, an unreadable last batch, or a replaced directory. Tests also run the real storage
 // behind this interface, so opening and closing may take several turns.
 
-import type {
-  ImageSource,
-  ReplicaImage,
-  SavedReplica,
-  StoredEntry,
-} from '../../../library/replication/consensus/journal.js'
-import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
-import { compareTerms } from '../../../library/replication/consensus/term.js'
-import type { StateDirectory } from '../../../library/replication/majority/replica.js'
+import type { ImageSource, ReplicaImage, SavedReplica, StoredEntry } from '../../../replication/consensus/journal.js'
+import type { ReplicaId } from '../../../replication/consensus/replica-id.js'
+import { compareTerms } from '../../../replication/consensus/term.js'
+import type { StateDirectory } from '../../../replication/majority/replica.js'
 import type { Prng } from '../../prng.js'
 import { SimDirectory } from '../disk.js'
 

@@ -2,9 +2,9 @@
 // in agreement and declares to the checker which data loss it permits. Unless it does, no write may be lost and no
 // recovery is forced.
 
-import { isUpgrade, V0_5_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
-import { majorityOf } from '../../../library/replication/consensus/voters.js'
-import { restoredImage } from '../../../library/replication/majority/restored.js'
+import { isUpgrade, V0_5_LEVEL } from '../../../replication/consensus/feature-rules.js'
+import { majorityOf } from '../../../replication/consensus/voters.js'
+import { restoredImage } from '../../../replication/majority/restored.js'
 import { CommitViolation } from '../checker.js'
 import type { OperatedNode } from './cluster.js'
 import type { Operator, Turns } from './operator.js'

@@ -2,16 +2,16 @@
 // timers, and a state machine whose state is a node in the checker's state tree. Input: group events, turns and client
 // calls. Output: messages, and client-visible events for the checker.
 
-import type { Member, MemberChange } from '../../../library/core/events.js'
-import { includesMember } from '../../../library/core/members.js'
-import type { ChangingList, NodeLists } from '../../../library/core/nodelist/configured-nodes.js'
-import type { ServiceOptions } from '../../../library/replication/consensus/context.js'
-import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../library/replication/consensus/feature-rules.js'
-import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
-import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
-import { StateLoadError } from '../../../library/replication/machine/state-loader.js'
-import type { LogMachine, ReplicaOutput, ServiceMachine } from '../../../library/replication/machine/types.js'
-import { MajorityReplica, type StateDirectory } from '../../../library/replication/majority/replica.js'
+import type { Member, MemberChange } from '../../../connection/core/events.js'
+import { includesMember } from '../../../connection/core/members.js'
+import type { ChangingList, NodeLists } from '../../../connection/core/nodelist/configured-nodes.js'
+import type { ServiceOptions } from '../../../replication/consensus/context.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../replication/consensus/feature-rules.js'
+import type { ReplicaId } from '../../../replication/consensus/replica-id.js'
+import { type HandoverOptions, type HandoverSteps, handOver } from '../../../replication/handover.js'
+import { StateLoadError } from '../../../replication/machine/state-loader.js'
+import type { LogMachine, ReplicaOutput, ServiceMachine } from '../../../replication/machine/types.js'
+import { MajorityReplica, type StateDirectory } from '../../../replication/majority/replica.js'
 import type { BusEvent, BusProgram } from '../bus.js'
 import { type CheckedProcess, type OperatorChecker, RECOVERED } from './checker.js'
 import type { SimHosts } from './hosts.js'
@@ -26,7 +26,7 @@ export const MS_PER_TURN = 1000 / TURNS_PER_SECOND
 const FIRST_ANSWER_TURNS = TURNS_PER_SECOND / 10
 /** The timeout for direct reports, as in replication/report-timer.ts. */
 const REPORT_TIMEOUT_TURNS = 3
-/** The default limits of a handover, as in core/departure.ts. */
+/** The default limits of a handover, as in connection/core/departure.ts. */
 const HAND_OVER_MS = 8000
 const ABSENT_VOTER_MS = 1000
 

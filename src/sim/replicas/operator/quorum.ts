@@ -2,7 +2,7 @@
 // most one ring is quorate at a time, and it may be a minority. With `both sides`, every ring is quorate, as with
 // `two_node` or without a provider.
 
-import type { PauseSource } from '../../../library/replication/consensus/context.js'
+import type { PauseSource } from '../../../replication/consensus/context.js'
 import type { Prng } from '../../prng.js'
 import type { BusHost } from '../bus.js'
 

@@ -1,7 +1,7 @@
 // Starts daemons, coordination servers and clients in any order, after a power cut or a restore. Some servers cannot
 // read their directory, or get the wrong one. No order excuses a read that misses a stored write.
 
-import { restoredImage } from '../../../library/replication/majority/restored.js'
+import { restoredImage } from '../../../replication/majority/restored.js'
 import type { OperatedNode } from './cluster.js'
 import { excuseCrashes } from './operations.js'
 import type { Operator, Turns } from './operator.js'

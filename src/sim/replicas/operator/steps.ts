@@ -1,8 +1,8 @@
 // The stepwise operations of one process, spread over turns. Input: the replica's requests for steps, snapshots and
 // images, and faults. Output: which fault has hit which operation, and a violation if a snapshot stays open.
 
-import { chunksOf, type SnapshotView, viewOf, viewOfChunks } from '../../../library/codecs/snapshot-view.js'
-import type { MajorityReplica, StateDirectory } from '../../../library/replication/majority/replica.js'
+import { chunksOf, type SnapshotView, viewOf, viewOfChunks } from '../../../connection/codecs/snapshot-view.js'
+import type { MajorityReplica, StateDirectory } from '../../../replication/majority/replica.js'
 import type { OperatorChecker } from './checker.js'
 
 type Activity = MajorityReplica<unknown>['activity']

@@ -14,7 +14,7 @@ import {
   unquotedValue,
 } from '../../../../src/cli/services/shell-values.js'
 import { servicesTool } from '../../../../src/cli/services.js'
-import { encodeCallMessage } from '../../../../src/library/call-protocol/messages.js'
+import { encodeCallMessage } from '../../../../src/connection/call-protocol/messages.js'
 import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { fc } from '../../../support/properties.js'
 

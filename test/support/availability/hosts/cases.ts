@@ -2,7 +2,7 @@
 // events, the outcomes of start, stop and monitor on a node, and those of the fence agent and of commits. A site such
 // as `fence@8` begins at that feature level.
 
-import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import type { Prng } from '../../../../src/sim/prng.js'
 import { type ComponentType, TYPES } from './component-types.js'
 import { EVENTS, type EventName } from './events.js'

@@ -1,6 +1,6 @@
 // The faults and administrative commands of the campaign. At first, n1 is active, n2 its standby and n3 a spare.
 
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import { type ComponentType, hasKey, LONG_TIMEOUT_MS, TYPES } from './component-types.js'
 import type { Host } from './host.js'
 import { confirmDown, followAdvice, repair } from './operator.js'

@@ -2,7 +2,7 @@
 // the hosts, and what they have reported. Out: the operator's steps, each with a note. Must not know whether the
 // service is up, or what `explain` says.
 
-import { isCopy } from '../../../../src/library/availability/manager/copies/run-state.js'
+import { isCopy } from '../../../../src/failover/manager/copies/run-state.js'
 import { hasKey } from './component-types.js'
 import type { Host } from './host.js'
 import { lockAndRepair } from './operator.js'

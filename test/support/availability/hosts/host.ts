@@ -1,11 +1,11 @@
 // One node of the simulated cluster: its power, its network, and the shipped agent, guard and address keeper.
 
-import { runAddressCommand } from '../../../../src/library/availability/agent/addresses/address-commands.js'
-import { AmfAgent } from '../../../../src/library/availability/agent/agent.js'
-import { Guard } from '../../../../src/library/availability/agent/guard/guard.js'
-import { type AmfService, amfServiceOf } from '../../../../src/library/availability/agent/manager-service.js'
-import { Availability } from '../../../../src/library/availability/api.js'
-import type { ClusterHandle } from '../../../../src/library/core/handle.js'
+import type { ClusterHandle } from '../../../../src/connection/core/handle.js'
+import { runAddressCommand } from '../../../../src/failover/agent/addresses/address-commands.js'
+import { AmfAgent } from '../../../../src/failover/agent/agent.js'
+import { Guard } from '../../../../src/failover/agent/guard/guard.js'
+import { type AmfService, amfServiceOf } from '../../../../src/failover/agent/manager-service.js'
+import { Availability } from '../../../../src/failover/api.js'
 import { HostProcess, Kernel, type Machine } from './kernel.js'
 import { LOG_REPLICATION, NodeHandle } from './ordered-log.js'
 import { createHost, NODE_PATH } from './system-calls.js'

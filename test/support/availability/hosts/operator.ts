@@ -1,6 +1,6 @@
 // What an administrator does about a blocked service. Each command states something, which is made true first.
 
-import { explainAmf } from '../../../../src/library/availability/manager/explanations/explain.js'
+import { explainAmf } from '../../../../src/failover/manager/explanations/explain.js'
 import type { Host } from './host.js'
 import type { World } from './world.js'
 

@@ -3,10 +3,10 @@
 // ServiceReplica tells the availability manager. Leases are never renewed in memory.
 
 import { EventEmitter } from 'node:events'
-import type { AmfReplication } from '../../../../src/library/availability/agent/manager-service.js'
-import type { AmfAnswer, AmfManager } from '../../../../src/library/availability/manager/manager.js'
-import type { AmfOwner } from '../../../../src/library/availability/manager/state.js'
-import type { StateListener } from '../../../../src/library/coordination/common/store-access.js'
+import type { StateListener } from '../../../../src/coordination/service/store-access.js'
+import type { AmfReplication } from '../../../../src/failover/agent/manager-service.js'
+import type { AmfAnswer, AmfManager } from '../../../../src/failover/manager/manager.js'
+import type { AmfOwner } from '../../../../src/failover/manager/state.js'
 import type { HostProcess } from './kernel.js'
 import type { Outcomes } from './outcomes.js'
 import type { Site } from './sites.js'

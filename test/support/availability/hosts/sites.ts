@@ -1,6 +1,6 @@
 // The clusters on which the campaign runs: their nodes, their quorum, and their fencing.
 
-import type { QuorumRule } from '../../../../src/library/availability/manager/state.js'
+import type { QuorumRule } from '../../../../src/failover/manager/state.js'
 
 export interface Site {
   readonly nodes: readonly string[]

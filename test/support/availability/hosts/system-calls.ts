@@ -6,12 +6,7 @@ import { EventEmitter } from 'node:events'
 import type { Server, Socket } from 'node:net'
 import type { InterfaceDump } from '../../../../src/base/sys/netlink.js'
 import type { WatchdogFile } from '../../../../src/base/sys/watchdog-device.js'
-import type {
-  Host,
-  HostFiles,
-  HostNativeCalls,
-  HostTime,
-} from '../../../../src/library/availability/agent/host/host.js'
+import type { Host, HostFiles, HostNativeCalls, HostTime } from '../../../../src/failover/agent/host/host.js'
 import type { Task } from '../../simulation/scheduler.js'
 import { HostProcess, LinePipe } from './kernel.js'
 

@@ -3,12 +3,8 @@
 // task.
 
 import { OCF_REFUSALS } from '../../../../src/engine/config/amf/component-types.js'
-import type {
-  ComponentEvent,
-  Probed,
-  StopMode,
-} from '../../../../src/library/availability/agent/state/component-state.js'
-import { encodeDoubt } from '../../../../src/library/availability/manager/copies/evidence-codec.js'
+import type { ComponentEvent, Probed, StopMode } from '../../../../src/failover/agent/state/component-state.js'
+import { encodeDoubt } from '../../../../src/failover/manager/copies/evidence-codec.js'
 import {
   checkAdoption,
   checkFailedCleanup,

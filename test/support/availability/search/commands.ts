@@ -1,7 +1,7 @@
 // The start, stop and monitor commands of a service, and signals. In: the truth on a host. Out: the exit code that the
 // service's table gives, and the new truth. Must not know: what the agent believes.
 
-import type { MonitorOutcome } from '../../../../src/library/availability/agent/state/component-state.js'
+import type { MonitorOutcome } from '../../../../src/failover/agent/state/component-state.js'
 import type { Action, Outcome } from '../tool-exit-codes.js'
 import { isMonitorResultGenerated, isStopResultGenerated } from './restrictions.js'
 import { hasCodes, isTracked } from './services.js'

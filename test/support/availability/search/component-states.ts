@@ -7,8 +7,8 @@ import {
   type LocalState,
   type Policy,
   UNPROBED,
-} from '../../../../src/library/availability/agent/state/component-state.js'
-import type { Observation, WorkloadTracking } from '../../../../src/library/availability/manager/state.js'
+} from '../../../../src/failover/agent/state/component-state.js'
+import type { Observation, WorkloadTracking } from '../../../../src/failover/manager/state.js'
 import { type Code, canonicalText } from './manager-states.js'
 
 interface Views {

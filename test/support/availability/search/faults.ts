@@ -1,9 +1,9 @@
 // The faults and administrative commands of one node. Each costs one unit of the budget, and may come between any two
 // moves. restrictions.ts has the assumptions that limit them; the conditions here only say when one is possible.
 
-import { decodeCleanup } from '../../../../src/library/availability/agent/guard/record-codec.js'
-import { hasFailedCleanup } from '../../../../src/library/availability/agent/state/views.js'
-import type { AmfOperation } from '../../../../src/library/availability/manager/administration.js'
+import { decodeCleanup } from '../../../../src/failover/agent/guard/record-codec.js'
+import { hasFailedCleanup } from '../../../../src/failover/agent/state/views.js'
+import type { AmfOperation } from '../../../../src/failover/manager/administration.js'
 import { apply, cleanUp, endStart, follow, isInCleanup, othersOf, probe } from './agent.js'
 import { peekMonitor, RARE_RESULTS } from './commands.js'
 import {

@@ -2,11 +2,11 @@
 // state, with what each agent reads from it. A canonical state has no history, serial numbers or backoff counters.
 
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
-import type { ManagerContext } from '../../../../src/library/availability/manager/context.js'
-import { awaitsStoppedCode, probeIdOf } from '../../../../src/library/availability/manager/copies/probe-rounds.js'
-import { isCopy } from '../../../../src/library/availability/manager/copies/run-state.js'
-import { type AmfCommand, type AmfManager, amfCommand } from '../../../../src/library/availability/manager/manager.js'
-import type { CatalogUnit } from '../../../../src/library/availability/manager/model/catalog.js'
+import type { ManagerContext } from '../../../../src/failover/manager/context.js'
+import { awaitsStoppedCode, probeIdOf } from '../../../../src/failover/manager/copies/probe-rounds.js'
+import { isCopy } from '../../../../src/failover/manager/copies/run-state.js'
+import { type AmfCommand, type AmfManager, amfCommand } from '../../../../src/failover/manager/manager.js'
+import type { CatalogUnit } from '../../../../src/failover/manager/model/catalog.js'
 import type {
   AmfOwner,
   AmfState,
@@ -15,7 +15,7 @@ import type {
   Observation,
   PartState,
   Presence,
-} from '../../../../src/library/availability/manager/state.js'
+} from '../../../../src/failover/manager/state.js'
 import type * as shipped from './code.js'
 
 export type Code = typeof shipped

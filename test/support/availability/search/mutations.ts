@@ -16,7 +16,7 @@ export interface Mutant {
   load(): Code
 }
 
-const STATE_FOLDER = fileURLToPath(new URL('../../../../src/library/availability/agent/state/', import.meta.url))
+const STATE_FOLDER = fileURLToPath(new URL('../../../../src/failover/agent/state/', import.meta.url))
 const COMPARISONS = ['===', '!==', '<', '<=', '>', '>=', 'in']
 const NAME_LENGTH_MAX = 70
 /**

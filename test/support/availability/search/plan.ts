@@ -2,7 +2,7 @@
 // is a name from faults.ts, with `@n1` for one node; `A|B` is a choice, and `any` is every common fault of n1 and n2.
 // `FENCING@8` selects a cluster of 0.5.0 at feature level 8.
 
-import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, V0_5_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import type { Scenario } from './explore.js'
 import { COMMON_FAULTS, FAULTS } from './faults.js'
 import { type Fencing, NODES, SERVICES, type ServiceName } from './services.js'

@@ -8,7 +8,7 @@ import type {
   MonitorOutcome,
   Probed,
   StopEnded,
-} from '../../../../src/library/availability/agent/state/component-state.js'
+} from '../../../../src/failover/agent/state/component-state.js'
 import { DEGRADED, MISSING_RESULTS, MONITOR_FAILURES } from './commands.js'
 import type { Step } from './component-states.js'
 import { hasCodes, hasCommand, isTracked } from './services.js'

@@ -2,12 +2,9 @@
 // In: the views of the agent's states. Out: the next state of the manager.
 
 import { OCF_NOT_RUNNING } from '../../../../src/engine/config/amf/component-types.js'
-import {
-  encodeObservation,
-  type ReportedDoubt,
-} from '../../../../src/library/availability/manager/copies/evidence-codec.js'
-import type { CopyReport } from '../../../../src/library/availability/manager/copies/records.js'
-import { FAILED_CLEANUP } from '../../../../src/library/availability/manager/copies/run-state.js'
+import { encodeObservation, type ReportedDoubt } from '../../../../src/failover/manager/copies/evidence-codec.js'
+import type { CopyReport } from '../../../../src/failover/manager/copies/records.js'
+import { FAILED_CLEANUP } from '../../../../src/failover/manager/copies/run-state.js'
 import { checkAddressStart } from './checker.js'
 import type { Step } from './component-states.js'
 import { MAINTENANCE_NUMBER } from './manager-states.js'

@@ -2,7 +2,7 @@
 // those for which the manual says that the service waits. In: the truth on the hosts, and their history. Must not know:
 // the state of `step`, or whether a verdict would fail.
 
-import type { MonitorOutcome } from '../../../../src/library/availability/agent/state/component-state.js'
+import type { MonitorOutcome } from '../../../../src/failover/agent/state/component-state.js'
 import type { NodeView } from './manager-states.js'
 import { hasCodes, isProbed, type Service } from './services.js'
 import type { Host, Setup, Turn, World } from './world.js'

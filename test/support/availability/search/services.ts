@@ -3,8 +3,8 @@
 
 import { builtInMonitor, OCF_NOT_RUNNING } from '../../../../src/engine/config/amf/component-types.js'
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
-import { loadAmfModel } from '../../../../src/library/availability/agent/model-source.js'
-import type { Policy } from '../../../../src/library/availability/agent/state/component-state.js'
+import { loadAmfModel } from '../../../../src/failover/agent/model-source.js'
+import type { Policy } from '../../../../src/failover/agent/state/component-state.js'
 import { declarationOf, FENCING_KEYS } from '../hosts/sites.js'
 import { type Outcome, type Outcomes, TOOLS, type Tool } from '../tool-exit-codes.js'
 

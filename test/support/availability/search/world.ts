@@ -2,12 +2,8 @@
 // are interned, so a state has a short key. A Turn is the draft of the next state, on which one move of one node works.
 
 import type { AmfModel } from '../../../../src/engine/config/amf/model.js'
-import type {
-  ComponentEvent,
-  MonitorOutcome,
-  Probed,
-} from '../../../../src/library/availability/agent/state/component-state.js'
-import { hasRule } from '../../../../src/library/replication/consensus/feature-rules.js'
+import type { ComponentEvent, MonitorOutcome, Probed } from '../../../../src/failover/agent/state/component-state.js'
+import { hasRule } from '../../../../src/replication/consensus/feature-rules.js'
 import type { Action } from '../tool-exit-codes.js'
 import { ComponentStates, type Knowledge, type Step } from './component-states.js'
 import {

@@ -1,7 +1,7 @@
 // The calls on one object, with the times of each call and its result. Throws if they are not linearizable.
 
 import assert from 'node:assert/strict'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
 import { checkLinearizable, type ObjectStep, type Operation } from '../../../../src/sim/checker/linearizable.js'
 
 export class Calls {

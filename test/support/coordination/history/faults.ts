@@ -1,7 +1,7 @@
 // The faults of a history. Each resolves when it is repaired, and several may overlap. Stops and kills leave a majority
 // with its state, unless that is on disk or all nodes stop.
 
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
 import type { SimulatedProcess } from '../../simulation/scheduler.js'
 import type { Host } from './deployment.js'
 import type { FaultName } from './setup.js'

@@ -1,7 +1,7 @@
 // Simulated hosts for a test that scripts its own faults, in virtual time.
 
-import type { Cluster } from '../../../../src/library/cluster/cluster.js'
-import type { Lock, LockOptions } from '../../../../src/library/coordination/locks/api.js'
+import type { Lock, LockOptions } from '../../../../src/coordination/locks/api.js'
+import type { Cluster } from '../../../../src/node/cluster/cluster.js'
 import type { Client, Host } from './deployment.js'
 import type { EngineSetup, Focus, Setup } from './setup.js'
 import { Stage } from './stage.js'

@@ -2,10 +2,10 @@
 // Members that stay together deliver the same messages, and a safe send has reached every member.
 
 import assert from 'node:assert/strict'
-import type { EventChannel } from '../../../../src/library/coordination/channels/api.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
-import type { SafeGroupEvent } from '../../../../src/library/core/events.js'
-import type { Group } from '../../../../src/library/core/group.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import type { SafeGroupEvent } from '../../../../src/connection/core/events.js'
+import type { Group } from '../../../../src/connection/core/group.js'
+import type { EventChannel } from '../../../../src/coordination/channels/api.js'
 import type { Client } from './deployment.js'
 import type { Act, Stage, Workload } from './stage.js'
 

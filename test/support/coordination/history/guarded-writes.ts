@@ -2,7 +2,7 @@
 // `isHeld` nor the signal, and may be blocked or frozen at any step. No acknowledged number may be lost.
 
 import assert from 'node:assert/strict'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
 import type { Client } from './deployment.js'
 import type { Act, Stage, Workload } from './stage.js'
 

@@ -2,8 +2,8 @@
 // backoff has passed, and twice only for a documented cause (holds.ts). A repeated put adds no job.
 
 import assert from 'node:assert/strict'
+import { WaitTimeoutError } from '../../../../src/connection/core/errors.js'
 import type { Job, JobQueue } from '../../../../src/index.js'
-import { WaitTimeoutError } from '../../../../src/library/core/errors.js'
 import type { Client } from './deployment.js'
 import { Holds } from './holds.js'
 import { mayForget } from './setup.js'

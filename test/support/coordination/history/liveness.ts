@@ -3,8 +3,8 @@
 // then gets its calls through, even if other processes are blocked, and even if it must first receive the state.
 
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../../src/library/cluster/cluster.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import type { Cluster } from '../../../../src/node/cluster/cluster.js'
 import type { Client, Host } from './deployment.js'
 import { mayForget, type Setup } from './setup.js'
 import type { Stage } from './stage.js'

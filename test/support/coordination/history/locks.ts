@@ -2,10 +2,10 @@
 // tokens has one writer at a time, the list agrees with the holders, and the locks of lost clients are freed in time.
 
 import assert from 'node:assert/strict'
-import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
-import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
-import type { LeaderEvent, LockInfo } from '../../../../src/library/coordination/locks/store.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import { LockKind } from '../../../../src/coordination/locks/kind.js'
+import { locksOf } from '../../../../src/coordination/locks/replica.js'
+import type { LeaderEvent, LockInfo } from '../../../../src/coordination/locks/store.js'
 import { SharedResource } from '../shared-resource.js'
 import type { Client } from './deployment.js'
 import { type Hold, Holds } from './holds.js'

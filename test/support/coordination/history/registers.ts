@@ -1,6 +1,6 @@
 // Reads and writes of single keys: get, set, delete, compareAndSet, update and increment. Each key is linearizable.
 
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
 import type { ObjectStep } from '../../../../src/sim/checker/linearizable.js'
 import { Calls } from './calls.js'
 import type { Client } from './deployment.js'

@@ -2,8 +2,8 @@
 // granted before one that a list had shown as waiting when it was made.
 
 import assert from 'node:assert/strict'
-import type { LockOptions } from '../../../../src/library/coordination/locks/api.js'
-import type { LockInfo } from '../../../../src/library/coordination/locks/store.js'
+import type { LockOptions } from '../../../../src/coordination/locks/api.js'
+import type { LockInfo } from '../../../../src/coordination/locks/store.js'
 import type { Client } from './deployment.js'
 import type { Stage } from './stage.js'
 

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { CommandOutdatedError } from '../../../../src/library/core/errors.js'
+import { CommandOutdatedError } from '../../../../src/connection/core/errors.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import { replaceGlobals } from '../../simulation/globals.js'
 import { Scheduler, type SimulatedProcess } from '../../simulation/scheduler.js'

@@ -2,7 +2,7 @@
 // map, so every watch must deliver every change, in order and without a resync.
 
 import assert from 'node:assert/strict'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
 import type { Client } from './deployment.js'
 import type { Stage } from './stage.js'
 

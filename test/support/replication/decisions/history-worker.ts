@@ -39,7 +39,7 @@ const randomBytes = (outputLength: number): Buffer =>
 Object.assign(crypto, { randomBytes })
 nodeModule.syncBuiltinESMExports()
 
-const { ConsensusCore } = await import('../../../../src/library/replication/consensus/core.js')
+const { ConsensusCore } = await import('../../../../src/replication/consensus/core.js')
 const { HISTORY_KINDS } = await import('../../../../src/sim/replicas/campaign.js')
 const { runHostChanges } = await import('../../primary/hosts.js')
 const primary = await import('../../primary/sequences.js')

@@ -1,17 +1,17 @@
 // Made-up logs, and the bytes in which replicas report and transfer them. A status report has its own writer, because
 // it must be able to carry any combination of flags.
 
-import { FieldWriter } from '../../../../src/library/codecs/fields.js'
+import { FieldWriter } from '../../../../src/connection/codecs/fields.js'
 import {
   EntryKind,
   type LogEntry,
   ReplicaLog,
   stateIdOf,
   writeEntry,
-} from '../../../../src/library/replication/consensus/log.js'
-import { GroupMessage, MESSAGE_PREFIX } from '../../../../src/library/replication/consensus/messages.js'
-import { NO_REPLICA, type ReplicaId, writeReplicaId } from '../../../../src/library/replication/consensus/replica-id.js'
-import { NO_TERM, type Term, writePoint, writeTerm } from '../../../../src/library/replication/consensus/term.js'
+} from '../../../../src/replication/consensus/log.js'
+import { GroupMessage, MESSAGE_PREFIX } from '../../../../src/replication/consensus/messages.js'
+import { NO_REPLICA, type ReplicaId, writeReplicaId } from '../../../../src/replication/consensus/replica-id.js'
+import { NO_TERM, type Term, writePoint, writeTerm } from '../../../../src/replication/consensus/term.js'
 import { Prng } from '../../../../src/sim/prng.js'
 
 /** Each topic of a case has its own rate of unusual values (swarm testing). With the seed 0, nothing is unusual. */

@@ -1,17 +1,17 @@
 // One case of the part `reports`: a replica gets a log, hears made-up reports, and then meets random events, such as
 // an OPEN or the snapshot of another state. The inputs need not be those that any release would send.
 
-import { EntryKind, ReplicaLog } from '../../../../src/library/replication/consensus/log.js'
+import { EntryKind, ReplicaLog } from '../../../../src/replication/consensus/log.js'
 import {
   type AnyGroupMessage,
   decodeGroupMessage,
   encodeGroupMessage,
   GroupMessage,
   type OpenMessage,
-} from '../../../../src/library/replication/consensus/messages.js'
-import { FIRST_WITNESS, NO_REPLICA, type ReplicaId } from '../../../../src/library/replication/consensus/replica-id.js'
-import { encodeHistory } from '../../../../src/library/replication/consensus/stored-history.js'
-import { NO_TERM, type Term } from '../../../../src/library/replication/consensus/term.js'
+} from '../../../../src/replication/consensus/messages.js'
+import { FIRST_WITNESS, NO_REPLICA, type ReplicaId } from '../../../../src/replication/consensus/replica-id.js'
+import { encodeHistory } from '../../../../src/replication/consensus/stored-history.js'
+import { NO_TERM, type Term } from '../../../../src/replication/consensus/term.js'
 import type { ReplicaCode } from '../search/code.js'
 import {
   DAMAGED,

@@ -1,7 +1,7 @@
 // The part `reports`: both builds get the same made-up status reports. For half of the time it samples all fields,
 // and continues past the election. It then enumerates what three voters vouch for, in each way to commit.
 
-import type { OpenMessage } from '../../../../src/library/replication/consensus/messages.js'
+import type { OpenMessage } from '../../../../src/replication/consensus/messages.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import type { ReplicaCode } from '../search/code.js'
 import { cpuSeconds } from '../search/plan.js'

@@ -1,10 +1,10 @@
 // An observed consensus core with made-up surroundings: its storage, its hosts and its primary component.
 
-import type { PrimaryView, ServiceOptions } from '../../../../src/library/replication/consensus/context.js'
-import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
-import type { ReplicaId } from '../../../../src/library/replication/consensus/replica-id.js'
-import { NO_TERM } from '../../../../src/library/replication/consensus/term.js'
-import type { MajorityReplica } from '../../../../src/library/replication/majority/replica.js'
+import type { PrimaryView, ServiceOptions } from '../../../../src/replication/consensus/context.js'
+import type { ConsensusCore } from '../../../../src/replication/consensus/core.js'
+import type { ReplicaId } from '../../../../src/replication/consensus/replica-id.js'
+import { NO_TERM } from '../../../../src/replication/consensus/term.js'
+import type { MajorityReplica } from '../../../../src/replication/majority/replica.js'
 import type { ReplicaCode } from '../search/code.js'
 import { type Draws, directoryOn } from './made-up.js'
 import { note, OUTPUTS, observeCores } from './trace.js'

@@ -3,7 +3,7 @@
 // It names only the core's boundary, so that it fits builds whose internals differ.
 
 import { createHash } from 'node:crypto'
-import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
+import type { ConsensusCore } from '../../../../src/replication/consensus/core.js'
 
 type Methods = Record<string, ((...args: unknown[]) => unknown) | undefined>
 

@@ -1,8 +1,8 @@
 // The second verdict of the search. In: a cluster whose actors are at rest. It lets time pass, and throws unless the
 // replicas that the manual promises to serve become ready, have every acknowledged write, and commit another one.
 
-import { SNAPSHOT_TIMEOUT_TICKS } from '../../../../src/library/replication/consensus/election-timeout.js'
-import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { SNAPSHOT_TIMEOUT_TICKS } from '../../../../src/replication/consensus/election-timeout.js'
+import { majorityOf } from '../../../../src/replication/consensus/voters.js'
 import { Violation } from './checker.js'
 import type { Cluster } from './cluster.js'
 import { RECOVER } from './inputs.js'

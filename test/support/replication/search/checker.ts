@@ -1,7 +1,7 @@
 // The safety properties of docs/internals/safety.md. In: what the replicas commit, apply and answer. It throws at the
 // first violation. A checker is an immutable value, and part of the state of the cluster.
 
-import { compareLogs, compareTerms } from '../../../../src/library/replication/consensus/term.js'
+import { compareLogs, compareTerms } from '../../../../src/replication/consensus/term.js'
 import type { Commit, Election, Fact } from './facts.js'
 import { Hasher, idOf } from './hash.js'
 import { termText } from './inputs.js'

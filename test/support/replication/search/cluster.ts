@@ -2,7 +2,7 @@
 // kind of step for one replica or node, such as reading a message. Faults and calls are in moves.ts.
 
 import type { HostReport } from '../../../../src/base/wire/host-report.js'
-import { blockingOf, majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { blockingOf, majorityOf } from '../../../../src/replication/consensus/voters.js'
 import { Checker, Violation } from './checker.js'
 import type { ReplicaCode } from './code.js'
 import type { Fact } from './facts.js'

@@ -6,10 +6,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
-import type { MajorityReplica } from '../../../../src/library/replication/majority/replica.js'
+import type { MajorityReplica } from '../../../../src/replication/majority/replica.js'
 import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
 import type { MutatedModule } from '../../mutants/mutant-hooks.js'
-import { THIS_BUILD } from '../../releases/release.js'
+import { moduleIn, THIS_BUILD } from '../../releases/release.js'
 
 export interface ReplicaCode {
   readonly MajorityReplica: typeof MajorityReplica
@@ -22,16 +22,16 @@ const converted = new Map<string, string>()
 
 export async function loadCode(checkout = THIS_BUILD, mutation?: MutatedModule): Promise<ReplicaCode> {
   const { withPlainMembers } = await import(pathToFileURL(join(THIS_BUILD, 'scripts/private-members.mjs')).href)
-  const from = (root: string, module: string) => `from ${JSON.stringify(join(root, 'dist/src', module))}\n`
+  const from = (root: string, module: string) => `from ${JSON.stringify(moduleIn(root, module))}\n`
   const textOf = (path: string) =>
     pathToFileURL(path).href === mutation?.url ? mutation.source : readFileSync(path, 'utf8')
   const convert = (text: string) => converted.get(text) ?? converted.set(text, withPlainMembers(text)).get(text)!
   const { outputFiles } = await build({
     stdin: {
       contents:
-        `export { MajorityReplica } ${from(checkout, 'library/replication/majority/replica.js')}` +
-        `export { FEATURE_LEVEL } ${from(checkout, 'library/replication/consensus/feature-rules.js')}` +
-        `export { SimDirectory } ${from(THIS_BUILD, 'sim/replicas/disk.js')}`,
+        `export { MajorityReplica } ${from(checkout, 'replication/majority/replica')}` +
+        `export { FEATURE_LEVEL } ${from(checkout, 'replication/consensus/feature-rules')}` +
+        `export { SimDirectory } ${from(THIS_BUILD, 'sim/replicas/disk')}`,
       resolveDir: THIS_BUILD,
     },
     bundle: true,

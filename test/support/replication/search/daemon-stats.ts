@@ -2,7 +2,7 @@
 // read is a step of its own, so the replica may act on other events first.
 
 import type { HostReport } from '../../../../src/base/wire/host-report.js'
-import type { ServiceOptions, StoredStateFacts } from '../../../../src/library/replication/consensus/context.js'
+import type { ServiceOptions, StoredStateFacts } from '../../../../src/replication/consensus/context.js'
 import type { Mode } from './modes.js'
 
 const NO_MARKER: StoredStateFacts = { hasUnreadState: false, wasDurable: false }

@@ -1,12 +1,12 @@
 // The disk of a replica: its directory while a process runs, what that process leaves to the next one, and what may
 // happen to the directory in between.
 
-import type { LogBound } from '../../../../src/library/replication/consensus/journal.js'
-import type { ReplicaId } from '../../../../src/library/replication/consensus/replica-id.js'
-import { decodeHistory } from '../../../../src/library/replication/consensus/stored-history.js'
-import { compareLogs, NO_TERM, type Term } from '../../../../src/library/replication/consensus/term.js'
-import type { StateDirectory } from '../../../../src/library/replication/majority/replica.js'
-import { restoredImage } from '../../../../src/library/replication/majority/restored.js'
+import type { LogBound } from '../../../../src/replication/consensus/journal.js'
+import type { ReplicaId } from '../../../../src/replication/consensus/replica-id.js'
+import { decodeHistory } from '../../../../src/replication/consensus/stored-history.js'
+import { compareLogs, NO_TERM, type Term } from '../../../../src/replication/consensus/term.js'
+import type { StateDirectory } from '../../../../src/replication/majority/replica.js'
+import { restoredImage } from '../../../../src/replication/majority/restored.js'
 import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
 import { privateMember, type ReplicaCode } from './code.js'
 import type { DiskChange } from './inputs.js'

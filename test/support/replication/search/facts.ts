@@ -1,8 +1,8 @@
 // What the checker learns from a process: its elections, entries, commits, disk writes and replies.
 
-import type { Member } from '../../../../src/library/core/events.js'
-import type { LogBound } from '../../../../src/library/replication/consensus/journal.js'
-import type { Term } from '../../../../src/library/replication/consensus/term.js'
+import type { Member } from '../../../../src/connection/core/events.js'
+import type { LogBound } from '../../../../src/replication/consensus/journal.js'
+import type { Term } from '../../../../src/replication/consensus/term.js'
 import type { Message } from './inputs.js'
 
 interface Decision {

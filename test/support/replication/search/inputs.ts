@@ -3,15 +3,15 @@
 
 import { earlyKindOf } from '../../../../src/base/wire/cpg-safety-ipc.js'
 import type { HostReport } from '../../../../src/base/wire/host-report.js'
-import type { Member } from '../../../../src/library/core/events.js'
+import type { Member } from '../../../../src/connection/core/events.js'
 import {
   decodeViewMessage,
   type RingId,
   ViewMessage,
-} from '../../../../src/library/replication/consensus/confirmed/messages.js'
-import type { StoredStateFacts } from '../../../../src/library/replication/consensus/context.js'
-import { decodeGroupMessage, GroupMessage } from '../../../../src/library/replication/consensus/messages.js'
-import type { Term } from '../../../../src/library/replication/consensus/term.js'
+} from '../../../../src/replication/consensus/confirmed/messages.js'
+import type { StoredStateFacts } from '../../../../src/replication/consensus/context.js'
+import { decodeGroupMessage, GroupMessage } from '../../../../src/replication/consensus/messages.js'
+import type { Term } from '../../../../src/replication/consensus/term.js'
 
 /** The settings with which a process starts, where they differ from those of its mode. */
 export interface Launch {

@@ -1,8 +1,8 @@
 // Reads and observes the log of a replica of any release. Up to 0.4.0, the kernel was a part of the core's `memory`.
 
-import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
-import type { Kernel } from '../../../../src/library/replication/consensus/kernel/kernel.js'
-import { EntryKind, type LogEntry } from '../../../../src/library/replication/consensus/log.js'
+import type { ConsensusCore } from '../../../../src/replication/consensus/core.js'
+import type { Kernel } from '../../../../src/replication/consensus/kernel/kernel.js'
+import { EntryKind, type LogEntry } from '../../../../src/replication/consensus/log.js'
 
 type Methods = Record<string, (entry: LogEntry, ...rest: unknown[]) => void>
 

@@ -5,7 +5,7 @@ import {
   ELECTION_TIMEOUT_TICKS,
   SNAPSHOT_TIMEOUT_TICKS,
   TIMEOUT_RESET_TICKS,
-} from '../../../../src/library/replication/consensus/election-timeout.js'
+} from '../../../../src/replication/consensus/election-timeout.js'
 import type { ReplicaCode } from './code.js'
 import { MODES, onFiveNodes } from './modes.js'
 import { Script } from './script.js'

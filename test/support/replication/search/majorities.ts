@@ -2,8 +2,8 @@
 // not only after the further faults that would lose a write. In: facts. The value is immutable. It follows from the
 // states of the processes, so the search does not hash it.
 
-import { compareLogs, compareTerms, NO_TERM } from '../../../../src/library/replication/consensus/term.js'
-import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { compareLogs, compareTerms, NO_TERM } from '../../../../src/replication/consensus/term.js'
+import { majorityOf } from '../../../../src/replication/consensus/voters.js'
 import type { Commit, Election, Stored } from './facts.js'
 import { termText } from './inputs.js'
 

@@ -1,7 +1,7 @@
 // The choices of a search, apart from the default step: delays, timers, calls, faults, and the ends of faults. The
 // assumptions of each mode restrict the faults here. The checker knows of no exceptions.
 
-import { majorityOf } from '../../../../src/library/replication/consensus/voters.js'
+import { majorityOf } from '../../../../src/replication/consensus/voters.js'
 import { checkMajority, checkRecovery, healthyMajority } from './availability.js'
 import { Cluster, type Setup } from './cluster.js'
 import { DEPART, inputOf, type Message, READ, REPORT_TIMEOUT, TICK, TIMEOUT } from './inputs.js'

@@ -3,7 +3,7 @@
 // has at least the messages that any replica has read as safe. Arrays are replaced, never changed, so a copy is cheap.
 
 import { isDirectReceipt } from '../../../../src/base/wire/cpg-safety-ipc.js'
-import type { Member } from '../../../../src/library/core/events.js'
+import type { Member } from '../../../../src/connection/core/events.js'
 import { asOrderedReport } from '../../../../src/sim/replicas/direct-reports.js'
 import type { Hasher } from './hash.js'
 import { type Input, inputOf, type Message, messageOf, TORN } from './inputs.js'

@@ -2,12 +2,12 @@
 // machine records the commands that it has applied. Out: messages, and facts for the checker.
 
 import assert from 'node:assert/strict'
-import type { Member, MemberChange } from '../../../../src/library/core/events.js'
-import { includesMember } from '../../../../src/library/core/members.js'
-import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
-import { EntryKind } from '../../../../src/library/replication/consensus/log.js'
-import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
-import type { MajorityReplica } from '../../../../src/library/replication/majority/replica.js'
+import type { Member, MemberChange } from '../../../../src/connection/core/events.js'
+import { includesMember } from '../../../../src/connection/core/members.js'
+import type { ConsensusCore } from '../../../../src/replication/consensus/core.js'
+import { EntryKind } from '../../../../src/replication/consensus/log.js'
+import { FIRST_WITNESS } from '../../../../src/replication/consensus/replica-id.js'
+import type { MajorityReplica } from '../../../../src/replication/majority/replica.js'
 import { privateMember, type ReplicaCode } from './code.js'
 import { DaemonStats } from './daemon-stats.js'
 import { ProcessDisk, type Remains } from './disk.js'

@@ -1,7 +1,7 @@
 // The view of a running process from outside: for the scheduler, the checker and the scenarios.
 
-import type { ConsensusCore } from '../../../../src/library/replication/consensus/core.js'
-import type { MajorityReplica } from '../../../../src/library/replication/majority/replica.js'
+import type { ConsensusCore } from '../../../../src/replication/consensus/core.js'
+import type { MajorityReplica } from '../../../../src/replication/majority/replica.js'
 import type { DaemonStats } from './daemon-stats.js'
 import type { ProcessDisk } from './disk.js'
 import { kernelOf } from './kernel-access.js'

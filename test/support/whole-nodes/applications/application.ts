@@ -2,9 +2,9 @@
 // processes, and the operator's changes. Out: instances, and checks of what they report and of why they end.
 
 import { basename } from 'node:path'
-import type { ReplicaOptions } from '../../../../src/library/replication/replicate.js'
-import { applicationDiskOf, defaultFolderIn } from '../../../../src/library/replication/storage/default-folder.js'
-import type { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
+import type { ReplicaOptions } from '../../../../src/replication/replicate.js'
+import { applicationDiskOf, defaultFolderIn } from '../../../../src/replication/storage/default-folder.js'
+import type { ReplicaDirectory } from '../../../../src/replication/storage/directory.js'
 import type { Client, Host } from '../../coordination/history/deployment.js'
 import type { ApplicationSetup } from '../../coordination/history/setup.js'
 import type { Stage } from '../../coordination/history/stage.js'

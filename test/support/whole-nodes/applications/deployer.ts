@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict'
 import { CsError } from '../../../../src/base/cs-errors.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
-import type { Verification } from '../../../../src/library/replication/verifier.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import type { Verification } from '../../../../src/replication/verifier.js'
 import type { Host } from '../../coordination/history/deployment.js'
 import type { Stage } from '../../coordination/history/stage.js'
 import type { Operator } from '../operations/operator.js'

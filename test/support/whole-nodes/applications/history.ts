@@ -2,7 +2,7 @@
 // seed draws its options, its state machine, the procedures and their timing. In: a seed. Out: counts. Throws an
 // AssertionError when a promise of "Replicated state" in docs/reference/library.md is broken.
 
-import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
+import { ReplicaDirectory } from '../../../../src/replication/storage/directory.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import { Faults } from '../../coordination/history/faults.js'
 import { PLAIN_ENGINE } from '../../coordination/history/fixture.js'

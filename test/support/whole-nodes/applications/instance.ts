@@ -1,9 +1,9 @@
 // One call of `replicate()` or `witness()` in the process of a node, and its clients. In: the code that is deployed on
 // its host. Out: commands, their outcomes for the ledger, and what the replica has reported.
 
-import { ClusterError } from '../../../../src/library/core/errors.js'
-import { type Replica, type ReplicaOptions, replicate } from '../../../../src/library/replication/replicate.js'
-import { type Witness, witness } from '../../../../src/library/replication/witness.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import { type Replica, type ReplicaOptions, replicate } from '../../../../src/replication/replicate.js'
+import { type Witness, witness } from '../../../../src/replication/witness.js'
 import type { Client } from '../../coordination/history/deployment.js'
 import type { Stage } from '../../coordination/history/stage.js'
 import type { Ledger } from './ledger.js'

@@ -9,7 +9,7 @@ import type {
   Snapshot,
   SnapshotMeta,
   StateMachine,
-} from '../../../../src/library/replication/application/types.js'
+} from '../../../../src/replication/application/types.js'
 import type { Stage } from '../../coordination/history/stage.js'
 import type { Ledger } from './ledger.js'
 

@@ -2,7 +2,7 @@
 // starts while all replicas are ready.
 
 import assert from 'node:assert/strict'
-import { ClusterError } from '../../../../src/library/core/errors.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
 import type { Code, Site } from './application.js'
 import type { Deployer } from './deployer.js'
 import { MISHAPS } from './mishaps.js'

@@ -3,8 +3,8 @@
 // stays at the hold of any voter, and only a process that has stalled is accused of that.
 
 import assert from 'node:assert/strict'
-import { ClusterError } from '../../../../src/library/core/errors.js'
-import { FEATURE_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import { FEATURE_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import type { Client, Host } from '../../coordination/history/deployment.js'
 import type { Stage } from '../../coordination/history/stage.js'
 

@@ -2,7 +2,7 @@
 // quorum. The seed draws the settings, the procedures, their nodes and their timing. In: a seed. Out: counts. Throws an
 // AssertionError when a promise of docs/reference/voters.md, docs/how-to/two-nodes.md or upgrade.md is broken.
 
-import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import { Prng } from '../../../../src/sim/prng.js'
 import { type EngineSetup, type Focus, PROCEDURES, type ProcedureName } from '../../coordination/history/setup.js'
 import { Stage, type Tell } from '../../coordination/history/stage.js'

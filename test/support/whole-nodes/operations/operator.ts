@@ -2,8 +2,8 @@
 // make a process busy, or end the ring. A node that starts may have lost its hold on the feature level.
 
 import assert from 'node:assert/strict'
-import { ClusterError } from '../../../../src/library/core/errors.js'
-import { holdServices } from '../../../../src/library/operations/services.js'
+import { ClusterError } from '../../../../src/connection/core/errors.js'
+import { holdServices } from '../../../../src/node/operations/services.js'
 import { describe, type Host } from '../../coordination/history/deployment.js'
 import type { Stage } from '../../coordination/history/stage.js'
 import { Audit, SERVE_MS } from './audit.js'

@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import * as released from '../../../../src/base/wire/released-sentences.js'
-import { callFailureOf, errorOfCallFailure } from '../../../../src/library/call-protocol/messages.js'
-import { decodeFrame, encodeFrame } from '../../../../src/library/coordination/common/server-frames.js'
+import { callFailureOf, errorOfCallFailure } from '../../../../src/connection/call-protocol/messages.js'
 import {
   conditionOf,
   NoQuorumError,
@@ -12,7 +11,8 @@ import {
   unknownWithoutQuorum,
   WriteSkippedError,
   withCondition,
-} from '../../../../src/library/core/errors.js'
+} from '../../../../src/connection/core/errors.js'
+import { decodeFrame, encodeFrame } from '../../../../src/coordination/server-connection/server-frames.js'
 
 const ERRORS = {
   grants_paused: 'no lock is granted until holders from before a restart have timed out',

@@ -4,11 +4,11 @@ import { describe, it } from 'node:test'
 import { Errno } from '../../../../src/base/sys/errno.js'
 import { eventLine } from '../../../../src/cli/notifyd/events.js'
 import { ClusterWatch, type FollowedMap, WatchError } from '../../../../src/cli/notifyd/watch.js'
+import type { MapChange } from '../../../../src/connection/core/cmap.js'
+import { ConnectionError, ConnectionLostError } from '../../../../src/connection/core/errors.js'
+import { EventStream } from '../../../../src/connection/core/event-stream.js'
+import type { QuorumTrackEvent } from '../../../../src/connection/core/quorum.js'
 import type { MapValue } from '../../../../src/engine/config/map.js'
-import type { MapChange } from '../../../../src/library/core/cmap.js'
-import { ConnectionError, ConnectionLostError } from '../../../../src/library/core/errors.js'
-import { EventStream } from '../../../../src/library/core/event-stream.js'
-import type { QuorumTrackEvent } from '../../../../src/library/core/quorum.js'
 
 const text = (value: string): MapValue => ({ type: 'str', value })
 const bit = (value: number): MapValue => ({ type: 'u8', value })

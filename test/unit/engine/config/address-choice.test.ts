@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AddressChoice, FLOATING_LIFETIME_MAX_SECONDS } from '../../../../src/engine/config/address-choice.js'
 import type { HostInterface } from '../../../../src/engine/config/localnode.js'
-import { nextLifetime } from '../../../../src/library/availability/agent/addresses/address-lifetime.js'
+import { nextLifetime } from '../../../../src/failover/agent/addresses/address-lifetime.js'
 
 function at(last: number, more: Partial<HostInterface> = {}): HostInterface {
   return { name: 'eth0', family: 4, address: `10.0.0.${last}`, prefix: 24, ...more }

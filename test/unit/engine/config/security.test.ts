@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { whyClearText } from '../../../../src/engine/config/clear-text.js'
 import type { LoadOptions } from '../../../../src/engine/config/index.js'
 import { rereadConfiguration } from '../../../../src/engine/config/reload.js'
-import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
+import { startConfiguration, startNode } from '../../../../src/node/startup/start.js'
 import { configured, fakeHost, firstProblem, loadText } from '../../../support/engine/config-host.js'
 
 const KEY = `key: ${'k'.repeat(128)}`

@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { inlineEnvironment } from '../../../../src/connection/embedded/inline-environment.js'
 import { ClusterNode } from '../../../../src/engine/node/node.js'
-import { inlineEnvironment } from '../../../../src/library/embedded/inline-environment.js'
 import { liveMap, nodeConfig } from '../../../../src/runtime/executive/setup.js'
 import { testSetup } from '../../../../src/testing/test-node.js'
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ServicesMajority } from '../../../../src/engine/node/services-majority.js'
 import { LiveMap } from '../../../../src/engine/services/cmap/live-map.js'
-import { replicasGroup } from '../../../../src/library/replication/presence.js'
+import { replicasGroup } from '../../../../src/replication/presence.js'
 
 /** Nodes 1 to 3 vote, and node 4 does not. */
 function majorityOf(replicas: readonly number[], quorum: Record<string, string> = {}) {

@@ -7,11 +7,7 @@ import { DIRECT_RECEIPT_BYTES_MAX, DIRECT_RECEIPT_TYPE } from '../../../../src/b
 import { KEPT_FOR_DIRECT_MAX } from '../../../../src/engine/services/cpg/safe-delivery.js'
 import { CpgPartial } from '../../../../src/engine/services/cpg/types.js'
 import { LOOPBACKS_MAX, ROUNDS_MAX } from '../../../../src/engine/services/cpg/unordered.js'
-import {
-  encodeViewMessage,
-  NO_VIEW,
-  ViewMessage,
-} from '../../../../src/library/replication/consensus/confirmed/messages.js'
+import { encodeViewMessage, NO_VIEW, ViewMessage } from '../../../../src/replication/consensus/confirmed/messages.js'
 import { CpgClient } from '../../../support/engine/cpg-client.js'
 import { FakeCluster, type Ring } from '../../../support/engine/fake-ring.js'
 import { type ServiceNode, startNode } from '../../../support/engine/service-node.js'

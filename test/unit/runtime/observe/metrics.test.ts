@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { standingOf } from '../../../../src/library/health/standing.js'
+import { standingOf } from '../../../../src/node/health/standing.js'
 import { metricsText } from '../../../../src/runtime/observe/metrics.js'
 import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'

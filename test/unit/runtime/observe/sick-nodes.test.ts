@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { standingOf } from '../../../../src/library/health/standing.js'
+import { standingOf } from '../../../../src/node/health/standing.js'
 import { explainLinks } from '../../../../src/runtime/observe/explain-links.js'
 import { MEMBERSHIP_SCHEMA, type MembershipRecord } from '../../../../src/runtime/observe/membership-record.js'
 import { metricsText } from '../../../../src/runtime/observe/metrics.js'

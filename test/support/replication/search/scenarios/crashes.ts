@@ -2,7 +2,7 @@
 // (docs/internals/replication): the replicas ask for a forced recovery only for a state that is worth one; they report
 // a state that has been emptied; and without a partition, they give up no write that a running replica has.
 
-import { decodeGroupMessage, GroupMessage } from '../../../../../src/library/replication/consensus/messages.js'
+import { decodeGroupMessage, GroupMessage } from '../../../../../src/replication/consensus/messages.js'
 import { waitFor } from '../availability.js'
 import { Violation } from '../checker.js'
 import type { Fact, Passed } from '../facts.js'

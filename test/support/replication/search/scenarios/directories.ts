@@ -2,7 +2,7 @@
 // (docs/internals/replication/recovery.md): no acknowledged write is lost, and no empty state starts while a voter is
 // known to have a stored one.
 
-import { FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/feature-rules.js'
+import { FEATURE_LEVEL } from '../../../../../src/replication/consensus/feature-rules.js'
 import { Violation } from '../checker.js'
 import type { Commit, Fact } from '../facts.js'
 import { type Input, inputOf } from '../inputs.js'

@@ -6,7 +6,7 @@ import {
   FEATURE_LEVEL,
   LOWEST_RUNNING_LEVEL,
   V0_5_LEVEL,
-} from '../../../../../src/library/replication/consensus/feature-rules.js'
+} from '../../../../../src/replication/consensus/feature-rules.js'
 import { waitFor } from '../availability.js'
 import { Violation } from '../checker.js'
 import type { Fact } from '../facts.js'

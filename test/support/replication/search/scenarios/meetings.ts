@@ -3,7 +3,7 @@
 // writes is overwritten, the side that the manual names keeps working, and the replicas of the other one halt.
 
 import { ERROR_SENTENCES } from '../../../../../src/base/wire/released-sentences.js'
-import { majorityOf } from '../../../../../src/library/replication/consensus/voters.js'
+import { majorityOf } from '../../../../../src/replication/consensus/voters.js'
 import { checkService, waitFor } from '../availability.js'
 import { Violation } from '../checker.js'
 import type { Fact } from '../facts.js'

@@ -2,10 +2,10 @@
 // further faults that would lose a write. A message that counts as safe has reached all members, and all deliver it in
 // that view. No view id is used twice, and a command of a removed replica is void.
 
-import type { Member } from '../../../../../src/library/core/events.js'
-import { includesMember } from '../../../../../src/library/core/members.js'
-import { decodeGroupMessage, GroupMessage } from '../../../../../src/library/replication/consensus/messages.js'
-import { compareTerms, type Term } from '../../../../../src/library/replication/consensus/term.js'
+import type { Member } from '../../../../../src/connection/core/events.js'
+import { includesMember } from '../../../../../src/connection/core/members.js'
+import { decodeGroupMessage, GroupMessage } from '../../../../../src/replication/consensus/messages.js'
+import { compareTerms, type Term } from '../../../../../src/replication/consensus/term.js'
 import { Violation } from '../checker.js'
 import type { Fact, Passed } from '../facts.js'
 import { describeInput, type Input, type Message } from '../inputs.js'

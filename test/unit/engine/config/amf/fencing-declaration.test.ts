@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { missingFencing, unfencedNodes } from '../../../../../src/engine/config/amf/fencing-declaration.js'
-import { loadAmfModel, type ModelSource } from '../../../../../src/library/availability/agent/model-source.js'
-import { asReplicated } from '../../../../../src/library/availability/manager/plain-text.js'
+import { loadAmfModel, type ModelSource } from '../../../../../src/failover/agent/model-source.js'
+import { asReplicated } from '../../../../../src/failover/manager/plain-text.js'
 import { amfText } from '../../../../support/availability/amf-models.js'
 
 const ADDRESS = 'address = 192.0.2.100/24'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { allUnits } from '../../../../../src/engine/config/amf/model.js'
 import { isProbed } from '../../../../../src/engine/config/amf/probe-default.js'
-import { loadAmfModel, type ModelSource } from '../../../../../src/library/availability/agent/model-source.js'
+import { loadAmfModel, type ModelSource } from '../../../../../src/failover/agent/model-source.js'
 import { amfText } from '../../../../support/availability/amf-models.js'
 
 const SCRIPTS = 'start = /a\nstop = /b'

@@ -6,7 +6,7 @@ import { agentRunner } from '../../../../../src/cli/run-agent.js'
 import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { joinWords, splitWords } from '../../../../../src/engine/config/amf/words.js'
-import { describeServices } from '../../../../../src/library/availability/manager/model/describe-services.js'
+import { describeServices } from '../../../../../src/failover/manager/model/describe-services.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
 
 const file = (lines: string, more = '') => `service = s {\nnodes = n1 n2\ncomponent = c {\n${lines}\n}\n}\n${more}`

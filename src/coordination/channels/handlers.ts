@@ -1,0 +1,117 @@
+// The calls of channels (spec: coordination-calls 6). The coordination server is the member of the channel's group.
+
+import type { CallTable } from '../../connection/call-protocol/session.js'
+import { FeatureKey } from '../../connection/core/context.js'
+import type { ClusterHandle } from '../../connection/core/handle.js'
+import { checkBoolean } from '../../connection/core/validation/arguments.js'
+import { checkName } from '../../connection/core/validation/values.js'
+import { checkTime } from '../../connection/core/validation/wait-options.js'
+import {
+  CALL_VALUES,
+  type CallValue,
+  checkCallValue,
+  defineCall,
+  HANDLE_CHECKS,
+  type HandleArguments,
+} from '../calls/define.js'
+import { ConnectionShare } from '../calls/share.js'
+import { CallStream } from '../calls/streams.js'
+import { LateHeartbeats } from '../sessions/late-heartbeats.js'
+import { EventChannel } from './api.js'
+import { reserveChannel } from './channel-limits.js'
+import { PublicationQueue } from './publication-queue.js'
+import { channelsOf } from './replica.js'
+
+const PUBLICATIONS = new FeatureKey<PublicationQueue>()
+const GAP_STREAMS = new FeatureKey<Set<CallStream>>()
+
+/** The subscriptions that are notified of each new ring, because events may have been published beyond the old one. */
+function gapStreamsOf(cluster: ClusterHandle): Set<CallStream> {
+  return cluster.context.feature(GAP_STREAMS, () => {
+    const streams = new Set<CallStream>()
+    cluster.on('ring', () => {
+      for (const stream of streams) stream.push({ isGap: true })
+    })
+    return streams
+  })
+}
+
+/** Ends its subscriptions when it closes, whether or not other clients have the channel open. */
+class ServedChannel extends EventChannel<CallValue> {
+  readonly streams = new Set<CallStream>()
+  onClosed: (() => void) | undefined
+  nextDelivery: (() => Promise<void>) | undefined
+  /** A close must not overtake it in the server's queue. */
+  lastPublication: Promise<void> | undefined
+
+  override async close(): Promise<void> {
+    for (const stream of this.streams) stream.stop()
+    await this.lastPublication
+    return super.close().finally(this.onClosed)
+  }
+}
+
+export const CHANNEL_CALLS: CallTable = {
+  ...defineCall<{ readonly name: string }>('channel.open', {
+    required: { name: checkName },
+    async run({ name }, { session }) {
+      const service = channelsOf(session.cluster).service
+      const release = reserveChannel(session, name)
+      const group = await service.open(name).catch(error => {
+        release()
+        throw error
+      })
+      const channel = new ServedChannel(service, name, CALL_VALUES, group)
+      channel.onClosed = release
+      channel.nextDelivery = () => service.nextDelivery(group)
+      return { handle: session.add(channel) }
+    },
+  }),
+  ...defineCall<HandleArguments & { readonly value: CallValue; readonly retainMs?: number | 'forever' }>(
+    'channel.publish',
+    {
+      required: { ...HANDLE_CHECKS, value: checkCallValue },
+      optional: { retainMs: (name, time) => time === 'forever' || checkTime(name, time) },
+      async run({ handle, value, retainMs: time }, { session }) {
+        const retainMs = time === 'forever' ? Number.POSITIVE_INFINITY : time
+        const { context } = session.cluster
+        const channel = session.get(handle, ServedChannel)
+        const publish = (): Promise<void> => channel.publish(value, retainMs === undefined ? {} : { retainMs })
+        // A retained event waits for the disks, which must delay no other.
+        const bytes = retainMs === undefined ? value.length : 0
+        const queued = context
+          .feature(PUBLICATIONS, () => new PublicationQueue())
+          .run(bytes, publish, channel.nextDelivery)
+        channel.lastPublication = queued.catch(() => {})
+        await queued
+        LateHeartbeats.of(context).published()
+      },
+    },
+  ),
+  ...defineCall<HandleArguments & { readonly retained?: boolean; readonly gaps?: boolean }>('channel.subscribe', {
+    required: HANDLE_CHECKS,
+    optional: { retained: checkBoolean, gaps: checkBoolean },
+    async run({ handle, retained = false, gaps }, { session }) {
+      const channel = session.get(handle, ServedChannel)
+      const createSink = (what: string, onStop: () => Promise<void>): CallStream => {
+        const stream: CallStream = CallStream.creator(session)(what, () => {
+          channel.streams.delete(stream)
+          if (gaps) gapStreamsOf(session.cluster).delete(stream)
+          return onStop()
+        })
+        channel.streams.add(stream)
+        if (gaps) gapStreamsOf(session.cluster).add(stream)
+        return stream
+      }
+      return {
+        handle: session.add(
+          await channel.subscribeWith(createSink, { retained }, ConnectionShare.of(session).scanTurn),
+        ),
+      }
+    },
+  }),
+  ...defineCall<HandleArguments>('channel.clear', {
+    required: HANDLE_CHECKS,
+    run: ({ handle }, { session }) => session.get(handle, ServedChannel).clear(),
+  }),
+}

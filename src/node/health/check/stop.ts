@@ -1,0 +1,181 @@
+// `corosync-explain health --without NODE`: whether the other nodes would keep quorum, and all replicated state its
+// majority, if one node stopped now. In: a session and a node. Out: findings about that stop, and no others.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { linesByText } from '../../../coordination/service/service-status.js'
+import type { MemberReport } from '../../../runtime/observe/member-report.js'
+import { REPLICA_PREFIX } from '../../../runtime/observe/metrics.js'
+import { ringStallText } from '../../../runtime/observe/ring-stall.js'
+import type { NodelistEntry } from '../explain/listed-nodes.js'
+import type { PartitionFacts } from '../explain/quorum.js'
+import { ExplainError, type ExplainSession } from '../explain/session.js'
+import { uncoveredOf } from './application-findings.js'
+import { type ClusterView, knownNodes, nodesOf, readClusterView, wordFor } from './cluster-view.js'
+import { doubtOfDevice } from './device-evidence.js'
+import { type Finding, type HealthResult, healthResult } from './findings.js'
+import { SEE_MEMBERSHIP } from './ring-findings.js'
+import { nodesWithState, replicaNodes, type ServiceChecks, type StopVerdict } from './service-findings.js'
+
+const VOTE_SETTINGS = /^quorum\.(provider|two_node|auto_tie_breaker|auto_tie_breaker_node|device\.votes)$/
+const KEEP_RUNNING = 'keep it running; corosync-explain health shows whether a fault is the cause'
+
+export async function checkStop(
+  session: ExplainSession,
+  services: ServiceChecks,
+  node: number | string,
+): Promise<HealthResult> {
+  const began = performance.now()
+  const nodeId = findNode(await knownNodes(session), node, session.prefix)
+  const [view, judged] = await Promise.all([readClusterView(session), services.stopVerdicts(nodeId)])
+  const applications = judged.filter(({ service }) => service.startsWith(REPLICA_PREFIX))
+  const verdicts = judged.filter(verdict => !applications.includes(verdict))
+  const { quorum, members, silent, stallMs } = view
+  const without = `without ${nodesOf(view, [nodeId])}`
+  const finding = (status: Finding['status'], kind: Finding['kind'], text: string, remedy: string): Finding => ({
+    status,
+    kind,
+    nodeIds: [nodeId],
+    summary: `${without}, ${text}`,
+    remedy,
+  })
+  if (quorum === undefined || view.forming !== undefined) {
+    return healthResult([
+      finding('unknown', 'ring', 'quorum is unknown, because a new ring is forming', SEE_MEMBERSHIP),
+    ])
+  }
+  const others = members.filter(member => member !== nodeId && !silent.includes(member))
+  const findings: Finding[] = []
+  const lack = whyNoQuorum(view, quorum, others)
+  const frozen = silent.filter(member => member !== nodeId)
+  if (lack !== undefined) {
+    const ignored = frozen.length === 0 ? '' : `; ${nodesOf(view, frozen)} did not answer`
+    findings.push(finding('critical', 'quorum', lack + ignored, KEEP_RUNNING))
+  } else if (stallMs !== undefined && others.some(member => !view.reports.has(member))) {
+    findings.push(finding('unknown', 'ring', `quorum is unknown, because ${ringStallText(stallMs)}`, SEE_MEMBERSHIP))
+  } else if (members.includes(nodeId) && haveOtherQuorumSettings(view)) {
+    findings.push(
+      finding('unknown', 'settings', 'quorum is unknown, because the nodes differ in its settings', KEEP_RUNNING),
+    )
+  }
+  const replicas = await replicaNodes(session)
+  const lines = (majority: StopVerdict['majority']): string =>
+    linesByText(verdicts.filter(one => one.majority === majority).map(one => [one.service, one.reason ?? ''])).join(
+      '; ',
+    )
+  const [lost, undecided] = [lines('lost'), lines('unknown')]
+  if (lost !== '') {
+    findings.push(
+      finding('critical', 'services', `the coordination services would lack a working majority: ${lost}`, KEEP_RUNNING),
+    )
+  }
+  for (const { service, majority, reason } of applications) {
+    if (majority === 'lost')
+      findings.push(
+        finding('critical', 'replicas', `${service} would lack a working majority: ${reason}`, KEEP_RUNNING),
+      )
+    else if (majority === 'unknown')
+      findings.push(finding('unknown', 'replicas', `the majority of ${service} is unknown: ${reason}`, KEEP_RUNNING))
+  }
+  const unwritable = neededUnwritable(view, others)
+  if (replicas.size > 0 && unwritable.length > 0) {
+    const text = `the coordination services would need ${nodesOf(view, unwritable)}, where no file can be created`
+    findings.push(finding('critical', 'storage', text, KEEP_RUNNING))
+  }
+  const isUnknown = 'the majority of the coordination services is unknown'
+  if (undecided !== '') findings.push(finding('unknown', 'services', `${isUnknown}: ${undecided}`, KEEP_RUNNING))
+  const unjudged = [...replicas].find(([name]) => !verdicts.some(({ service }) => service === name))
+  if (unjudged !== undefined) {
+    const remedy = `run this check beside one; the replicas are on ${nodesOf(view, unjudged[1])}`
+    const text = `${isUnknown}, because no coordination server of 0.5.0 or later answers on this host`
+    findings.push(finding('unknown', 'services', text, remedy))
+  }
+  if (replicas.size === 0 && verdicts.length === 0 && (await nodesWithState(session)).length > 0) {
+    findings.push(finding('critical', 'services', 'the coordination services would be down, as now', KEEP_RUNNING))
+  }
+  const reliesOnDevice = lack === undefined && whyNoQuorum(view, quorum, others, false) !== undefined
+  const doubt = reliesOnDevice && findings.length === 0 ? await doubtOfDevice(session, view, others, began) : undefined
+  if (doubt !== undefined) {
+    const text = `quorum would depend on the quorum device, but ${doubt}`
+    findings.push(finding('unknown', 'quorum_device', text, 'keep it running, and run corosync-qdevice-tool -s there'))
+  }
+  const kept = [
+    `${nodesOf(view, others)} would ${quorum.provider === '' ? 'continue' : 'keep quorum'}`,
+    reliesOnDevice ? ' with the vote of the quorum device' : '',
+    verdicts.length > 0 ? ', and the coordination services would keep their majority' : '',
+    ...applications.map(({ service }) => `; ${service} would keep its majority`),
+  ]
+  const names = applications.map(({ service }) => service)
+  return healthResult(findings, `${without}, ${kept.join('')}`, await uncoveredOf(session, services.uncovered, names))
+}
+
+/** The remaining voters with an unwritable folder, unless the others are a majority. A stop causes an election. */
+function neededUnwritable({ known, reports }: ClusterView, others: readonly number[]): readonly number[] {
+  const voters = known.filter(({ isVoter }) => isVoter).map(({ nodeId }) => nodeId)
+  const remaining = others.filter(nodeId => voters.includes(nodeId))
+  const unwritable = remaining.filter(nodeId => reports.get(nodeId)?.unwritableFolder !== undefined)
+  return 2 * (remaining.length - unwritable.length) > voters.length ? [] : unwritable
+}
+
+/** The prediction uses the settings of the queried node, but each of the others decides by its own. */
+function haveOtherQuorumSettings({ reports }: ClusterView): boolean {
+  const textOf = ({ settings = {} }: MemberReport): string =>
+    `${Object.entries(settings)
+      .filter(([name]) => VOTE_SETTINGS.test(name))
+      .sort()}`
+  return new Set([...reports.values()].map(textOf)).size > 1
+}
+
+/** A number is an id; other text is a name or an address. */
+function findNode(known: readonly NodelistEntry[], node: number | string, prefix: string): number {
+  const matches = ({ nodeId, name, addresses }: NodelistEntry): boolean =>
+    typeof node === 'number'
+      ? nodeId === node
+      : [name, ...addresses].some(one => one?.toLowerCase() === node.toLowerCase())
+  const [found, second] = known.filter(matches)
+  if (found !== undefined && second === undefined) return found.nodeId
+  const all = nodesOf(
+    { known },
+    known.map(({ nodeId }) => nodeId),
+  )
+  throw new ExplainError(CsError.INVALID_PARAM, `${prefix}'${node}' names ${found ? 'several' : 'none'} of ${all}`)
+}
+
+/** Undefined if each of these nodes would be quorate in a ring of exactly them. */
+export function whyNoQuorum(
+  view: Pick<ClusterView, 'known'>,
+  quorum: PartitionFacts,
+  others: readonly number[],
+  countsDevice = true,
+): string | undefined {
+  const { provider, quorate, votes, members } = quorum
+  if (others.length === 0) return 'no node would be left'
+  if (provider === '') return undefined
+  const who = nodesOf(view, others)
+  if (!quorate) return `${who} would have no quorum, as now`
+  if (others.length === members.length) return undefined
+  // Dynamic voting: a majority of the last primary component stays primary.
+  if (votes === undefined) return 2 * others.length > members.length ? undefined : `${who} would lose quorum`
+  const { features, expected, deciding, device } = votes
+  // A node counts the device's votes only if they are cast for that node itself.
+  const isCast = countsDevice && hasDevice(quorum, others)
+  const total = votesOf(quorum, others) + (isCast ? (device?.votes ?? 0) : 0)
+  const needed = features.twoNode && others.length + (isCast ? 1 : 0) <= 2 ? 1 : votes.needed
+  if (total >= needed) return undefined
+  const isTie = total === Math.floor(expected / 2) && members.length - others.length < needed
+  const decider = deciding.find(nodeId => members.includes(nodeId))
+  if (isTie && decider !== undefined && others.includes(decider)) return undefined
+  const lacking = (votes.withoutDevice ?? []).map(({ nodeId }) => nodeId).filter(nodeId => others.includes(nodeId))
+  const cause =
+    lacking.length === 0
+      ? ''
+      : `, because ${nodesOf(view, lacking)} ${wordFor(lacking, 'lacks', 'lack')} the vote of the quorum device`
+  return `${who} would lose quorum, with ${total} of the ${needed} votes needed${cause}`
+}
+
+function votesOf({ memberVotes }: PartitionFacts, nodeIds: readonly number[]): number {
+  return nodeIds.reduce((sum, nodeId) => sum + (memberVotes.get(nodeId)?.votes ?? 0), 0)
+}
+
+function hasDevice({ memberVotes }: PartitionFacts, nodeIds: readonly number[]): boolean {
+  return nodeIds.every(nodeId => memberVotes.get(nodeId)?.device.castsVote === true)
+}
