@@ -2,8 +2,9 @@
 // cluster. Out: warnings, a refusal, or what the new model does.
 
 import { resolve } from 'node:path'
+import { CsError } from '../base/cs-errors.js'
 import { escapeControls } from '../base/printable.js'
-import { quorumFailureOf } from '../connection/core/errors.js'
+import { ClusterError, quorumFailureOf } from '../connection/core/errors.js'
 import { readNodeKeys } from '../connection/core/nodelist/node-keys.js'
 import { fixedInterfaces, type HostNetwork, newAddresses } from '../engine/config/amf/check-addresses.js'
 import { checkHost, textOf } from '../engine/config/amf/check-host.js'
@@ -14,18 +15,18 @@ import { isProbed } from '../engine/config/amf/probe-default.js'
 import { parseIp } from '../engine/config/ip.js'
 import { isOnAnotherHost } from '../failover/agent/addresses/address-duplicates.js'
 import { managerChanges } from '../failover/agent/manager-changes.js'
-import { type AmfService, amfServiceOf } from '../failover/agent/manager-service.js'
+import { type AmfService, amfServiceOf, COPY_WAIT_MS } from '../failover/agent/manager-service.js'
 import { loadAmfModel } from '../failover/agent/model-source.js'
 import type { Availability } from '../failover/api.js'
 import { type AmfOverview, nameInDn, type ServiceInstanceInfo } from '../failover/manager/explanations/overview.js'
 import { Maintenance } from '../failover/manager/maintenance.js'
 import { AmfManager } from '../failover/manager/manager.js'
 import { Catalog, unitDnOf } from '../failover/manager/model/catalog.js'
-import { digestOf } from '../failover/manager/model/model-copies.js'
+import { differingFiles, digestOf } from '../failover/manager/model/model-copies.js'
+import { missingCopiesText } from '../failover/manager/model/required-copies.js'
 import { hasOrders } from '../failover/manager/progress.js'
 import type { Cluster } from '../node/cluster/cluster.js'
 import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
-import { awaitFirstCopies, checkCopies, copiesAdvice } from './amf-copies.js'
 import { killLines } from './amf-kills.js'
 import { warnOfHotStandbysOnPair } from './amf-pair.js'
 import { tryPrograms } from './amf-program-trials.js'
@@ -243,4 +244,49 @@ async function unknownNodes(
   return unknown.map(
     ({ clusterNode }) => `the node '${clusterNode}' is not in the nodelist (it has ${listed.join(', ')})`,
   )
+}
+
+// On a ring without authentication, `corosync-amf load` needs the file on the nodes. In: the new model. Out: a failure
+// that names the nodes without it. `--force` cannot help, because those nodes would start nothing.
+
+/** `warn` is set for a dry run, which previews a file before it is copied. */
+async function checkCopies(
+  service: AmfService,
+  model: AmfModel,
+  file: string,
+  warn: ((line: string) => void) | undefined,
+): Promise<void> {
+  try {
+    await service.checkCopies(model)
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.number !== CsError.INVALID_PARAM) throw error
+    const reason = escapeControls(error.message)
+    if (warn === undefined)
+      throw new Failure(`corosync-amf: ${file} was not loaded, and nothing has changed: ${reason}`)
+    warn(`${file}: ${reason}`)
+  }
+}
+
+/** The nodes report their files only once the cluster has a model. */
+async function awaitFirstCopies(service: AmfService, file: string): Promise<void> {
+  if (!service.accepted.isRingOpen) return
+  let lacking: readonly number[] = []
+  for await (const { state } of managerChanges(service, AbortSignal.timeout(COPY_WAIT_MS))) {
+    if (state === undefined) continue
+    lacking = differingFiles(state)
+    const hasReported = (id: number): boolean =>
+      state.copies?.some(each => each.kind === 'file' && each.nodeId === id) === true
+    if (lacking.length === 0 && service.replica.cluster.members.every(hasReported)) return
+  }
+  const reason = missingCopiesText(lacking.map(id => `node id ${id}`))
+  if (reason !== undefined)
+    throw new Failure(`corosync-amf: ${file} is the first configuration of this cluster, but ${reason}`)
+}
+
+/** Empty unless a refused model is already the amf.conf of a node. */
+function copiesAdvice({ manager }: AmfService, model: AmfModel): string {
+  const copies = manager.state?.copies?.filter(({ kind, digest }) => kind === 'file' && digest === digestOf(model))
+  if (!copies?.length) return ''
+  const ids = copies.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
+  return `. It is also the amf.conf of node ${ids.join(', ')}: restore that, or a restart of all nodes may load it`
 }

@@ -5,9 +5,12 @@
 import type { CallClient } from '../connection/call-protocol/client.js'
 import type { CallMessage } from '../connection/call-protocol/messages.js'
 import type { ServedHistory } from '../connection/call-protocol/served-history.js'
-import type { DirectoryEntry, ServerDirectory } from '../connection/call-protocol/server-directory.js'
+import {
+  DIRECTORY_SERVERS_MAX,
+  type DirectoryEntry,
+  type ServerDirectory,
+} from '../connection/call-protocol/server-directory.js'
 import { endpointOf, parseServerAddress, type ServerAddress } from './addresses.js'
-import { learnedAddresses, learnFrom, NOTHING_LEARNED } from './learned-servers.js'
 import {
   confirmedHistory,
   type HistoryVerdict,
@@ -129,5 +132,38 @@ export class Contacts {
     const textOf = ({ servers, ca, learnServers }: ContactSettings): string =>
       JSON.stringify([servers, ca, learnServers])
     if (textOf(this.#settings) !== textOf(previous)) this.#changed()
+  }
+}
+
+// What a client keeps of the lists of servers that it is sent (spec: calls 5). In: messages, which may be malformed.
+// Out: plain data, and addresses that always use TLS.
+
+const NOTHING_LEARNED: ServerDirectory = { ringSeq: 0, servers: [] }
+
+/** Nodes that the message does not list are forgotten. */
+function learnFrom(known: ServerDirectory, { ringSeq, servers }: CallMessage): ServerDirectory {
+  if (!Array.isArray(servers)) return known
+  const entryOf = (entry: Partial<DirectoryEntry> | null): DirectoryEntry[] => {
+    const nodeId = entry?.nodeId
+    const address = entry?.address ?? known.servers.find(each => each.nodeId === nodeId)?.address
+    return typeof nodeId === 'number' && isTlsAddress(address) ? [{ nodeId, address }] : []
+  }
+  return {
+    ringSeq: typeof ringSeq === 'number' ? ringSeq : 0,
+    servers: servers.slice(0, DIRECTORY_SERVERS_MAX).flatMap(entryOf),
+  }
+}
+
+function learnedAddresses({ servers }: ServerDirectory): readonly ServerAddress[] {
+  return servers.map(({ address }) => parseServerAddress(address!))
+}
+
+function isTlsAddress(text: unknown): text is string {
+  try {
+    // rule: learned-server-needs-tls
+    const isTls = parseServerAddress(text as string).kind === 'tls'
+    return isTls
+  } catch {
+    return false
   }
 }

@@ -1,7 +1,8 @@
 // Builds the parts of the daemon that depend on the node's address and id: once, and again after each change of them.
 // In: a configuration. Out: the node's programs, and a function that starts its executive and watches the host for it.
 
-import { resolve } from 'node:path'
+import { type FSWatcher, watch } from 'node:fs'
+import { basename, dirname, resolve } from 'node:path'
 import { hostReportOf, readMarker } from '../coordination/storage/host-marker.js'
 import { configuredFolderIn } from '../coordination/storage/service-directories.js'
 import type { Configuration } from '../engine/config/types.js'
@@ -16,7 +17,6 @@ import { AddressFollower } from './address-follower.js'
 import { AvailabilityAgent } from './availability-agent.js'
 import type { NodeParts } from './daemon.js'
 import { LiveConfiguration } from './live-configuration.js'
-import { watchMarker } from './marker-watch.js'
 import { ADDRESS_POLL_MS, type RingAddresses } from './ring-addresses.js'
 import { ServerProcess } from './server-process.js'
 import { type DaemonPrograms, programPath, ServicePrograms, together } from './service-programs.js'
@@ -112,4 +112,46 @@ function setupOf(configuration: Configuration, filter: LogFilterState): Executiv
   const { stateDir, scheduling, ipcPrefix: prefix, ipcGid: gid } = configuration
   const transport = configuration.ipcType === 'socket' ? 'socket' : 'shm'
   return executiveSetup(configuration, filter, { stateDir, scheduling, ipc: { transport, prefix, gid } })
+}
+
+// Follows the marker of this host, which a coordination server or a restore may write while the daemon runs. In: the
+// daemon's state directory. Out: the host report that the daemon sends to the ring.
+
+/** The polling interval if the directory cannot be watched, for example at the limit of inotify instances. */
+const POLL_MS = 500
+
+/**
+ * Calls `report` once at the start, and after each possible change, until the returned function is called. It does not
+ * keep the process alive.
+ */
+function watchMarker(defaultFolder: string, report: (text: string) => void): () => void {
+  let isReading = false
+  let isStale = false
+  const read = async (): Promise<void> => {
+    isStale = true
+    if (isReading) return
+    isReading = true
+    while (isStale) {
+      isStale = false
+      report(hostReportOf(await readMarker(defaultFolder)))
+    }
+    isReading = false
+  }
+  let timer: NodeJS.Timeout | undefined
+  let watcher: FSWatcher | undefined
+  const poll = (): void => {
+    timer = setInterval(read, POLL_MS).unref()
+  }
+  try {
+    watcher = watch(dirname(defaultFolder), { persistent: false }, (_event, name) => {
+      if (name?.endsWith(basename(defaultFolder)) ?? true) read()
+    }).once('error', poll)
+  } catch {
+    poll()
+  }
+  read()
+  return () => {
+    watcher?.close()
+    clearInterval(timer)
+  }
 }

@@ -6,6 +6,8 @@
 // A node whose address has changed stops in the orderly way too, and the next one starts in the same process.
 // Must not know: what runs inside the executive.
 
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import { residentMemory } from '../base/sys/available-memory.js'
 import { PACKAGE_VERSION } from '../base/version.js'
@@ -13,13 +15,14 @@ import { FLIGHT_SENTENCES } from '../base/wire/released-sentences.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
+import type { FlightRecorder } from '../runtime/log/flight-recorder.js'
+import { logLines, recordedObjects } from '../runtime/log/flight-text.js'
 import type { Logger } from '../runtime/log/logger.js'
-import { shortenedRecord } from '../runtime/observe/membership-record.js'
+import { MEMBERSHIP_SCHEMA, shortenedRecord } from '../runtime/observe/membership-record.js'
 import type { NodeMonitor } from '../runtime/observe/node-monitor.js'
 import { reportListening } from './background.js'
 import type { CodeLock } from './code-lock.js'
-import { FlightFiles } from './flight-files.js'
-import { writeFlightRecord } from './flight-record.js'
+import { FlightFiles, stampedName } from './flight-files.js'
 import type { LiveConfiguration } from './live-configuration.js'
 import type { PidFile } from './pid-file.js'
 import type { ServiceManager } from './service-manager.js'
@@ -327,4 +330,54 @@ export function exitWithStatus(code: number, logger: Logger): never {
 function callerOfCaller(): string {
   const frame = new Error().stack?.split('\n')[3] ?? ''
   return /([^/(\s]+:\d+):\d+\)?$/.exec(frame)?.[1] ?? 'daemon'
+}
+
+// The flight record describes why the daemon failed. It is written to the state directory. In: the circumstances, and
+// the records of the flight recorder. Out: a JSON file that only its owner can read. It must work even after serious
+// faults, so it is synchronous, and returns errors instead of throwing them.
+
+const RECORD_MODE = 0o600
+
+interface FlightCircumstances {
+  readonly reason: string
+  readonly error: Error | undefined
+  readonly exitCode: number
+  readonly version: string
+  readonly configFile: string
+  readonly heartbeat: number | undefined
+  readonly stalls: readonly { readonly at: number; readonly forMs: number }[]
+}
+
+/** Maximum number of log lines, and of membership changes, in the record. */
+const LINES_MAX = 512
+const CHANGES_MAX = 16
+
+/** Writes the flight record. Returns its path, or the error if writing failed. */
+function writeFlightRecord(
+  directory: string,
+  timeMs: number,
+  pid: number,
+  circumstances: FlightCircumstances,
+  recorder: Pick<FlightRecorder, 'read'>,
+): string | Error {
+  const { error } = circumstances
+  const path = join(directory, `${stampedName('flight', timeMs, pid)}.json`)
+  try {
+    const { records } = recorder.read()
+    const record = {
+      ...circumstances,
+      error: error === undefined ? undefined : { name: error.name, message: error.message, stack: error.stack },
+      time: new Date(timeMs).toISOString(),
+      pid,
+      node: process.version,
+      uptimeSeconds: process.uptime(),
+      memory: process.memoryUsage(),
+      lines: logLines(records, LINES_MAX),
+      changes: recordedObjects(records, MEMBERSHIP_SCHEMA).slice(-CHANGES_MAX),
+    }
+    writeFileSync(path, `${JSON.stringify(record, undefined, 2)}\n`, { mode: RECORD_MODE })
+    return path
+  } catch (failure) {
+    return failure instanceof Error ? failure : new Error(String(failure))
+  }
 }

@@ -129,7 +129,7 @@ const COORDINATION_LAYERS: Readonly<Record<string, string>> = {
   'queues':            'queues/',
   'locks':             'locks/',
   'channels':          'channels/',
-  'handlers':          `calls/ sessions/ channels/channel-limits channels/handlers channels/publication-queue
+  'handlers':          `calls/ sessions/ channels/handlers
                         claims/handlers claims/ticket-feed fencing/handlers locks/handlers maps/handlers
                         queues/handlers`,
   'server':            'server/',
@@ -143,11 +143,11 @@ const PURE = [
   /^engine\//,
   /^runtime\/(executive\/(mailbox|local-members)|ipc\/ring-buffer|recorder\/(format|payload-hash|reader))$/,
   /^runtime\/executive\/(explanations|transport\/knet-readings)$/,
-  /^runtime\/observe\/(departure|explain-(links|membership)|interval-histogram|keys|membership-\w+|recent|refused-packets|sick-nodes|sickness|token-losses|words)$/,
+  /^runtime\/observe\/(departure|explain-(links|membership)|interval-histogram|keys|membership-\w+|refused-packets|sick-nodes|sickness|token-losses|words)$/,
   /^connection\/codecs\//,
   /^connection\/core\/(validation\/arguments|errors|events|members)$/,
   /^replication\/(consensus|primary|machine|majority|optimistic)\//,
-  /^coordination\/(locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|mass-delete|snapshot)$)/,
+  /^coordination\/(locks\/(invariants|kind)$|maps\/(catch-up|change-queue|commands|entry-(owners|record|store|view)|history|mass-delete|snapshot)$)/,
   /^(coordination\/\w+|saforum\/\w+|connection\/evs)\/state$/,
   /^saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|gap|messages|queue)|lck\/(commands|locks|writers))$/,
   /^coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,

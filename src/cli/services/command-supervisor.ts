@@ -1,5 +1,5 @@
 // Runs a command for as long as a lock, a leadership or a job is held. In: its lease, and the command.
-// Out: how the command exited, once its processes are gone or may continue (detached-processes.ts).
+// Out: how the command exited, once its processes are gone or may continue.
 
 import type { ReapedChild } from '../../base/sys/child-exit.js'
 import { SYSTEM_HOST } from '../../failover/agent/host/system-host.js'
@@ -14,9 +14,8 @@ import {
   prepareCommand,
   type WrappedCommand,
 } from './command-process.js'
-import { type CommandOutcome, reasonToStopDetached } from './detached-processes.js'
 import { ShellOutcome } from './options.js'
-import type { Holding, ShellBackend } from './shell-backend.js'
+import type { Holding, ShellBackend, ShellClaim } from './shell-backend.js'
 
 /** The exit status after the command was stopped, as with timeout(1). */
 const STOPPED_STATUS = 124
@@ -188,4 +187,31 @@ export class CommandSupervisor {
     warn(`cannot kill process ${pids}, which may belong to another user; nothing is released until it exits`)
     await family.kill(Number.POSITIVE_INFINITY, reach)
   }
+}
+
+// Decides whether the processes that have left a command's session, such as daemons, outlive the lock or the job.
+// In: how the command ended. Out: the reason to stop them, if there is one. Must not know any process.
+
+/** By default these terminate no process. They come from job control, or from resizing the terminal. */
+const NOT_TERMINATING: readonly NodeJS.Signals[] = ['SIGWINCH', 'SIGSTOP', 'SIGCONT']
+
+export interface CommandOutcome {
+  readonly kind: ShellClaim['kind']
+  /** True with `--stop-detached`. */
+  readonly stopsDetached: boolean
+  readonly exit: ReapedChild
+  /** The signals that the wrapper has forwarded. */
+  readonly forwarded: Iterable<NodeJS.Signals>
+  /** Why the ownership is lost or in doubt. */
+  readonly loss: string | undefined
+}
+
+/** Returns undefined only if the command has finished by itself, so that it meant to leave these processes running. */
+export function reasonToStopDetached(outcome: CommandOutcome): string | undefined {
+  const { kind, stopsDetached, exit, forwarded, loss } = outcome
+  if (kind !== 'lock' && kind !== 'job') return 'the leadership ends'
+  if (stopsDetached) return '--stop-detached is set'
+  for (const signal of forwarded) if (!NOT_TERMINATING.includes(signal)) return `${signal} was forwarded`
+  if (!('status' in exit)) return `signal ${exit.signal} killed the command`
+  return loss
 }

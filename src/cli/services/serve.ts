@@ -7,6 +7,8 @@ import { availableMemory } from '../../base/sys/available-memory.js'
 import { optimiseSooner, preferQuickCompiler } from '../../base/sys/jit.js'
 import { tuneForMemory } from '../../base/sys/memory-tuning.js'
 import { hasNativeBinding } from '../../base/sys/native.js'
+import { SHARED_COUNTS, SHARED_TIME_KEY, sharedCountKey } from '../../base/wire/shared-counts.js'
+import type { ConfigurationMap } from '../../connection/core/cmap.js'
 import { memoryOf } from '../../connection/core/node-memory.js'
 import { unlessAborted } from '../../connection/core/validation/wait-options.js'
 import { batchMulticasts, daemonStreamSocket } from '../../connection/daemon-ipc/daemon-access.js'
@@ -20,13 +22,13 @@ import { storageOf } from '../../coordination/storage/service-storage.js'
 import { awaitFolder } from '../../coordination/storage/storage-wait.js'
 import { LevelHold } from '../../coordination/upgrade/level-hold.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
+import type { MapValue } from '../../engine/config/map.js'
 import type { Cluster } from '../../node/cluster/cluster.js'
 import { holdServices } from '../../node/operations/services.js'
+import { countsOf } from '../../node/operations/usage/counts.js'
 import { Failure, type Terminal } from '../tool.js'
-import { followKeys, type KeyFollower } from './followed-keys.js'
 import type { ServeOptions } from './serve-options.js'
 import type { ServerLog } from './server-log.js'
-import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
 import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.js'
 
 const PROGRAM = 'corosync-services'
@@ -140,4 +142,63 @@ export async function serve(
   }
   if (lost !== undefined) throw new Failure(`${PROGRAM}: ${lost.message}`)
   await deleteSharedCounts(cluster).catch(() => {})
+}
+
+// Keeps a copy of some keys of the daemon's configuration map. In: a prefix. Out: all its keys, after each change.
+
+const RETRY_MS = 1000
+
+interface KeyFollower {
+  /** Gets no keys while they are unknown. */
+  update(keys: ReadonlyMap<string, MapValue>): void
+}
+
+/** Resolves after the first update, or rejects. After a later failure, it starts again until `signal` aborts. */
+async function followKeys(
+  cmap: ConfigurationMap,
+  prefix: string,
+  follower: KeyFollower,
+  { signal, log }: { readonly signal: AbortSignal; readonly log: (line: string) => void },
+): Promise<void> {
+  const changes = await cmap.trackInternally(prefix, { prefix: true })
+  const keys = new Map<string, MapValue>()
+  try {
+    for await (const [key, value] of cmap.entries(prefix)) keys.set(key, value)
+  } catch (error) {
+    await changes.stop()
+    throw error
+  }
+  follower.update(keys)
+  const follow = async (): Promise<void> => {
+    for await (const { key, after } of changes) {
+      if (after === undefined) keys.delete(key)
+      else keys.set(key, after)
+      follower.update(keys)
+    }
+  }
+  const restart = async ({ message }: Error): Promise<void> => {
+    follower.update(new Map())
+    await pause(RETRY_MS, undefined, { ref: false })
+    if (signal.aborted) return
+    log(`The keys ${prefix}* are ignored until they can be read again: ${message}.`)
+    followKeys(cmap, prefix, follower, { signal, log }).catch(restart)
+  }
+  follow().catch(restart)
+}
+
+// Publishes counts of locks, jobs and other objects for the local daemon's metrics and status page. In: the replicas of
+// the coordination services. Out: keys in the configuration map.
+
+const MS_PER_S = 1000
+
+export async function publishSharedCounts(cluster: Cluster): Promise<void> {
+  const counts = countsOf(cluster)
+  for (const name of SHARED_COUNTS)
+    await cluster.cmap.set(sharedCountKey(name), { type: 'u32', value: counts[name] ?? 0 })
+  await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) >>> 0 })
+}
+
+/** Marks the counts as no longer valid when the coordination server exits. */
+async function deleteSharedCounts(cluster: Cluster): Promise<void> {
+  await cluster.cmap.delete(SHARED_TIME_KEY)
 }

@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { localSocketPath } from '../../client/local-socket.js'
 import { checkWord } from '../../connection/core/validation/arguments.js'
+import { HOLD_VARIABLE } from '../../coordination/upgrade/level-hold.js'
 import { isLoopback } from '../../engine/config/ip.js'
 import { parseStatusAddress } from '../../engine/config/status.js'
 import type { StatusOptions } from '../../node/health/status-options.js'
@@ -19,8 +20,7 @@ import { integerOption, type OptionValues } from '../services/options.js'
 import { LISTEN_FLAGS, listenOptionsOf, sizeOption } from '../services/serve-options.js'
 import { Failure } from '../tool.js'
 import { environmentOptions, type OptionEnvironment, variableOf } from './environment.js'
-import { sharedSettings } from './shared-settings.js'
-import { unitVariables } from './unit.js'
+import { UNIT_OPTIONS, unitVariables } from './unit.js'
 
 export const NODE_PROGRAM = 'corosync-node'
 export const RING_PORT = 5405
@@ -297,4 +297,22 @@ function statusOptionsOf(options: OptionValues): StatusOptions | undefined {
     ...(tokenFile && { tokenFile }),
     ...(certFile && keyFile && { certFile, keyFile }),
   }
+}
+
+// The settings of a running corosync-node that a new host can take over. In: its options and its environment. Out:
+// variables for /etc/corosync-node/environment. They name files, and never have their content.
+
+/** These describe one host or one start. */
+const OWN_OPTIONS = ['node-id', 'nodes', 'join', 'address', 'restore']
+const OTHER_VARIABLES = [HOLD_VARIABLE, 'COROSYNC_SERVICES_QUOTA', 'COROSYNC_SERVICES_MEMORY']
+
+function sharedSettings(
+  options: OptionValues,
+  variables: OptionEnvironment['variables'],
+): Readonly<Record<string, string>> {
+  const shared = [...options]
+    .filter(([name, value]) => !OWN_OPTIONS.includes(name) && UNIT_OPTIONS[name] !== value)
+    .map(([name, value]) => [variableOf(name), /-(dir|file)$|^socket$/.test(name) ? resolve(value) : value || 'true'])
+  const others = OTHER_VARIABLES.map(name => [name, variables[name]?.trim()]).filter(([, value]) => value)
+  return Object.fromEntries([...shared, ...others].sort())
 }

@@ -3,21 +3,23 @@
 // takes a turn in every round of the event loop that brings input, because a busy application leaves no quiet round.
 
 import { Epoll } from '../../base/sys/layout.js'
+import { parseIp } from '../../engine/config/ip.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
 import { portableTransport } from '../../runtime/executive/portable-limits.js'
 import { KnetTransport } from '../../runtime/executive/transport/knet.js'
 import { PlainTransport } from '../../runtime/executive/transport/plain.js'
 import type { FdHandler, TransportEnvironment, TransportTuning } from '../../runtime/executive/transport/transport.js'
 import { type DriverOptions, TransportError } from '../../runtime/net/driver.js'
-import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS } from '../../runtime/net/link-state.js'
+import { hostAddresses } from '../../runtime/net/host-addresses.js'
+import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS, selectAddress } from '../../runtime/net/link-state.js'
 import type { PeerListener, PeerTransport } from '../../runtime/net/peer-transport.js'
 import { SocketBinder } from '../../runtime/net/portable/binder.js'
+import { zonedText } from '../../runtime/net/portable/dgram.js'
 import { portableLayer } from '../../runtime/net/portable/layer.js'
 import { type PortableSocket, socketOf } from '../../runtime/net/portable/socket.js'
 import { SEND_RETRY_MS } from '../../runtime/net/send-backlog.js'
 import type { TransportStats } from '../../runtime/net/stats.js'
 import type { KnetTransportConfig, PlainTransportConfig, TransportMember } from '../../runtime/net/transport.js'
-import { bindAhead } from './bind-ahead.js'
 
 /** The maximum number of packets that a held node may send. Further ones are dropped. */
 const HELD_SENDS_MAX = 8192
@@ -336,4 +338,36 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
       Math.min(Math.ceil(wait), TIMER_MAX_MS),
     )
   }
+}
+
+// Binds the addresses of an embedded node on the portable engine, before its transport opens them. In: the transport's
+// settings. Out: sockets in the binder, or the reason why the node cannot start.
+
+type Config = PlainTransportConfig | KnetTransportConfig
+
+/** Resolves to the problem of the first link, if no link has a socket. */
+async function bindAhead(config: Config, binder: SocketBinder): Promise<string | undefined> {
+  const isExact = config.transport === 'knet' || config.bindExact
+  const bind = async ([text, port]: readonly [string, number]): Promise<string | undefined> => {
+    const wanted = parseIp(text)
+    if (wanted === undefined) return `'${text}' is not a numeric address`
+    const at = selectAddress(hostAddresses(), wanted, isExact, undefined)
+    if (at === undefined) return `no active network interface has the address ${wanted.text}`
+    const address = zonedText(at.address, at.index)
+    const error = await binder.prepare({ family: at.family, address, port })
+    return error && `cannot open ${address} port ${port} (${config.transport}): ${error.message}`
+  }
+  const problems = await Promise.all(ownEnds(config).map(bind))
+  return problems.includes(undefined) ? undefined : problems[0]
+}
+
+/** The addresses and ports of this node, each once: links may share a socket. */
+function ownEnds(config: Config): (readonly [string, number])[] {
+  if (config.transport !== 'knet') return [[config.bindAddress, config.port]]
+  const { members, nodeId, settings, ports } = config
+  const own = members.find(member => member.nodeId === nodeId)?.addresses ?? []
+  const ends = own.flatMap((address, link) =>
+    address === '' || settings.links[link] === undefined ? [] : [[address, ports[link]!] as const],
+  )
+  return [...new Map(ends.map(end => [end.join(), end])).values()]
 }

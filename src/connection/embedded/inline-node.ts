@@ -2,12 +2,17 @@
 // and clock. Out: the node as the driver calls it. It uses no socket: node:dgram and the test cluster each supply a
 // driver.
 
+import type { LogSink } from '../../base/log-types.js'
+import { tune } from '../../engine/config/tuning.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { DrivenNode, NodeOptions } from '../../engine/node/types.js'
-import type { LinkStatusSource } from '../../engine/services/cfg/types.js'
+import { RELOAD_TOTEM_KEY } from '../../engine/services/cfg/reload.js'
+import type { CfgService } from '../../engine/services/cfg/service.js'
+import { type CfgEnvironment, type LinkStatusSource, NO_LINKS } from '../../engine/services/cfg/types.js'
+import type { LiveMap } from '../../engine/services/cmap/live-map.js'
 import { LocalPrograms } from '../../runtime/executive/local-programs.js'
 import { NodeReporter } from '../../runtime/executive/node-reporter.js'
-import type { Peers } from '../../runtime/executive/peers.js'
+import { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
 import type { RingTransport, TransportTuning } from '../../runtime/executive/transport/transport.js'
 import { findUnwritableFolder } from '../../runtime/executive/unwritable-folder.js'
@@ -15,8 +20,7 @@ import type { PeerTransport } from '../../runtime/net/peer-transport.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
 import { InlineConnection } from './inline-connection.js'
-import { inlineEnvironment } from './inline-environment.js'
-import { createInlinePeers } from './inline-peers.js'
+import { LocalPeers } from './local-peers.js'
 
 export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer' | 'totemEvent' | 'tokenReceived'> {
   readonly monitor?: EngineConnection['monitor']
@@ -167,4 +171,84 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
   const answered = (name: string, addresses: readonly string[], failure?: string): void =>
     run(() => peers.take({ kind: 'answer', name, addresses, failure }))
   return { node, connection, driven, addressesOf, answered }
+}
+
+// Implements administrative commands for a node that runs on the application's thread. The node can be stopped, but has
+// no access to the host's files or programs. In: calls of the configuration service. Out: requests to stop the node.
+
+interface InlineEnds {
+  /** Stops the node immediately, without notifying the other nodes. */
+  killed(reason: string): void
+  /** Leaves the ring gracefully. */
+  leave(reason: string): void
+}
+
+/**
+ * Creates the cfg service's environment. `cfg` is a getter, because the service and its environment depend on each
+ * other.
+ */
+export function inlineEnvironment(
+  ends: InlineEnds,
+  cfg: () => CfgService,
+  links: LinkStatusSource = NO_LINKS,
+): CfgEnvironment {
+  return {
+    links,
+    killed: reason => ends.killed(reason),
+    othersKilled() {},
+    shutdown: reason => ends.leave(reason),
+    readConfiguration: () =>
+      cfg().configurationRead({
+        kind: 'unreadable',
+        problem: 'this node is configured by its program and has no configuration file',
+      }),
+    refuses: () => undefined,
+    apply() {},
+    reopenLogFiles: () => cfg().logFilesReopened(false),
+    loadCrypto: () => false,
+    activateCrypto() {},
+    cleanUpCrypto() {},
+  }
+}
+
+// Connects the peers of a node on this thread to its driver and to the application. In: the node's map, the driver's
+// transport and resolver. Out: the node's end and the application's end. Messages pass between them through the event
+// loop, as they do between threads, so application code never runs inside the node.
+
+interface InlinePeersOptions {
+  readonly setup: ExecutiveSetup
+  readonly map: LiveMap
+  readonly transport: PeerTransport
+  readonly log: LogSink
+  readonly now: () => number
+  readonly lookUp: (name: string) => void
+  /** Called when the node list has changed the timers. */
+  readonly tuned: (tuning: TransportTuning) => void
+  readonly connect: () => void
+  /** Runs work inside the node, unless it has stopped. */
+  readonly run: (work: () => void) => void
+  readonly wake: () => void
+}
+
+function createInlinePeers(options: InlinePeersOptions): { peers: Peers; control: LocalPeers } {
+  const { setup, map, transport, log, now, lookUp, tuned, connect, run, wake } = options
+  const control = new LocalPeers(setup, message => queueMicrotask(() => run(() => peers.take(message))))
+  const peers = new Peers({
+    setup,
+    map,
+    transport,
+    clock: now,
+    log,
+    lookUp,
+    tell: message => queueMicrotask(() => control.take(message)),
+    connect,
+    wake,
+  })
+  map.track(RELOAD_TOTEM_KEY, ({ after }) => {
+    const tuning = after?.value === 0 ? tune(map, setup.tuning) : undefined
+    if (!tuning?.ok) return
+    for (const [key, value] of tuning.published) map.set(key, value)
+    tuned(tuning)
+  })
+  return { peers, control }
 }

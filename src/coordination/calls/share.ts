@@ -2,6 +2,7 @@
 // much memory its unread events and lists take.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Fifo } from '../../base/fifo.js'
 import { ReplyGate } from '../../connection/call-protocol/reply-gate.js'
 import type { CallSession } from '../../connection/call-protocol/session.js'
 import { FeatureKey } from '../../connection/core/context.js'
@@ -9,7 +10,6 @@ import { ClosedError } from '../../connection/core/errors.js'
 import { memoryOf } from '../../connection/core/node-memory.js'
 import { SYSTEM_TIMERS } from '../../connection/core/timers.js'
 import type { ScanTurn } from './event-sink.js'
-import { ScanQueue } from './scan-queue.js'
 
 const CONNECTION_SHARES = new FeatureKey<ServerShares>()
 
@@ -133,5 +133,29 @@ export class ConnectionShare {
     this.#isClosed = true
     for (const backlog of this.#backlogs.keys()) backlog.overflow()
     this.#server.shares.delete(this)
+  }
+}
+
+// Bounds the scans of the state that a server runs at once, and so their memory and the length of each turn.
+
+class ScanQueue {
+  readonly #waiting = new Fifo<() => void>()
+  #free: number
+
+  constructor(concurrency: number) {
+    this.#free = concurrency
+  }
+
+  async run<Result>(scan: () => Promise<Result>): Promise<Result> {
+    if (this.#free-- <= 0) await new Promise<void>(resolve => this.#waiting.push(resolve))
+    try {
+      return await scan()
+    } finally {
+      // The caller counts the list's memory in this turn, before the next scan starts.
+      setImmediate(() => {
+        this.#free++
+        this.#waiting.shift()?.()
+      })
+    }
   }
 }

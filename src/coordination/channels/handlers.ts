@@ -1,7 +1,10 @@
 // The calls of channels (spec: coordination-calls 6). The coordination server is the member of the channel's group.
 
-import type { CallTable } from '../../connection/call-protocol/session.js'
+import { CsError } from '../../base/cs-errors.js'
+import { Fifo } from '../../base/fifo.js'
+import type { CallSession, CallTable } from '../../connection/call-protocol/session.js'
 import { FeatureKey } from '../../connection/core/context.js'
+import { ClusterError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import { checkBoolean } from '../../connection/core/validation/arguments.js'
 import { checkName } from '../../connection/core/validation/values.js'
@@ -18,8 +21,6 @@ import { ConnectionShare } from '../calls/share.js'
 import { CallStream } from '../calls/streams.js'
 import { LateHeartbeats } from '../sessions/late-heartbeats.js'
 import { EventChannel } from './api.js'
-import { reserveChannel } from './channel-limits.js'
-import { PublicationQueue } from './publication-queue.js'
 import { channelsOf } from './replica.js'
 
 const PUBLICATIONS = new FeatureKey<PublicationQueue>()
@@ -114,4 +115,68 @@ export const CHANNEL_CALLS: CallTable = {
     required: HANDLE_CHECKS,
     run: ({ handle }, { session }) => session.get(handle, ServedChannel).clear(),
   }),
+}
+
+// Limits the channels that clients on the network keep open. Each is a process group, which every node stores and
+// exchanges at each membership change. In: the names that a connection opens. Out: an error.
+
+export const CONNECTION_CHANNELS_MAX = 1024
+export const SERVER_CHANNELS_MAX = 8192
+
+/** The number of handles of each channel. */
+type HandleCounts = Map<string, number>
+
+const SERVER_CHANNELS = new FeatureKey<HandleCounts>()
+
+function checkRoom(counts: HandleCounts, name: string, max: number, who: string): void {
+  if (counts.size < max || counts.has(name)) return
+  throw new ClusterError(CsError.NO_RESOURCES, `${who} may have at most ${max} channels open over the network`)
+}
+
+/** Counts a handle until the returned function is called. */
+export function reserveChannel(session: CallSession, name: string): () => void {
+  if (session.credential === undefined) return () => {}
+  const { own } = session.state('channels', () => ({ own: new Map<string, number>(), close: (): void => {} }))
+  const all = session.cluster.context.feature(SERVER_CHANNELS, () => new Map())
+  checkRoom(own, name, CONNECTION_CHANNELS_MAX, 'a client')
+  checkRoom(all, name, SERVER_CHANNELS_MAX, 'all clients of a server')
+  const add = (change: number): void => {
+    for (const counts of [own, all]) {
+      const count = (counts.get(name) ?? 0) + change
+      if (count === 0) counts.delete(name)
+      else counts.set(name, count)
+    }
+  }
+  add(1)
+  return () => add(-1)
+}
+
+// Bounds the bytes of events that a server's clients have in flight to the ring, where the renewals of all leases
+// would wait behind them. In: publications. Out: their starts, in order.
+
+export const PUBLISHING_BYTES_MAX = 512 << 10
+
+export class PublicationQueue {
+  readonly #waiting = new Fifo<() => void>()
+  #bytes = 0
+
+  /** The bytes count until their delivery, because the engine accepts more than a slow ring sends within a lease. */
+  run(bytes: number, publish: () => Promise<void>, nextDelivery?: () => Promise<void>): Promise<void> {
+    return new Promise(resolve => {
+      this.#waiting.push(() => {
+        this.#bytes += bytes
+        const delivery = nextDelivery?.()
+        const accepted = publish()
+        const release = (): void => this.#release(bytes)
+        accepted.then(() => delivery).then(release, release)
+        resolve(accepted)
+      })
+      this.#release(0)
+    })
+  }
+
+  #release(bytes: number): void {
+    this.#bytes -= bytes
+    while (this.#waiting.length > 0 && this.#bytes < PUBLISHING_BYTES_MAX) this.#waiting.shift()!()
+  }
 }

@@ -8,9 +8,9 @@ import { FieldPacker, FieldUnpacker } from '../../connection/codecs/packing.js'
 import { RecordTree } from '../../connection/codecs/record-tree.js'
 import { type Owner, ownerKey } from '../claims/tickets.js'
 import { entryWork } from '../state-machine/entry-work.js'
-import { EntryCopies } from './entry-copies.js'
 import { EntryOwners, packOwner } from './entry-owners.js'
 import {
+  copiedEntry,
   EntryTotals,
   mapBytes,
   type PendingChanges,
@@ -368,4 +368,44 @@ function deadlineKeyOf(expiresAt: number, localDeadlineMs: number, position: num
   return packKey(clock, localDeadlineMs || expiresAt)
     .uint(position)
     .finish()
+}
+
+// Copies entries out of their pages for lists. Long lists that exist at the same time share the copies of unchanged
+// entries, so a hundred clients that read a large map cost one copy of it. The copies last only as long as the lists.
+
+/** One weak reference covers this many consecutive positions. */
+const GROUP_ENTRIES = 128
+/** For the first small entries of a list, sharing costs more than it saves. */
+const UNSHARED_ENTRIES = 256
+
+/** Each copy refers to its group, which keeps the group alive. */
+type Group = (PlacedEntry & { readonly group: Group })[]
+
+class EntryCopies {
+  readonly #groups = new Map<number, WeakRef<Group>>()
+  #pruneAtSize = 1
+
+  /** Appends a copy of the entry, and returns the new length. */
+  append(list: PlacedEntry[], entry: PlacedEntry): number {
+    if (list.length < UNSHARED_ENTRIES && entryWork(entry) === 1) return list.push(copiedEntry(entry))
+    const group = this.#group(Math.floor(entry.position / GROUP_ENTRIES))
+    const index = entry.position % GROUP_ENTRIES
+    const known = group[index]
+    const isCurrent = known?.version === entry.version && known.expiresAt === entry.expiresAt
+    if (!isCurrent) group[index] = Object.assign(copiedEntry(entry), { group })
+    return list.push(group[index]!)
+  }
+
+  #group(id: number): Group {
+    const groups = this.#groups
+    const known = groups.get(id)?.deref()
+    if (known !== undefined) return known
+    if (groups.size >= this.#pruneAtSize) {
+      for (const [each, reference] of groups) if (reference.deref() === undefined) groups.delete(each)
+      this.#pruneAtSize = 2 * groups.size + 1
+    }
+    const group: Group = []
+    groups.set(id, new WeakRef(group))
+    return group
+  }
 }

@@ -5,6 +5,7 @@ import { escapeControls } from '../../base/printable.js'
 import type { ClusterContext } from '../../connection/core/context.js'
 import type { Requester } from '../../connection/core/departure.js'
 import { OwnershipLostError } from '../../connection/core/errors.js'
+import { LOOP_STALL_MS, type Timers } from '../../connection/core/timers.js'
 import type { CallOptions } from '../../connection/core/validation/call-options.js'
 import { checkSurplusArguments } from '../../connection/core/validation/surplus-arguments.js'
 import type { ValueFormat } from '../../connection/core/validation/values.js'
@@ -12,7 +13,6 @@ import type { Claim, ClaimRequest } from '../claims/claim.js'
 import { ExpiringClaims } from '../claims/expiring-claims.js'
 import type { HolderName } from '../fencing/mark-writes.js'
 import type { MapService } from '../maps/service.js'
-import { HandlerStarts } from './handler-starts.js'
 import { checkedPutOptions, jobErrorText, type PutOptions, type TakeOptions } from './options.js'
 import { type DeliveryEnd, deliveryEnd, UNSEEN } from './records.js'
 import type { OwnJobTicket, QueueAccess, QueueCalls } from './store.js'
@@ -207,5 +207,31 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
 
   protected unavailable({ queue }: Request): string {
     return `there was no job in '${queue}'`
+  }
+}
+
+// Starts the handlers of all workers of a client, in the order of their jobs. Jobs may arrive together, so after a
+// handler has blocked the event loop, the waiting jobs are renewed before the next one starts.
+
+interface WaitingJob {
+  renew(): Promise<unknown>
+  /** Must not throw. */
+  start(): void
+}
+
+export class HandlerStarts {
+  readonly #waiting: WaitingJob[] = []
+  #hasBlocked = false
+
+  /** Starts it at once, unless another job waits or a renewal is due. */
+  async add(job: WaitingJob, timers: Timers): Promise<void> {
+    const waiting = this.#waiting
+    if (waiting.push(job) > 1) return
+    for (; waiting.length > 0; waiting.shift()) {
+      if (this.#hasBlocked) await Promise.allSettled(waiting.map(each => each.renew()))
+      const startedAt = timers.now()
+      waiting[0]!.start()
+      this.#hasBlocked = timers.now() - startedAt > LOOP_STALL_MS
+    }
   }
 }

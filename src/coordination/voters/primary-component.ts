@@ -2,7 +2,10 @@
 // group, the node's folder, the close of the cluster. Out: the decision for the replicas, and log lines.
 
 import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
+import { hostDisk } from '../../base/sys/disk.js'
+import { replaceDurably } from '../../base/sys/durable-files.js'
 import { encodeWith, tryDecodeWith } from '../../connection/codecs/codecs.js'
 import { FeatureKey } from '../../connection/core/context.js'
 import type { Leaver } from '../../connection/core/departure.js'
@@ -27,9 +30,8 @@ import { formerFolderOf, moveFolder } from '../storage/moved-folder.js'
 import { findOtherFolders, otherFoldersText } from '../storage/other-folders.js'
 import { type FolderGuard, storageOf } from '../storage/service-storage.js'
 import { awaitFolder } from '../storage/storage-wait.js'
-import { LogLabels } from './log-labels.js'
-import { newRecord, PrimaryFile, prepareFolder } from './primary-file.js'
-import { holdsApplicationData, type NodeProfile } from './profile-file.js'
+import { newRecord, PRIMARY_DIRECTORY, PrimaryFile, prepareFolder } from './primary-file.js'
+import { holdsApplicationData, labelPath, type NodeProfile, readLabel } from './profile-file.js'
 
 const PRIMARY_COMPONENT = new FeatureKey<PrimaryComponent>()
 const ROUND_LIMIT = 2 ** 48 - 1
@@ -366,5 +368,42 @@ export class PrimaryComponent implements Leaver {
   #log(subject: string, level: 'error' | 'warning' | 'notice', line: string | undefined): void {
     if (line !== undefined && line !== this.#logged.get(subject)) this.#cluster.context.log(level, line)
     this.#logged.set(subject, line)
+  }
+}
+
+// Stores, for each log of a node, the history of the primary component to which it belongs. In: the node's folder and
+// profile, and new roots. Out: the labels for the replicas. After a failed write, a log keeps its earlier history.
+
+class LogLabels {
+  readonly #directory: string
+  readonly #profile: NodeProfile
+  readonly #failed: (error: Error) => void
+  #writing: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(folder: string, profile: NodeProfile, failed: (error: Error) => void) {
+    this.#directory = join(folder, PRIMARY_DIRECTORY)
+    this.#profile = profile
+    this.#failed = failed
+  }
+
+  /** The caller must hold the directory of the service. */
+  async read(service: string): Promise<PrimaryLabel> {
+    const path = labelPath(this.#directory, service)
+    const label = {
+      root: (await readLabel(this.#directory, service)) ?? this.#profile.firstRoot,
+      identity: this.#profile.identities.at(-1),
+      storeRoot: (root: number): void => {
+        label.root = root
+        if (this.#isClosed) return
+        this.#writing = this.#writing.then(() => replaceDurably(path, `${root}\n`, hostDisk)).catch(this.#failed)
+      },
+    }
+    return label
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true
+    return this.#writing
   }
 }

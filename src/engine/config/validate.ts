@@ -2,6 +2,7 @@
 // result. Validation stops at the first failure. Each step is in its own file.
 
 import { readAvailability } from './availability.js'
+import { IBA_CLEAR_TEXT } from './clear-text.js'
 import { type CryptoRequest, defaultCrypto, keyFilePath, readCrypto, withoutEncryption } from './crypto.js'
 import {
   checkTimers,
@@ -16,14 +17,12 @@ import {
 import { noteKnet, noteLegacyWire, noteNetwork, noteOthers, noteSystem } from './effective.js'
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
-import { checkIba } from './iba.js'
 import { isLoopback, isLoopbackAddress, parseIp } from './ip.js'
 import { integer, schemaOf } from './keys.js'
 import { membersOn, readKnet, runnableLinks } from './knet.js'
 import { readLegacy } from './legacy.js'
-import { countVotesForPacemaker } from './legacy-quorum.js'
 import { legacyFrameMtu, readLegacyWire, readSecurityOf } from './legacy-wire.js'
-import { type ConfiguredNetwork, finishLinks } from './links.js'
+import { type ConfiguredNetwork, finishLinks, linkKey } from './links.js'
 import type { LoadOptions } from './load.js'
 import { noteLogging } from './logging.js'
 import { readLiveNames } from './name-lookup.js'
@@ -33,9 +32,16 @@ import { wireAdvice } from './old-settings.js'
 import type { ReadState } from './read.js'
 import { collectRefusals, readPriority, warnAboutOldKeys } from './refusals.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
-import { checkSharedStateKey } from './shared-state-key.js'
+import { SHARED_STATE_KEY } from './shared-state.js'
 import { readStatusListen } from './status.js'
-import type { Configuration, IpVersion, LoggingConfiguration, Transport } from './types.js'
+import type {
+  Configuration,
+  IpVersion,
+  LoggingConfiguration,
+  ServiceDeclaration,
+  Transport,
+  WireName,
+} from './types.js'
 import { unusedKeyAndModelWarnings } from './unused-files.js'
 import { chooseWire } from './wire-choice.js'
 
@@ -303,4 +309,107 @@ function isConfined(settings: Settings, { links, memberAddresses }: ConfiguredNe
     return [...links.map(link => link.localAddress), ...memberAddresses.flat()].every(isLoopbackAddress)
   const keys = settings.map.keys('nodelist.node.').filter(key => /\.ring\d+_addr$/.test(key))
   return keys.map(key => settings.given(key) ?? '').every(text => text === 'localhost' || isLoopbackAddress(text))
+}
+
+// Checks the settings of transport iba (spec: iba 2), whose addresses are read like those of udp. In: the settings and
+// the links. Out: a failure for what the transport cannot do, and the warning that it has no security.
+
+function checkIba(settings: Settings, { links }: ConfiguredNetwork): void {
+  for (const { number, family, broadcast, ttl } of links) {
+    const refuse = (key: string, reason: string, help: string): never => settings.fail(key, PARSE_ERROR + reason, help)
+    if (family === 6 || settings.given('totem.ip_version') === 'ipv6')
+      refuse('totem.transport', 'transport iba does not support IPv6', 'use IPv4 addresses, or transport udp or udpu')
+    if (broadcast)
+      refuse(
+        linkKey(number, 'broadcast'),
+        'transport iba does not support broadcast',
+        'remove broadcast, and set mcastaddr',
+      )
+    if (ttl !== 1)
+      refuse(
+        linkKey(number, 'ttl'),
+        'Can only set ttl on multicast transport types',
+        'remove ttl: transport iba cannot set it',
+      )
+  }
+  settings.warn(IBA_CLEAR_TEXT, 'totem.transport')
+}
+
+// Validates `quorum.shared_state`. Clients of a daemon load shared-state.ts, which therefore must not load the schema.
+
+/**
+ * Rejects `shared_state: majority` in a file that lists no nodes. `memberCount` is the length of a legacy member list.
+ */
+function checkSharedStateKey(settings: Settings, memberCount: number): void {
+  if (!settings.legacy || memberCount > 0 || settings.given(SHARED_STATE_KEY) !== 'majority') return
+  settings.fail(
+    SHARED_STATE_KEY,
+    `${PARSE_ERROR}"shared_state: majority" needs a list of the nodes`,
+    'remove the key, or add a nodelist ("corosync --translate" writes one)',
+  )
+}
+
+// Adds a quorum provider to legacy files that start Pacemaker. As a plug-in of corosync 1.x, Pacemaker counted votes
+// itself; current versions require a provider. In: the settings and the number of listed nodes. Out: the quorum keys,
+// written to cmap.
+
+/** The initial node count for multicast files, which list no nodes. Expected votes rise as more nodes join. */
+const NODES_MIN = 2
+const PROVIDER = 'corosync_votequorum'
+const U32_MAX = 0xffffffff
+
+function countVotesForPacemaker(
+  settings: Settings,
+  services: readonly ServiceDeclaration[],
+  nodes: number,
+  wire: WireName,
+): void {
+  if (!services.some(({ name }) => name === 'pacemaker')) return
+  const provider = settings.given('quorum.provider')
+  // A reload restores the provider that the start has added, but not its votes. Without members, only a 1.4 ring gets
+  // those again: on another, every reload would lower the expected votes to the initial count.
+  const isRestored = provider === PROVIDER && !settings.origins.has('quorum.provider')
+  const hasProvider = provider !== undefined && !(isRestored && (nodes > 0 || wire === '1.4'))
+  if (!hasProvider) addProvider(settings, nodes)
+  const waits = settings.given('quorum.provider') === PROVIDER && waitForPeer(settings)
+  if (hasProvider) return
+  settings.warn(
+    `Pacemaker needs quorum, and the file has no quorum.provider: ${PROVIDER} counts the votes, and expects ${settings.number('quorum.expected_votes')}. ` +
+      (waits
+        ? 'One of the two nodes keeps quorum (two_node), but waits for the other after each start (wait_for_all). '
+        : '') +
+      'To override this, add a quorum section.',
+    'quorum.provider',
+  )
+}
+
+function addProvider(settings: Settings, nodes: number): void {
+  settings.write('quorum.provider', { type: 'str', value: PROVIDER })
+  if (settings.givenNumber('quorum.expected_votes') === undefined)
+    expectOthers(settings, Math.max(nodes, NODES_MIN) - 1)
+  if (nodes === 2 && settings.givenNumber('quorum.two_node') === undefined) {
+    settings.write('quorum.two_node', { type: 'u8', value: 1 })
+  }
+}
+
+/**
+ * Enables wait_for_all for a two-node cluster, and returns whether it did. With two_node alone, two nodes that boot
+ * while partitioned are both quorate. Since 2.x, two_node implies wait_for_all; on a 1.4 ring the key must be set
+ * explicitly.
+ */
+function waitForPeer(settings: Settings): boolean {
+  if (settings.number('quorum.two_node') === 0 || settings.givenNumber('quorum.wait_for_all') === 0) return false
+  settings.write('quorum.wait_for_all', { type: 'u8', value: 1 })
+  // Two-node files often set expected_votes to 1, which would defeat wait_for_all. Raising it is safe, because two_node
+  // keeps a single node quorate.
+  if ((settings.givenNumber('quorum.expected_votes') ?? 0) <= settings.number('quorum.votes')) expectOthers(settings, 1)
+  return true
+}
+
+/** Sets expected_votes to this node's votes plus one per other node, because the file gives only this node's votes. */
+function expectOthers(settings: Settings, others: number): void {
+  settings.write('quorum.expected_votes', {
+    type: 'u32',
+    value: Math.min(settings.number('quorum.votes') + others, U32_MAX),
+  })
 }

@@ -32,7 +32,6 @@ import { SingleRing } from '../totem/single-ring.js'
 import { type QuorumRules, ringText } from '../totem/types.js'
 import { ExitedNodes } from './exited-nodes.js'
 import { Loopback } from './loopback.js'
-import { quorumRulesOf } from './quorum-rules.js'
 import { RingOutput } from './ring-output.js'
 import { ServicesMajority } from './services-majority.js'
 import { Survey } from './survey.js'
@@ -382,5 +381,33 @@ export class ClusterNode {
     if (membership.synchronised) this.#ignoresPeers = false
     this.#servicesMajority.ringChanged(membership.members)
     for (const callback of this.#membershipCallbacks) callback(membership)
+  }
+}
+
+// Lets the membership protocol query quorum, independent of the provider. In: the state of the quorum services. Out:
+// predictions for sets of nodes. It has no side effects.
+
+/**
+ * Returns the quorum rules for the membership protocol, or undefined without a quorum provider, when every ring is
+ * quorate.
+ */
+function quorumRulesOf(quorum: QuorumService, votequorum: VotequorumService | undefined): QuorumRules | undefined {
+  if (quorum.provider === 'none') return undefined
+  const isQuorate = (): boolean => quorum.quorate
+  if (votequorum !== undefined) {
+    return {
+      isQuorate,
+      votesOf: nodeId => votequorum.votesOf(nodeId),
+      expectedVotes: () => votequorum.state.highestExpected,
+      wouldHaveQuorum: nodeIds => votequorum.state.wouldHaveQuorum(nodeIds, nodeId => votequorum.votesOf(nodeId)),
+      tieBreaker: () => votequorum.state.tieBreakerNode,
+    }
+  }
+  // Dynamic voting: a majority of the last primary component stays primary.
+  return {
+    isQuorate,
+    votesOf: () => 1,
+    wouldHaveQuorum: nodeIds => 2 * quorum.members.filter(id => nodeIds.includes(id)).length > quorum.members.length,
+    tieBreaker: () => undefined,
   }
 }

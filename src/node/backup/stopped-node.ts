@@ -4,6 +4,7 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
+import { viewOf } from '../../connection/codecs/snapshot-view.js'
 import { checkText } from '../../connection/core/validation/arguments.js'
 import { checkOptions } from '../../connection/core/validation/options.js'
 import { pacedChunks, type SnapshotSink } from '../../coordination/backup/backup-snapshots.js'
@@ -13,6 +14,8 @@ import { serviceFolderName } from '../../coordination/storage/service-directorie
 import { loadStoredState } from '../../coordination/storage/stored-state.js'
 import { clock, dateOf } from '../../coordination/time/clock.js'
 import { isReplicaLevel } from '../../replication/consensus/feature-rules.js'
+import { decodeHistory } from '../../replication/consensus/stored-history.js'
+import type { ReplicaBackup } from '../../replication/majority/restored.js'
 import { replicaNameOf } from '../../replication/storage/default-folder.js'
 import { IDENTITY_FILE, keptNumber, MANIFEST_FILE } from '../../replication/storage/file-names.js'
 import { DirectoryFiles, type StorageFiles } from '../../replication/storage/files.js'
@@ -23,7 +26,6 @@ import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
 import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
 import { emptyMachine, RESTORED_SERVICES } from './machines.js'
 import { entryNameOf, replicaOfEntry, replicaSnapshot } from './saved-replicas.js'
-import { readStoredReplica } from './stored-replica.js'
 
 /** The options of `backupStoppedNode`. */
 export interface StoppedNodeOptions {
@@ -179,4 +181,22 @@ async function addState(
 
 function refused(code: CsErrorCode, directory: string, reason: string): BackupError {
   return new BackupError(code, `cannot back up ${directory}: ${reason}`)
+}
+
+// Reads a replica of `replicate()` that is not running. In: its files, which are only read. Out: its snapshot and every
+// later entry, because a node that has crashed does not know which ones were acknowledged.
+
+async function readStoredReplica(files: StorageFiles): Promise<ReplicaBackup & { isOutvoted: boolean }> {
+  const { image, entries, isOutvoted = false } = (await readFiles(files)).saved
+  if (image === undefined) throw new Error('it has not received the state yet')
+  const log = decodeHistory(image.history)
+  const { features, committedMembers: members } = log
+  const level = features.levelOf(log.committed)
+  for (const { entry, index } of entries) {
+    log.append(entry)
+    if (log.point.length !== index) throw new RangeError('the stored log does not match its length')
+  }
+  const later = log.commit().map(({ entry, index }) => ({ level: features.levelOf(index), entry }))
+  const excerpt = { level, members, entries: later }
+  return { excerpt, state: viewOf(image.state), restoredAt: features.restoredAt, isOutvoted }
 }

@@ -11,13 +11,14 @@ import type { LogSink } from '../../base/log-types.js'
 import { printableJson } from '../../base/printable.js'
 import { inProgramWording } from '../../base/program-wording.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
+import { settledWithin } from '../../connection/core/validation/wait-options.js'
 import type { StatusListen } from '../../engine/config/status.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
 import { REPLICA_PREFIX } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { withRepairCommands } from '../../runtime/observe/repair-commands.js'
-import type { Health } from './api.js'
+import type { Health, HealthCheck } from './api.js'
 import {
   credentialsRefusal,
   loadStatusCredentials,
@@ -27,7 +28,6 @@ import {
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
 import { pageText } from './pages.js'
 import { admitRequest, nodeReply, singleFlight } from './request-limits.js'
-import { RestartSummary } from './restart-summary.js'
 import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
 import { hasMajority, standingOf } from './standing.js'
 
@@ -334,4 +334,53 @@ function namesThisHost(host: string | undefined): boolean {
 
 function hostPort(address: string, port: number): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
+}
+
+// The result of the restart check for the status page. The check writes to every log, so requests share it, and a page
+// that stays open repeats that part ever less often. In: the check. Out: its reasons, within a bounded time.
+
+/** How long a result is reused. */
+const RESTART_SUMMARY_MS = 3000
+/** The interval between two writes doubles up to this while they are confirmed. */
+const SUMMARY_WRITE_MAX_MS = 60_000
+/** How long a request waits for a new result. The page gives up on a request after 4 s. */
+const WAIT_MS = 1500
+const UNFINISHED = ['the voters have not confirmed a write yet']
+
+export class RestartSummary {
+  readonly #check: (mayWrite: boolean) => Promise<HealthCheck>
+  #reasons: readonly string[] = []
+  #finishedAt = Number.NEGATIVE_INFINITY
+  #running: Promise<void> | undefined
+  #writeAt = 0
+  #writeIntervalMs = 0
+
+  /** `check` must not reject. */
+  constructor(check: (mayWrite: boolean) => Promise<HealthCheck>) {
+    this.#check = check
+  }
+
+  /** An unfinished check never counts as passed. */
+  async reasons(): Promise<readonly string[]> {
+    if (this.#running === undefined && performance.now() - this.#finishedAt > RESTART_SUMMARY_MS) {
+      const checked = this.#run().then(({ reasons }) => {
+        this.#reasons = reasons
+        this.#finishedAt = performance.now()
+        this.#running = undefined
+      })
+      this.#running = settledWithin(WAIT_MS, checked)
+    }
+    await this.#running
+    return this.#running === undefined || this.#reasons.length > 0 ? this.#reasons : UNFINISHED
+  }
+
+  async #run(): Promise<HealthCheck> {
+    const withoutWrite = await this.#check(false)
+    if (!withoutWrite.isOk || performance.now() < this.#writeAt) return withoutWrite
+    const result = await this.#check(true)
+    const doubledMs = Math.max(RESTART_SUMMARY_MS, 2 * this.#writeIntervalMs)
+    this.#writeIntervalMs = result.isOk ? Math.min(doubledMs, SUMMARY_WRITE_MAX_MS) : 0
+    this.#writeAt = performance.now() + this.#writeIntervalMs
+    return result
+  }
 }

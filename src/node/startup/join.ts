@@ -2,6 +2,7 @@
 // directory after a restart. In: the address of a member, and the key. Out: a cluster handle. It never founds a
 // cluster.
 
+import { hostname } from 'node:os'
 import { CsError } from '../../base/cs-errors.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../../connection/core/errors.js'
 import { ArgumentError, checkBoolean, checkWhole } from '../../connection/core/validation/arguments.js'
@@ -14,13 +15,13 @@ import { nodeDirectoryPath } from '../../coordination/storage/service-directorie
 import { awaitFolderAtStart } from '../../coordination/storage/storage-wait.js'
 import { isLoopbackAddress, parseIp } from '../../engine/config/ip.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
+import { isOnHost } from '../../runtime/executive/own-address.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { NotAMemberError } from '../membership/errors.js'
 import { localAddressTowards, requestJoin, type Welcome } from '../membership/join-request.js'
 import { hasStoredState, readListFile, type StoredNode, storedNodes } from '../membership/list-file.js'
 import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
 import { compareLists, findNode, memberOf } from '../membership/node-list.js'
-import { joinAddress } from './join-address.js'
 import { launchNode, logOf, NODE_CHECKS, prepareListener, type StartOptions } from './start.js'
 
 const DEFAULT_PORT = 5405
@@ -217,4 +218,45 @@ async function findStored({
     ? `move the folders services-*-${first} of other cluster names or ports out of it`
     : 'pass nodeId, or give each node its own directory'
   throw new ClusterError(CsError.INVALID_PARAM, `stateDir '${stateDir}' has the state of nodes ${ids}: ${advice}`)
+}
+
+// Chooses the address or host name under which a node of `joinCluster` runs, if its options have none. In: the address
+// that the cluster lists for its id, the one of its last start, and the resolver. Out: that address or name.
+//
+// A listed name stays in use, because the other nodes find this one by it, even if it resolves to this host only after
+// a while. But host n4, which replaces host n3 as node 3, must not wait for the name n3 to lead to it.
+// It runs at its local address, and the list keeps the name, because nothing tells whether that name will follow.
+
+export interface JoinPlace {
+  readonly listed: string
+  /** The address or name of this disk's last start; undefined if the disk is empty. */
+  readonly previous: string | undefined
+  /** The option `member`, which may name this host too. */
+  readonly members: readonly string[]
+  /** The numeric address that reaches the cluster. */
+  readonly local: string
+}
+
+interface NameFacts {
+  hostName(): string
+  leadsHere(name: string): Promise<boolean>
+}
+
+const THIS_HOST: NameFacts = {
+  hostName: hostname,
+  leadsHere: async name => (await Promise.all((await addressesOfName(name)).found.map(isOnHost))).includes(true),
+}
+
+export async function joinAddress(place: JoinPlace, facts: NameFacts = THIS_HOST): Promise<string> {
+  const { listed, previous, members, local } = place
+  if (parseIp(listed) !== undefined) return local
+  const isHostName = (name: string): boolean => labelOf(name) === labelOf(facts.hostName())
+  if (listed === previous || isHostName(listed)) return listed
+  const names = [listed, previous ?? local, ...members.filter(isHostName)].filter(each => parseIp(each) === undefined)
+  for (const name of names) if (await facts.leadsHere(name)) return name
+  return local
+}
+
+function labelOf(name: string): string {
+  return name.split('.')[0]!.toLowerCase()
 }

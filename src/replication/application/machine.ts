@@ -10,7 +10,6 @@ import { chunksInSlices, copySnapshot, isChunks, unlessStalled, unversionedChunk
 import { Outcomes, tallyAt } from './outcomes.js'
 import { decodeSnapshot, type SnapshotChunks, type SnapshotHeader } from './snapshot-format.js'
 import type { CommandMeta, Snapshot, StateMachine } from './types.js'
-import { UnversionedMeta } from './unversioned-meta.js'
 
 const OTHER_INITIAL_STATE =
   'replaces its initial state by a different one, with which the replicas have started. The initial state must be ' +
@@ -297,5 +296,27 @@ export class ApplicationMachine<Result> implements LogMachine<Result, GivenSnaps
   #observe<Value>(name: CallName, result: Value): Value {
     if (isPromise(result)) this.calls.await(name, result)
     return result
+  }
+}
+
+// The second argument of `apply` for a state machine that declares no version, and so has no time.
+
+/** The getter is inherited, so copying or printing the object does not throw. */
+class UnversionedMeta implements CommandMeta {
+  readonly nodeId: number
+  readonly pid: number
+  readonly index: number
+  readonly own: boolean
+  readonly version = 0
+
+  constructor({ nodeId, pid, index, own }: EntryMeta) {
+    this.nodeId = nodeId
+    this.pid = pid
+    this.index = index
+    this.own = own
+  }
+
+  get timeMs(): never {
+    throw new TypeError('meta.timeMs needs a version: add supportedVersion: 1 to the state machine')
   }
 }

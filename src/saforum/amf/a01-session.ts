@@ -26,7 +26,6 @@ import { callingClient } from '../common/client.js'
 import { Handles, SaError, SaSession } from '../common/session.js'
 import { warn } from '../common/warnings.js'
 import { callingProcess } from '../fencing/process.js'
-import { type NameClass, PlainNames } from './a01-names.js'
 import { TRANSITIONS } from './session.js'
 import { currentProtectionGroup, HA_STATES, ProtectionTracking } from './tracking.js'
 import {
@@ -348,4 +347,33 @@ export class A01Session extends SaSession {
 /** A.01.01 does not show ranks, so a new rank is no change. */
 function withoutRanks(members: readonly ProtectionMember[]): readonly ProtectionMember[] {
   return members.map(member => ({ ...member, standbyRank: 0 }))
+}
+
+// Names in AMF A.01.01, whose programs use plain names such as `web` instead of distinguished names. In: the
+// distinguished names of the model. Out: each form from the other.
+
+type NameClass = 'safComp' | 'safCsi'
+
+class PlainNames {
+  readonly #dns: readonly string[]
+
+  constructor(dns: readonly string[] = []) {
+    this.#dns = dns
+  }
+
+  /** Returns an unknown name unchanged. Throws INVALID_PARAM for an ambiguous one. */
+  dnOf(nameClass: NameClass, name: string): string {
+    const [dn = name, other] = this.#startingWith(`${nameClass}=${name},`)
+    if (other === undefined) return dn
+    throw new ClusterError(CsError.INVALID_PARAM, `the name '${name}' is ambiguous: it matches '${dn}' and '${other}'`)
+  }
+
+  /** Returns the distinguished name unchanged unless the plain one is unique. */
+  plainOf(dn: string): string {
+    return this.#startingWith(dn.slice(0, dn.indexOf(',') + 1)).length === 1 ? nameInDn(dn) : dn
+  }
+
+  #startingWith(prefix: string): readonly string[] {
+    return this.#dns.filter(dn => dn.startsWith(prefix))
+  }
 }

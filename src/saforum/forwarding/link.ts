@@ -2,20 +2,21 @@
 // sees one process. In: calls. Out: their replies, and notifications for the sessions. Must not know: local handles.
 
 import { randomUUID } from 'node:crypto'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CallClient } from '../../connection/call-protocol/client.js'
 import { type CallMessage, encodeCallMessage } from '../../connection/call-protocol/messages.js'
 import { FeatureKey } from '../../connection/core/context.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import { type Closable, RefCounted } from '../../connection/core/ref-counted.js'
+import { LOOP_STALL_MS, type Timer, type Timers } from '../../connection/core/timers.js'
 import { WaitQueue } from '../../coordination/claims/wait-queue.js'
+import { ServerWatchdog } from '../../coordination/server-connection/server-watchdog.js'
 import { SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
 import { codeOf, msOf } from '../common/session.js'
 import type { LockChange } from '../fencing/ledger.js'
 import type { SaReply } from '../server-functions/connection.js'
 import { detachedCopy } from './arguments.js'
 import { START_WINDOW } from './bulk-calls.js'
-import { ReplyDeadlines } from './deadlines.js'
-import { LockLeases } from './lock-leases.js'
 import { RoleAnnouncer } from './roles.js'
 
 const SA_LINK = new FeatureKey<RefCounted<SaLink>>()
@@ -171,5 +172,116 @@ export class SaLink implements Closable {
       this.#waiting.delete(send)
       send()
     }
+  }
+}
+
+// The leases of forwarded lock sessions (spec: sa-calls 8). A frozen server cannot report a lost lock, so its client
+// watches the time itself. In: the times in the server's events. Out: the expiry.
+
+/** After a stall of this process, the server has this time to report, because it may have been paused too. */
+const GRACE_MS = 500
+
+class LockLeases {
+  readonly #timers: Timers
+  readonly #expired: (handle: bigint) => void
+  readonly #running = new Map<bigint, Timer>()
+  /** This clock minus the server's, from the event that was read soonest. */
+  #offsetMs = Number.POSITIVE_INFINITY
+
+  constructor(timers: Timers, expired: (handle: bigint) => void) {
+    this.#timers = timers
+    this.#expired = expired
+  }
+
+  /** `validMs` is 0 if the session holds no lock. */
+  renew(handle: bigint, sentAtMs: number, validMs: number): void {
+    this.#offsetMs = Math.min(this.#offsetMs, this.#timers.now() - sentAtMs)
+    this.#running.get(handle)?.cancel()
+    this.#running.delete(handle)
+    if (validMs > 0) this.#expireAt(handle, sentAtMs + this.#offsetMs + validMs, true)
+  }
+
+  #expireAt(handle: bigint, end: number, allowsGrace: boolean): void {
+    const timer = this.#timers.after(Math.max(0, Math.ceil(end - this.#timers.now())), async () => {
+      // An event may be waiting to be read.
+      await nextTurn()
+      if (this.#running.get(handle) !== timer) return
+      this.#running.delete(handle)
+      const now = this.#timers.now()
+      if (allowsGrace && now > end + LOOP_STALL_MS) this.#expireAt(handle, now + GRACE_MS, false)
+      else this.#expired(handle)
+    })
+    timer.unref()
+    this.#running.set(handle, timer)
+  }
+}
+
+// Ends the waits for a frozen coordination server (spec: sa-calls 7). In: pending replies. Out: each reply, or
+// undefined once it is late. Must not know: what a call means.
+
+/** A live server reports a timeout itself, so the client waits this much longer. */
+const SERVER_FIRST_MS = 2000
+
+interface Wait {
+  readonly mayBlock: boolean
+  readonly expire: () => void
+}
+
+class ReplyDeadlines {
+  readonly #client: CallClient
+  readonly #timers: Timers
+  readonly #watchdog: ServerWatchdog
+  readonly #watched = new Set<Wait>()
+  #isPinging = false
+
+  constructor(cluster: ClusterHandle, client: CallClient) {
+    this.#client = client
+    this.#timers = cluster.context.timers
+    this.#watchdog = new ServerWatchdog(cluster, {
+      hasCalls: () => {
+        if (this.#watched.size > 0 && !this.#isPinging) this.#ping().catch(() => {})
+        return this.#watched.size > 0
+      },
+      reject: () => {
+        for (const { expire } of this.#watched) expire()
+      },
+    })
+    client.onData = () => this.#watchdog.heard()
+    client.socket.on('close', () => this.#watchdog.stop())
+  }
+
+  /** `mayBlock`: the call waits for other clients, so only its timeout ends it once the server has read it. */
+  wait<Reply>(reply: Promise<Reply>, timeoutMs?: number, mayBlock = false): Promise<Reply | undefined> {
+    return new Promise((resolve, reject) => {
+      let timer: Timer | undefined
+      const end = (result?: Reply): void => {
+        timer?.cancel()
+        this.#watched.delete(wait)
+        resolve(result)
+      }
+      const wait = { mayBlock, expire: (): void => end() }
+      if (timeoutMs !== undefined) {
+        // Two timers, so that a process whose event loop was blocked reads its replies first.
+        timer = this.#timers.after(timeoutMs, () => {
+          timer = this.#timers.after(SERVER_FIRST_MS, wait.expire)
+        })
+      }
+      this.#watched.add(wait)
+      this.#watchdog.start()
+      reply.then(end, error => {
+        reject(error)
+        end()
+      })
+    })
+  }
+
+  /** Distinguishes a slow call from a frozen server. */
+  async #ping(): Promise<void> {
+    const blocking = [...this.#watched].filter(({ mayBlock }) => mayBlock)
+    this.#isPinging = true
+    await this.#client.ready
+    await this.#client.call('ping')
+    this.#isPinging = false
+    for (const wait of blocking) this.#watched.delete(wait)
   }
 }

@@ -1,6 +1,8 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
 // results, and callbacks that the client dispatches. Must not know: how the nodes agree (see replica.ts).
 
+import type { ClusterHandle } from '../../connection/core/handle.js'
+import { isMapUnsupported } from '../../connection/core/nodelist/node-keys.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
   SA_AIS_ERR_TIMEOUT,
@@ -31,11 +33,11 @@ import {
   SaSession,
   waitMsOf,
 } from '../common/session.js'
+import { warn } from '../common/warnings.js'
 import { callingProcess, type SaProcess } from '../fencing/process.js'
 import { HeldLocks } from './held.js'
 import type { LckLock } from './locks.js'
 import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck, wantedLck } from './replica.js'
-import { readOrphansOnClose } from './settings.js'
 import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
 
 /** A handle of the lock service, from `saLckInitialize`. */
@@ -440,4 +442,18 @@ async function granted(lock: WantedLck, waitMs: number | undefined): Promise<Lck
 
 function modeOf({ isExclusive }: Pick<LckLock, 'isExclusive'>): SaLckLockModeT {
   return isExclusive ? SA_LCK_EX_LOCK_MODE : SA_LCK_PR_LOCK_MODE
+}
+
+// The setting of the lock service in corosync.conf.
+
+const ORPHAN_KEY = 'lock.orphan_on_close'
+
+/** Rejects if the key cannot be read or is invalid, because the default would release locks. */
+async function readOrphansOnClose({ cmap }: ClusterHandle): Promise<boolean> {
+  const entry = await cmap.get(ORPHAN_KEY).catch(error => (isMapUnsupported(error) ? undefined : Promise.reject(error)))
+  const value = entry?.value ?? 'no'
+  if (value === 'yes' || value === 'no') return value === 'yes'
+  // A C daemon does not validate the key.
+  warn(`${ORPHAN_KEY} must be yes or no, not '${value}'`)
+  throw new SaError(SA_AIS_ERR_INVALID_PARAM)
 }

@@ -3,7 +3,7 @@
 // drawn.
 
 import type { TotemEvent } from '../../engine/totem/events.js'
-import type { ConfigurationChange } from '../../engine/totem/types.js'
+import { type ConfigurationChange, type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { describeDamage } from '../disk.js'
 import { describeFault, type Fault } from '../faults.js'
 import type { SimEvent } from '../observe.js'
@@ -16,9 +16,18 @@ import {
   type StoryKind,
   tokenText,
 } from '../story.js'
-import { Lane } from './lane.js'
-import type { FaultSpan, Mark, MarkKind, StoryLine, TimelineData, TimelineHead } from './page/data.js'
-import { RingTable } from './rings.js'
+import {
+  type FaultSpan,
+  type Mark,
+  type MarkKind,
+  PALETTE_SIZE,
+  type Phase,
+  type PhaseKind,
+  type StoryLine,
+  type TimelineData,
+  type TimelineHead,
+  type TimelineRing,
+} from './page/data.js'
 import { TrafficCounter } from './traffic.js'
 
 export const LINES_MAX = 12_000
@@ -306,4 +315,123 @@ function capitalised(text: string): string {
 
 function cut(text: string): string {
   return text.length <= TEXT_MAX ? text : `${text.slice(0, TEXT_MAX)} ...`
+}
+
+// Tracks the phases of one node through its Totem states and restarts, with notes for each phase. Input: the node's
+// events in order. Output: phases that cover the time from 0 without gaps.
+
+/** The maximum number of phases per lane. More would be indistinguishable on screen. */
+export const PHASES_MAX = 3000
+/** The maximum number of notes per phase. */
+export const NOTES_MAX = 12
+
+class Lane {
+  readonly #phases: Phase[] = []
+  #kind: PhaseKind = 'down'
+  #from = 0
+  #target = -1
+  #notes: string[] = []
+  #unnoted = 0
+  /** The ring installed by the running incarnation; -1 when none. */
+  installed = -1
+
+  get kind(): PhaseKind {
+    return this.#kind
+  }
+
+  get isFull(): boolean {
+    return this.#kind === 'more'
+  }
+
+  /** Starts a new phase. A phase of zero length is dropped, and its notes carry over. */
+  enter(time: number, kind: PhaseKind, target = -1): void {
+    if (this.isFull) return
+    if (time > this.#from) this.#close(time)
+    this.#kind = this.#phases.length >= PHASES_MAX ? 'more' : kind
+    this.#target = target
+  }
+
+  note(text: string): void {
+    if (this.#notes.length < NOTES_MAX) this.#notes.push(text)
+    else this.#unnoted++
+  }
+
+  finish(time: number): readonly Phase[] {
+    if (time > this.#from || this.#phases.length === 0) this.#close(time)
+    return this.#phases
+  }
+
+  #close(time: number): void {
+    const notes = this.#unnoted > 0 ? [...this.#notes, `and ${this.#unnoted} more`] : this.#notes
+    const { installed: ring } = this
+    this.#phases.push({ kind: this.#kind, from: this.#from, to: time, ring, target: this.#target, notes })
+    this.#from = time
+    this.#notes = []
+    this.#unnoted = 0
+  }
+}
+
+// Assigns colours to the rings of a run. On its first installation, a ring gets the least recently used colour that no
+// active ring has. Concurrent rings therefore differ, and identical runs look the same. Must not depend on the actual
+// colour values.
+
+/** The number of hues. Each has a strong and a pale variant. */
+const HUES = PALETTE_SIZE / 2
+
+export class RingTable {
+  readonly #rings: { name: string; members: readonly number[]; colour: number }[] = []
+  readonly #indexOf = new Map<string, number>()
+  /** The colours, least recently used first. */
+  readonly #strong = Array.from({ length: HUES }, (_, hue) => hue)
+  readonly #pale = Array.from({ length: HUES }, (_, hue) => HUES + hue)
+
+  indexOf(ring: RingIdentity): number {
+    const name = ringText(ring)
+    let index = this.#indexOf.get(name)
+    if (index === undefined) {
+      index = this.#rings.length
+      this.#rings.push({ name, members: [], colour: -1 })
+      this.#indexOf.set(name, index)
+    }
+    return index
+  }
+
+  name(index: number): string {
+    return this.#rings[index]?.name ?? 'none'
+  }
+
+  /** Assigns a colour to a newly installed ring, and returns its index. `inUse` lists the rings that nodes are on. */
+  install(index: number, members: readonly number[], inUse: readonly number[]): number {
+    const ring = this.#rings[index]!
+    const taken = new Set(inUse.map(other => this.#rings[other]?.colour ?? -1))
+    if (ring.colour >= 0) {
+      if (inUse.includes(index) || !taken.has(ring.colour)) return index
+      // A node that has lost its disk repeats a ring id, whose colour another ring now has.
+      const repeated = this.#rings.push({ ...ring, colour: -1 }) - 1
+      this.#indexOf.set(ring.name, repeated)
+      return this.install(repeated, members, inUse)
+    }
+    ring.members = members
+    const hues = new Set([...taken].map(colour => colour % HUES))
+    const [first, second] = members.length === 1 ? [this.#pale, this.#strong] : [this.#strong, this.#pale]
+    ring.colour =
+      take(first, colour => !hues.has(colour % HUES)) ??
+      take(first, colour => !taken.has(colour)) ??
+      take(second, colour => !taken.has(colour)) ??
+      take(first, () => true)!
+    return index
+  }
+
+  all(): readonly TimelineRing[] {
+    return this.#rings
+  }
+}
+
+/** Takes the least recently used colour that satisfies `willDo`. */
+function take(colours: number[], willDo: (colour: number) => boolean): number | undefined {
+  const at = colours.findIndex(willDo)
+  if (at < 0) return undefined
+  const [colour] = colours.splice(at, 1)
+  colours.push(colour!)
+  return colour
 }

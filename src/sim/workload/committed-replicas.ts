@@ -6,14 +6,15 @@ import { ClusterError } from '../../connection/core/errors.js'
 import { toMember, toMemberChange } from '../../connection/core/events.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
+import type { LogMachine, ReplicasChange } from '../../replication/machine/types.js'
 import { MajorityReplica } from '../../replication/majority/replica.js'
-import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
+import { type CommittedChecker, CommittedCopy, type HistoryPlace } from '../checker/committed.js'
 import { Occurs } from '../fast-path-coverage.js'
 import type { SimHost } from '../host.js'
 import { SimDirectory } from '../replicas/disk.js'
 import type { ReplicaPlan } from '../scenario.js'
-import { HistoryMachine } from './history-machine.js'
-import type { Applied } from './machines.js'
+import { hashText } from '../trace.js'
+import { type Applied, AuditedMachine, type MachineName } from './machines.js'
 import { ReplicaDisk } from './replica-disk.js'
 import { ReplicaSender } from './replica-sender.js'
 import { MAX_PENDING, type ReplicaKind, type SimReplica } from './replicas.js'
@@ -337,4 +338,59 @@ export class CommittedReplicas implements ReplicaKind<CommittedReplica> {
 
 function isActive({ core }: CommittedReplica): boolean {
   return core.state === 'active'
+}
+
+// The state machine of simulated replicas that acknowledge on commit. It wraps a machine from machines.ts and counts
+// the applied entries, so that each state includes its position in the history. Input: commands and membership changes.
+// Must not depend on replicas, groups or time.
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+class HistoryMachine implements LogMachine<Applied> {
+  readonly audited: AuditedMachine
+  /** Called for every applied command or membership change. */
+  readonly #told: (words: string, repeated: boolean) => void
+  place: HistoryPlace = { origin: '', count: 0 }
+  /** The current members according to the history. */
+  #members = ''
+
+  constructor(name: MachineName, told: (words: string, repeated: boolean) => void) {
+    this.audited = new AuditedMachine(name)
+    this.#told = told
+  }
+
+  apply(bytes: Uint8Array): Applied {
+    const applied = this.audited.apply(bytes)
+    this.#take(applied.command, applied.repeated)
+    return applied
+  }
+
+  membersChanged({ members, left, joined }: ReplicasChange): void {
+    const [all, gone, come] = [members, left, joined].map(list => list.map(({ nodeId, pid }) => `${nodeId}:${pid}`))
+    this.#members = all!.join(' ')
+    this.#take(`members ${this.#members}, left ${gone!.join(' ')}, joined ${come!.join(' ')}`, false)
+  }
+
+  #take(words: string, repeated: boolean): void {
+    const { origin, count } = this.place
+    this.place = { origin: count === 0 ? words : origin, count: count + 1 }
+    this.#told(words, repeated)
+  }
+
+  snapshot(): Uint8Array {
+    return encoder.encode(JSON.stringify([this.place, this.#members, decoder.decode(this.audited.snapshot())]))
+  }
+
+  restore(bytes: Uint8Array): void {
+    const [place, members, state] = JSON.parse(decoder.decode(bytes)) as [HistoryPlace, string, string]
+    this.place = place
+    this.#members = members
+    this.audited.restore(encoder.encode(state))
+  }
+
+  /** A digest of the whole state. */
+  digest(): number {
+    return (Math.imul(this.audited.digest(), 31) ^ hashText(this.#members)) >>> 0
+  }
 }

@@ -5,9 +5,15 @@ import type { Fault } from '../../../src/sim/faults.js'
 import type { SimEvent, SimEventBody } from '../../../src/sim/observe.js'
 import { runSeed } from '../../../src/sim/run.js'
 import { generateScenario } from '../../../src/sim/scenario.js'
-import { FAULTS_MAX, LINES_MAX, TimelineCollector } from '../../../src/sim/timeline/collect.js'
+import {
+  FAULTS_MAX,
+  LINES_MAX,
+  NOTES_MAX,
+  PHASES_MAX,
+  RingTable,
+  TimelineCollector,
+} from '../../../src/sim/timeline/collect.js'
 import { escapeHtml, jsonForHtml, timelineHtml } from '../../../src/sim/timeline/html.js'
-import { NOTES_MAX, PHASES_MAX } from '../../../src/sim/timeline/lane.js'
 import {
   type FaultSpan,
   PALETTE_SIZE,
@@ -15,7 +21,6 @@ import {
   type TimelineData,
   type TimelineHead,
 } from '../../../src/sim/timeline/page/data.js'
-import { RingTable } from '../../../src/sim/timeline/rings.js'
 import { TrafficCounter } from '../../../src/sim/timeline/traffic.js'
 
 const HEAD: TimelineHead = { title: 'Seed 1', verdict: 'passed', passed: true, facts: [] }

@@ -1,13 +1,13 @@
 // The configured nodes, and those that vote on coordination services (`shared_state`). In: the configuration map of
 // this node, with a nodelist or an old file's member list, and its changes. Out: both lists, kept up to date.
 
-import type { SharedStateSetup } from '../../../engine/config/shared-state.js'
+import { MEMBER_LIST, type SharedStateSetup } from '../../../engine/config/shared-state.js'
 import { FeatureKey } from '../context.js'
 import type { Member } from '../events.js'
 import type { ClusterHandle } from '../handle.js'
 import type { Timer } from '../timers.js'
-import { readMemberIds, SEEN_NODES } from './member-list.js'
-import { isMapUnsupported, NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
+import { U32_MAX } from '../validation/arguments.js'
+import { isMapUnsupported, NODE_LIST, type NodeKeys, readKeyGroups, readNodeKeys } from './node-keys.js'
 
 const CONFIGURED_NODES = new FeatureKey<Promise<ConfiguredNodes>>()
 
@@ -21,7 +21,7 @@ export interface NodeLists {
   readonly nodes: readonly number[]
   /** The nodes that vote on coordination services. */
   readonly voters: readonly number[]
-  /** Set if some ids are guesses (member-list.ts). A voter that is not in the lists may then still be configured. */
+  /** Set if some ids are guesses. A voter that is not in the lists may then still be configured. */
   readonly isPartial?: true
   /** Set if all nodes vote, as they do by default on the state of an application. */
   readonly ignoresSharedState?: true
@@ -181,4 +181,35 @@ export class ConfiguredNodes {
     if (transport === 'udp' || transport === 'iba') this.#source = 'none'
     return undefined
   }
+}
+
+// Finds the node ids for the member list of an old-format configuration file. The list has only addresses, and each
+// node may set an id in its own file, so an id is certain only after that node has been in the ring. In: the
+// configuration map. Out: the ids.
+
+/** The prefix of the cmap keys that describe every node that has been in a ring with this one since it started. */
+const SEEN_NODES = 'runtime.members.'
+
+interface MemberIds {
+  /** The node ids in ascending order; empty if the file has no member list. */
+  readonly ids: readonly number[]
+  /** Some ids are guesses: generated from the address, or placeholders just below 2^32. */
+  readonly isPartial: boolean
+}
+
+export async function readMemberIds(cluster: ClusterHandle): Promise<MemberIds> {
+  const listed = [...(await readKeyGroups(cluster.cmap, MEMBER_LIST)).values()]
+  const seen = listed.length === 0 ? [] : [...(await readKeyGroups(cluster.cmap, SEEN_NODES))]
+  let isPartial = false
+  const ids = listed.map((member, position) => {
+    const expected = member.get('nodeid') as number | undefined
+    if (expected === cluster.nodeId) return expected
+    const all = seen.filter(([, keys]) => String(keys.get('ip')).startsWith(`r(0) ip(${member.get('addr')})`))
+    // An address can have several ids if the configuration file of its node was changed.
+    const [match, rival] = all.length > 1 ? all.filter(([, keys]) => keys.get('status') === 'joined') : all
+    if (match !== undefined && rival === undefined) return Number(match[0])
+    isPartial = true
+    return expected ?? U32_MAX - position
+  })
+  return { ids: ids.sort((a, b) => a - b), isPartial }
 }

@@ -1,5 +1,5 @@
 // The keys that say how a monitor's results count: `monitor_stopped_codes`, `monitor_failures` and `probe`. In: one
-// component of amf.conf, in either form. Out: the settings that it has. check-monitors.ts checks their combinations.
+// component of amf.conf, in either form. Out: the settings that it has. check-model.ts checks their combinations.
 
 import type { Component } from './model.js'
 import type { ObjectReader } from './object-reader.js'

@@ -1,10 +1,16 @@
 // The short form of amf.conf: each service lists its nodes, and its components in start order. In: the file, and a
 // model with the defaults of the long form. Out: a model with one application, 2n group and instance for each service.
 
-import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck, readTimeouts } from './component-types.js'
+import {
+  COMPONENT_TYPES,
+  readComponentSetup,
+  readStandbyCheck,
+  readTimeouts,
+  type Timeouts,
+} from './component-types.js'
 import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
-import { readHotStandby, refuseHotStandbyOfService } from './hot-standby.js'
 import type { AmfApplication, AmfModel, AmfNode, Component } from './model.js'
+import { MONITOR_KEYS } from './monitor-keys.js'
 import { readNotify } from './notify-keys.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 import { warnOfUnusedKeys } from './unused-keys.js'
@@ -126,4 +132,43 @@ function readComponent(reader: ObjectReader, service: string, defaults: Componen
   const component = { ...plain, ...readHotStandby(reader, timeouts) }
   warnOfUnusedKeys(reader, 'component', component)
   return component
+}
+
+// The key `hot_standby` of the short form. In: one component. Out: the settings that make it `sa_aware`. The long form
+// of every release can express them, so the model needs no feature level.
+
+const KEY = 'hot_standby'
+/** A C program passes this key to `saAmfHealthcheckStart`. */
+const HEALTHCHECK_KEY = 'default'
+
+const MONITOR_HELP = 'remove it; the program answers health checks, with monitor_interval and monitor_timeout'
+/** The keys that a hot standby cannot have, each with its advice. */
+const CONFLICTS: readonly (readonly [key: string, help: string])[] = [
+  ...['monitor', ...Object.values(MONITOR_KEYS)].map(key => [key, MONITOR_HELP] as const),
+  ['user', 'remove it; the program connects to the agent, and so starts as its user'],
+]
+
+function readHotStandby(reader: ObjectReader, { start, stop, monitor, interval }: Timeouts): Partial<Component> {
+  if (reader.yesOrNo(KEY) !== true) return {}
+  const other = COMPONENT_TYPES.find(type => type !== 'run' && reader.has(type))
+  if (other !== undefined) {
+    const help =
+      'set it only on the program that uses managedComponent() or saAmf; the other components follow its role'
+    reader.report(`${KEY} needs run, not ${other}`, help, reader.lineOf(KEY))
+    return {}
+  }
+  for (const [key, help] of CONFLICTS) {
+    if (reader.has(key)) reader.report(`a hot standby cannot have ${key}`, help, reader.lineOf(key))
+  }
+  return {
+    category: 'sa_aware',
+    callbacks: { set: start, quiesce: stop, remove: stop, terminate: stop },
+    healthchecks: [{ key: HEALTHCHECK_KEY, periodMs: interval, maxDurationMs: monitor }],
+  }
+}
+
+function refuseHotStandbyOfService(reader: ObjectReader): void {
+  if (!reader.has(KEY)) return
+  reader.text(KEY)
+  reader.report(`${KEY} is a key of a component`, 'move it into the component that has run', reader.lineOf(KEY))
 }

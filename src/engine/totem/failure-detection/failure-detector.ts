@@ -14,8 +14,6 @@ import type { TokenSamples } from '../ordering/token-samples.js'
 import { RingTimer } from '../timers.js'
 import type { LifeSigns } from '../types.js'
 import { MessageGaps } from './message-gaps.js'
-import { neighboursOf } from './neighbours.js'
-import { Relays } from './relays.js'
 import { SlowNodes } from './slow-nodes.js'
 
 /** The routine probe interval. An idle ring sends nothing for seconds, so probes are needed to trigger refusals. */
@@ -420,5 +418,58 @@ export class FailureDetector {
       this.#peers.set(processor, peer)
     }
     return peer
+  }
+}
+
+// Chooses the members that a node monitors: its two neighbours in the ring. A C daemon monitors no other node, so the
+// search continues past it to the next member that is known to monitor. In: the ring, and which members send probes.
+// Out: the members to monitor.
+//
+// Example: in the ring 1 2 3 4 5 6, nodes 1, 4 and 5 send probes. Node 1 monitors 2, 3, 4 on one side and 6, 5 on the
+// other. Node 5 monitors 6, 1 and 4. In a ring of only corosync-ts nodes, each node monitors two, regardless of ring
+// size.
+
+export function neighboursOf(
+  self: Processor,
+  members: readonly Processor[],
+  watches: (member: Processor) => boolean,
+): Processor[] {
+  const { length } = members
+  const place = members.indexOf(self)
+  const neighbours: Processor[] = []
+  for (const direction of [1, -1]) {
+    for (let step = 1; step < length && neighbours.length < length - 1; step++) {
+      const member = members[(place + length + direction * step) % length] as Processor
+      neighbours.push(member)
+      if (watches(member)) break
+    }
+  }
+  return neighbours
+}
+
+// Chooses the nodes that relay a probe to a suspect. Only corosync-ts nodes relay, and a node can identify only its
+// neighbours as such. Each probe therefore uses one known relay, plus one other node in rotation. In: the senders of
+// probes. Out: relays.
+
+export class Relays {
+  /**
+   * The nodes known to relay. They are kept across a ring change, because probes pause until the new ring is installed.
+   */
+  readonly #known = new Set<Processor>()
+  #turn = 0
+
+  probed(processor: Processor): void {
+    this.#known.add(processor)
+  }
+
+  ringInstalled(members: readonly Processor[]): void {
+    for (const processor of this.#known) if (!members.includes(processor)) this.#known.delete(processor)
+  }
+
+  /** Returns up to two relays from the candidates. */
+  choose(candidates: readonly Processor[]): Processor[] {
+    const known = candidates.find(processor => this.#known.has(processor))
+    const others = candidates.filter(processor => processor !== known)
+    return [known, others[this.#turn++ % others.length]].filter(relay => relay !== undefined)
   }
 }

@@ -3,8 +3,12 @@
 // In: those sources, and the manager after each change. Out: the manager as the parts of the agent may see it.
 
 import { isDeepStrictEqual } from 'node:util'
+import { OPEN_RING_KEY } from '../../../base/wire/host-report.js'
 import type { ClusterHandle } from '../../../connection/core/handle.js'
+import { readNodeKeys } from '../../../connection/core/nodelist/node-keys.js'
 import type { AmfModel, Component } from '../../../engine/config/amf/model.js'
+import { isLoopbackAddress } from '../../../engine/config/ip.js'
+import { readExtension } from '../../../replication/stored-hosts.js'
 import { hasProbe } from '../../manager/copies/probe-rounds.js'
 import { AmfManager } from '../../manager/manager.js'
 import { Catalog, type CatalogUnit, unitDnOf } from '../../manager/model/catalog.js'
@@ -13,7 +17,6 @@ import { asReplicated } from '../../manager/plain-text.js'
 import type { Host } from '../host/host.js'
 import { hasAcceptedApplication, withAcceptedParts } from './accepted-parts.js'
 import { loadedModels, readRecord, recordPathOf, removeRecord, storedModels, writeRecord } from './accepted-record.js'
-import { isRingOpen } from './open-ring.js'
 
 /** `old file`: the earlier content of amf.conf, until the manager knows of the new one. */
 export type ModelOffer = 'file' | 'old file' | 'program' | 'replacement'
@@ -232,4 +235,23 @@ export class AcceptedModels {
     this.#parts = { of: catalog!, model, catalog: catalogOf(state!, model) }
     return this.#parts
   }
+}
+
+// Finds out whether any host on the network can send to the ring. In: the node of a cluster handle.
+
+/** True if the node has no key, and an address beyond loopback. */
+export async function isRingOpen(cluster: ClusterHandle): Promise<boolean> {
+  const reported = await readExtension(cluster, OPEN_RING_KEY)
+  return reported === undefined ? mayBeOpen(cluster) : reported === '1'
+}
+
+/** C corosync shows only its file. Its releases differ in their defaults, so a silent file counts as having no key. */
+async function mayBeOpen({ cmap }: ClusterHandle): Promise<boolean> {
+  const textOf = async (key: string): Promise<string | undefined> => (await cmap.get(`totem.${key}`))?.value.toString()
+  const hash = await textOf('crypto_hash')
+  if (hash === undefined ? (await textOf('secauth')) === 'on' : hash !== 'none') return false
+  const addresses = (await readNodeKeys(cmap)).flatMap(keys =>
+    [...keys].flatMap(([key, value]) => (/^ring\d+_addr$/.test(key) ? `${value}` : [])),
+  )
+  return addresses.length === 0 || !addresses.every(isLoopbackAddress)
 }

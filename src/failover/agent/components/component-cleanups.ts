@@ -13,11 +13,14 @@ import {
   type CleanupSettings,
   type LaunchedCommand,
   policyOf,
+  stopsBeforeKill,
 } from '../guard/guard-messages.js'
 import { guardOf } from '../guard/process-guard.js'
 import { findRecordFile, runFolder } from '../guard/record-files.js'
 import { type Leftover, openRunFolder, readLeftovers, recordPrefixOf } from '../guard/run-records.js'
+import { awaitUntil } from '../guard/stop-deadlines.js'
 import type { Host } from '../host/host.js'
+import { resultWithin } from '../processes/long-timer.js'
 import { readProcess, signalGroup } from '../processes/process-table.js'
 import {
   type ComponentEvent,
@@ -28,8 +31,7 @@ import {
 } from '../state/component-state.js'
 import { isUnstopped } from '../state/views.js'
 import { cleanupSettingsOf, createOcfFolder, hasSameCommand } from './cleanup-settings.js'
-import { awaitCleanup } from './cleanup-wait.js'
-import { guardKeyOf, runMonitor } from './component-commands.js'
+import { guardKeyOf, KILL_MS, runMonitor } from './component-commands.js'
 import { ComponentStates } from './component-states.js'
 import { confirmStop, unconfirmedText } from './monitor-results.js'
 
@@ -401,4 +403,40 @@ export class ComponentCleanups {
 
 function resumption({ cleanup: { held }, groups }: Leftover, rules: RestartRules): ComponentEvent {
   return { on: 'resume', hasProcesses: groups.some(({ pid }) => pid === held?.pid), ...rules }
+}
+
+// Waits for a cleanup that the guard runs, and kills the processes in time even if the guard hangs. In: the cleanup,
+// and the others of its unit, which may run first. Out: the guard's report, or the failure if there is none.
+
+interface CleanupAnswer extends CleanupReport {
+  readonly outcome: number | string
+}
+
+/** `unit`: the cleanups whose commands count, including this one. The outcome is 0, or the reason for the failure. */
+async function awaitCleanup(
+  host: Host,
+  key: string,
+  cleanup: Cleanup,
+  unit: readonly CleanupSettings[],
+  running: Promise<CleanupAnswer>,
+  kill: () => Promise<void> | undefined,
+): Promise<CleanupAnswer> {
+  const guard = guardOf(host)
+  const sumOf = (msOf: (each: CleanupSettings) => number | undefined): number =>
+    unit.reduce((sum, each) => sum + (msOf(each) ?? 0), 0)
+  const commandMs = sumOf(({ command }) => command?.timeoutMs)
+  const stopMs = commandMs + sumOf(({ graceMs }) => graceMs)
+  // A monitor may run before the stop, and is repeated after it.
+  const monitorMs = sumOf(({ monitor, graceMs = 0 }) => monitor && 2 * monitor.timeoutMs + graceMs)
+  const since = host.uptimeMs()
+  const earliest = stopsBeforeKill(cleanup) ? since + commandMs : 0
+  if (stopsBeforeKill(cleanup) || cleanup.graceMs !== undefined)
+    await awaitUntil(host, running, () => Math.max(earliest, Math.min(since + stopMs, guard.killDeadlineOf(key))))
+  const isLate = cleanup.graceMs !== undefined && guard.hasProcessesOf(key)
+  await kill()
+  const needsMonitor = cleanup.monitor !== undefined && cleanup.monitor.kind !== 'unprobed'
+  const needsGuard = cleanup.command !== undefined || key === cleanup.file || needsMonitor
+  const result = await resultWithin(host, (needsGuard ? stopMs + monitorMs : 0) + KILL_MS, running)
+  if (result !== undefined && !result.isGuardLost) return { ...result, wasKilled: isLate || result.wasKilled === true }
+  return { outcome: needsGuard ? (result?.outcome ?? 'the guard does not respond') : 0, wasKilled: isLate }
 }

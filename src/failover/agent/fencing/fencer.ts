@@ -1,14 +1,19 @@
 // Runs the fence agent for the nodes that the manager wants fenced (manager/fencing.ts). In: the manager after each
 // change, and the members of the ring. Out: claims, runs of fence agents, and their results.
 
+import type { AmfNode } from '../../../engine/config/amf/model.js'
 import type { ManagerContext } from '../../manager/context.js'
 import { fenceCause, fenceDelayMs, fenceTimer, fenceTurnMs, lostTimer, needsFence } from '../../manager/fencing.js'
 import { AmfManager } from '../../manager/manager.js'
 import { nodeDnOf } from '../../manager/model/catalog.js'
+import { KILL_MS } from '../components/component-commands.js'
+import type { CommandEnd } from '../components/monitor-results.js'
 import type { ReplicaAccess } from '../components/node-components.js'
+import { outcomeText } from '../guard/guard-messages.js'
+import { ProcessGroup } from '../guard/process-group.js'
 import type { Host } from '../host/host.js'
-import { startLongTimer } from '../processes/long-timer.js'
-import { runFenceAgent } from './fence-run.js'
+import { resultWithin, startLongTimer } from '../processes/long-timer.js'
+import { fenceCommand } from './fence-commands.js'
 import { type FenceAttemptKind, type FenceTurns, nextFenceAttempt, OPENING_TURNS } from './fence-turns.js'
 
 /** The extra delay after an agent's own attempt has failed, so that other agents try first. */
@@ -172,4 +177,27 @@ export class Fencer {
     if (outcome !== 0) this.#failures.set(dn, text)
     await this.#access.submit({ do: 'fenced', number: claim, isDone: outcome === 0, reason: text })
   }
+}
+
+// Runs a fence agent through the guard, which kills it if this process exits. In: the node, and the end of this side's
+// turn. Out: the result, once no process of a failed attempt can still reset the node.
+
+const TURN_OVER = "this node's turn is over; if the device is slow, raise fence_delay"
+
+/** `deadline` is an uptime. `cancelled` resolves with a reason to kill the fence agent earlier. */
+export async function runFenceAgent(
+  host: Host,
+  node: AmfNode,
+  deadline: number,
+  cancelled: Promise<string>,
+): Promise<CommandEnd> {
+  const timeoutMs = Math.min(node.fence!.timeoutMs, Math.floor(deadline - host.uptimeMs()))
+  if (timeoutMs <= 0) return { outcome: undefined, text: TURN_OVER }
+  const command = { ...fenceCommand(host, node), timeoutMs }
+  const group = new ProcessGroup(host, command)
+  const outcome = await resultWithin(host, timeoutMs, Promise.race([group.ended, cancelled]))
+  // After a success, a child may still have to switch the power on again.
+  if (outcome !== 0) await resultWithin(host, KILL_MS, Promise.all([group.end('SIGKILL', KILL_MS), group.ended]))
+  const text = outcomeText(command, outcome, group.output())
+  return { outcome, text: outcome === undefined && timeoutMs < node.fence!.timeoutMs ? `${text} (${TURN_OVER})` : text }
 }

@@ -19,7 +19,6 @@ import {
 import { afterEvent, type Cleanup, type GuardedCommand, type LaunchedCommand, policyOf } from './guard-messages.js'
 import { logFromGuard } from './guard-output.js'
 import { guardProcessesOf, killFamilies, notStarted, type SpawnedGroup } from './guard-processes.js'
-import { GuardRelay } from './guard-relay.js'
 import { findRecordFile, removeRecordFile } from './record-files.js'
 import { NO_GUARD, writeRunRecord } from './run-records.js'
 import { awaitUntil } from './stop-deadlines.js'
@@ -291,4 +290,43 @@ function awaitsSpawn({ state }: Cleanup): boolean {
 
 function isSameCommand(a: GuardedCommand, b: GuardedCommand): boolean {
   return a.path === b.path && isDeepStrictEqual(a.arguments, b.arguments)
+}
+
+// Keeps a guard running after its agent has exited, while components that it has started live on. It is their parent,
+// reads their output and keeps their systemd scope; it never stops them. In: run records. Out: when the guard may exit.
+
+const POLL_MS = 500
+
+class GuardRelay {
+  readonly #host: Host
+  /** By run record, for the components that this guard has started: their processes, while they are held. */
+  readonly #started = new Map<string, readonly ProcessFamily[] | undefined>()
+
+  constructor(host: Host) {
+    this.#host = host
+  }
+
+  guarded(file: string, isBeforeStart: boolean): void {
+    if (isBeforeStart || this.#started.has(file)) this.#started.set(file, undefined)
+  }
+
+  held(file: string, families: readonly ProcessFamily[]): void {
+    if (this.#started.has(file)) this.#started.set(file, families)
+  }
+
+  stopped(file: string): void {
+    this.#started.delete(file)
+  }
+
+  /** Resolves when a later guard has stopped the held components. After SIGTERM, their exit suffices. */
+  async finished(): Promise<void> {
+    let isShuttingDown = false
+    this.#host.onSignal('SIGTERM', () => {
+      isShuttingDown = true
+    })
+    const isNeeded = (file: string, families: readonly ProcessFamily[]): boolean =>
+      (findRecordFile(this.#host, file) !== undefined && !isShuttingDown) || families.some(({ isAlive }) => isAlive)
+    while ([...this.#started].some(([file, families]) => families && isNeeded(file, families)))
+      await this.#host.pause(POLL_MS)
+  }
 }

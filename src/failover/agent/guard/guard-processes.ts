@@ -1,6 +1,6 @@
 // Starts and kills commands in the guard. In: commands. Out: process ids and outcomes.
 
-import type { StdioOptions } from 'node:child_process'
+import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { constants } from 'node:os'
 import { secretsOfCommand } from '../../../engine/config/amf/secrets.js'
 import { type Host, type OutputPipe, perHost } from '../host/host.js'
@@ -9,8 +9,6 @@ import { ProcessSupervisor } from '../processes/process-supervisor.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
 import type { GuardedCommand } from './guard-messages.js'
 import { followOutput, logFromGuard } from './guard-output.js'
-import { startSpareReader } from './guard-spare-reader.js'
-import { asItsUser } from './guard-user.js'
 
 /** How long to wait for killed processes to exit. */
 const KILLED_MS = 1000
@@ -130,3 +128,59 @@ export class GuardProcesses {
 }
 
 export const guardProcessesOf = perHost(host => new GuardProcesses(host))
+
+// Keeps the output of a command readable if the guard is killed, because a write to a pipe without a reader raises
+// SIGPIPE. A shell process holds the pipe open, and reads it only when the guard no longer does. In: a pipe. Out: the
+// same bytes on the guard's output, until the last writer has closed the pipe.
+
+const READER_NAME = 'corosync-amf-output'
+/** The pipe is opened again, because the guard's descriptor is non-blocking. Output that fails is discarded. */
+const READ = `trap '' TERM INT HUP QUIT; read _; cat /proc/self/fd/3 || exec cat /proc/self/fd/3 >/dev/null`
+
+function startSpareReader(host: Host, { reader, readFd }: OutputPipe, outputFd: number): ChildProcess {
+  // As descriptor 0, the pipe would become blocking for the guard too.
+  const child = host.spawn('/bin/sh', ['-c', READ, READER_NAME], {
+    cwd: '/',
+    env: {},
+    stdio: ['pipe', outputFd, 'ignore', readFd],
+    detached: true,
+  })
+  reader.once('close', () => child.stdin?.destroy())
+  return child
+}
+
+// Runs a command as another user, with that user's groups. In: a command. Out: one that switches the user, and then
+// replaces itself with the original. The child looks the user up, because a directory service may hang.
+
+/** A failure ends with a signal, because any exit code of a monitor could mean "stopped". */
+const SWITCH_USER = `
+fail() { echo "cannot run as user $0: $1" >&2; kill -KILL $$; }
+_entry=$(/usr/bin/getent passwd -- "$0") || fail "this host has no such user"
+_rest=\${_entry#*:*:}; _uid=\${_rest%%:*}
+_rest=\${_rest#*:}; _gid=\${_rest%%:*}
+_rest=\${_rest#*:*:}
+export USER="\${USER-\${_entry%%:*}}" LOGNAME="\${LOGNAME-\${_entry%%:*}}" HOME="\${HOME-\${_rest%%:*}}"
+[ "$_uid" != "$(/usr/bin/id -u)" ] || exec "$@"
+_switch="/usr/bin/setpriv --reuid=$_uid --regid=$_gid --init-groups --"
+$_switch /bin/true || fail "that needs root, and setpriv of util-linux"
+exec $_switch "$@"`
+
+/** Variables that are set after the switch: they load code, or a shell drops them because of their names. */
+const LATE_VARIABLE = /^(LD_|GCONV_PATH$|\d)|\W/
+
+function asItsUser(command: GuardedCommand): GuardedCommand {
+  if (command.user === undefined) return command
+  const variables = Object.entries(command.environment)
+  const late = variables.filter(([name]) => LATE_VARIABLE.test(name))
+  // Any user can read arguments, so the values pass under other names, which `env -S` expands.
+  const aliases = late.map((pair, i): [string, string] => [`COROSYNC_VARIABLE_${i}`, pair.join('=')])
+  const settings = [...aliases.map(([alias]) => `-u ${alias}`), '--', ...aliases.map(([alias]) => `\${${alias}}`)]
+  const prefix = late.length > 0 ? ['/usr/bin/env', '-S', settings.join(' ')] : []
+  const words = [...prefix, command.path, ...command.arguments]
+  return {
+    ...command,
+    path: '/bin/sh',
+    arguments: ['-c', SWITCH_USER, command.user, ...words],
+    environment: Object.fromEntries([...variables.filter(([name]) => !LATE_VARIABLE.test(name)), ...aliases]),
+  }
+}

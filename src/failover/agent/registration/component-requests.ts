@@ -5,7 +5,9 @@ import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../../connection/core/errors.js'
 import { quoteValue } from '../../../connection/core/validation/arguments.js'
 import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../engine/config/amf/model.js'
-import type { ReadinessState } from '../../manager/explanations/overview.js'
+import type { ManagerContext } from '../../manager/context.js'
+import { possibleCopiesOf } from '../../manager/copies/run-state.js'
+import { type ReadinessState, readinessOf } from '../../manager/explanations/overview.js'
 import { AmfManager } from '../../manager/manager.js'
 import type { Host } from '../host/host.js'
 import type { ProcessOutcome } from '../processes/process-table.js'
@@ -14,7 +16,6 @@ import { HealthWatch } from './component-health.js'
 import { ProcessWatches } from './component-processes.js'
 import type { ComponentRegistry } from './component-registry.js'
 import type { ConnectedProgram } from './component-server.js'
-import { componentStatusOf, distinguishedNamesOf } from './component-status.js'
 import { protectionGroupOf, workNameOf } from './component-work.js'
 
 export interface ComponentEnvironment {
@@ -361,4 +362,34 @@ function checkRequest(request: ComponentRequest): void {
 
 function refusal(code: CsErrorCode, reason: string): ClusterError {
   return new ClusterError(code, reason)
+}
+
+// Describes components to local clients. In: the manager's state. Out: the names of the model, and the status of one
+// component. Changes nothing.
+
+/** The distinguished names of all components and component service instances. */
+function distinguishedNamesOf({ catalog }: ManagerContext): readonly string[] {
+  const works = [...catalog.instances.values()].flatMap(({ dn, instance }) =>
+    instance.parts.map(({ name }) => workNameOf({ instance: dn, part: name })),
+  )
+  return [...catalog.components.keys(), ...works]
+}
+
+/** Returns undefined if the model has no such component. */
+function componentStatusOf(context: ManagerContext, dn: string): ComponentStatus | undefined {
+  const known = context.catalog.components.get(dn)
+  if (known === undefined) return undefined
+  const unit = context.catalog.units.get(known.unitDn)!
+  const parts = context.partsOf({ component: dn })
+  const isShuttingDown = context.adminOf(...unit.around, ...parts.map(({ instance }) => instance)) === 'shutting_down'
+  const isLosingWork = parts.some(part => part.state === 'active' && !context.isPlannedActive(part.instance, unit.dn))
+  return {
+    capability: known.component.capability,
+    readiness: readinessOf(context, unit),
+    operation: isShuttingDown ? 'shutdown' : isLosingWork ? 'switchover' : 'none',
+    isEnabled: context.unit(unit).isEnabled,
+    hasUnconfirmedStop:
+      unit.components.some(each => context.component(each).presence === 'termination_failed') ||
+      possibleCopiesOf(context, unit.components).length > 0,
+  }
 }

@@ -1,16 +1,22 @@
 // The topic `quorum`: why this partition is quorate or not. In: a session. Out: text and JSON.
 
 import { CsError } from '../../../base/cs-errors.js'
+import type { ConfigurationMap } from '../../../connection/core/cmap.js'
 import { ClusterError } from '../../../connection/core/errors.js'
 import type { VoteInfo } from '../../../connection/core/votequorum.js'
 import { hostAnswers } from '../../../runtime/executive/host-answers.js'
-import { explainQuorum, type QuorumFacts, quorumData } from '../../../runtime/observe/explain-quorum.js'
+import {
+  explainQuorum,
+  type NodeWithoutDevice,
+  type QuorumFacts,
+  quorumData,
+  type VoteFacts,
+} from '../../../runtime/observe/explain-quorum.js'
 import { refusalsOf } from '../../../runtime/observe/refused-packets.js'
 import { keptOutAdvice } from '../../../runtime/observe/sickness.js'
 import { currentMembership } from './current-membership.js'
 import type { NodelistEntry } from './listed-nodes.js'
 import { ExplainError, type Explained, type ExplainSession, explainedPart, linksTo, recentRefusals } from './session.js'
-import { voteFacts } from './vote-facts.js'
 
 /** How long to wait for a response from the quorum service. */
 export const QUORUM_REPLY_MS = 5000
@@ -111,4 +117,62 @@ async function aliveOf(session: ExplainSession, nodes: readonly NodelistEntry[])
     }),
   )
   return nodes.filter((_, i) => answers[i]).map(({ nodeId }) => nodeId)
+}
+
+// Collects the facts that explain this partition's votes. In: the votequorum service's response, plus the configuration
+// map for the tie-breaker nodes, the wait_for_all status, and a quorum device that is configured but not running.
+
+type ReadableMap = Pick<ConfigurationMap, 'get'>
+
+const RUNTIME = 'runtime.votequorum.'
+/** Values of atb_type. */
+const TieBreaker = { LOWEST: 1, HIGHEST: 2, LIST: 3 } as const
+
+/** `members`: the votequorum service's response for each member. */
+export async function voteFacts(
+  info: VoteInfo,
+  map: ReadableMap,
+  members: readonly VoteInfo[] = [],
+): Promise<VoteFacts> {
+  const { twoNode, waitForAll, lastManStanding, autoTieBreaker, allowDownscale } = info
+  const { name, registered, alive, castsVote, votes } = info.device
+  const configured =
+    registered || members.some(({ device }) => device.registered) || (await text(map, 'quorum.device.model')) !== ''
+  const usable = (await number(map, `${RUNTIME}qdevice_can_operate`)) !== 0
+  return {
+    expected: info.expectedVotes,
+    total: info.totalVotes,
+    needed: info.quorum,
+    features: { twoNode, waitForAll, lastManStanding, autoTieBreaker, allowDownscale },
+    waiting: waitForAll && (await number(map, `${RUNTIME}wait_for_all_status`)) === 1,
+    deciding: autoTieBreaker ? await decidingNodes(map) : [],
+    ...(configured ? { device: { name, usable, registered, alive, castsVote, votes } } : {}),
+    ...(configured && usable && members.length > 0 ? { withoutDevice: members.flatMap(deviceFault) } : {}),
+  }
+}
+
+function deviceFault({ nodeId, device: { registered, alive, castsVote } }: VoteInfo): NodeWithoutDevice[] {
+  if (castsVote) return []
+  return [{ nodeId, fault: !registered ? 'unregistered' : alive ? 'not_voting' : 'silent' }]
+}
+
+async function decidingNodes(map: ReadableMap): Promise<number[]> {
+  const type = await number(map, `${RUNTIME}atb_type`)
+  if (type === TieBreaker.LIST) {
+    const list = await text(map, 'quorum.auto_tie_breaker_node')
+    return list.trim().split(/\s+/).map(Number)
+  }
+  const end = type === TieBreaker.HIGHEST ? 'highest_node_id' : 'lowest_node_id'
+  const nodeId = await number(map, RUNTIME + end)
+  return nodeId === undefined || nodeId === 0 ? [] : [nodeId]
+}
+
+async function text(map: ReadableMap, key: string): Promise<string> {
+  const value = await map.get(key)
+  return value?.type === 'str' ? value.value : ''
+}
+
+async function number(map: ReadableMap, key: string): Promise<number | undefined> {
+  const value = await map.get(key)
+  return value?.type === 'u32' || value?.type === 'u8' ? value.value : undefined
 }

@@ -1,6 +1,7 @@
 // Reads what applications keep in the coordination services. In: the replicas of this process. Out: a Usage with names.
 // It submits nothing and never waits, so it also works without a majority, and then marks its lists as stale.
 
+import { SESSION_SERVICES } from '../../../base/service-traits.js'
 import { FeatureKey } from '../../../connection/core/context.js'
 import type { ClusterHandle } from '../../../connection/core/handle.js'
 import { ownerKey } from '../../../coordination/claims/tickets.js'
@@ -14,12 +15,18 @@ import type { QueueContent } from '../../../coordination/queues/content.js'
 import type { QueueTable } from '../../../coordination/queues/state.js'
 import { listenerSourceOf } from '../../../coordination/server/listener-reading.js'
 import type { AnyServiceReplica } from '../../../coordination/service/service-replica.js'
-import { listedSessionId } from '../../../coordination/sessions/session-list.js'
+import { listedSessionId, sessionsOf } from '../../../coordination/sessions/session-list.js'
 import { clock } from '../../../coordination/time/clock.js'
-import type { LockUsage, MapUsage, OwnerUsage, QueueUsage, Usage, UsageList } from '../../../runtime/observe/usage.js'
-import { clientLists } from './clients.js'
+import {
+  type LockUsage,
+  type MapUsage,
+  NAME_LENGTH_MAX,
+  type OwnerUsage,
+  type QueueUsage,
+  type Usage,
+  type UsageList,
+} from '../../../runtime/observe/usage.js'
 import { countsOf, replicaWithState } from './counts.js'
-import { QueueLabels } from './queue-labels.js'
 import { EXAMINED_MAX, examine, shortName, topRows } from './rows.js'
 
 /** The holders, and the waiters, that one row names. */
@@ -142,5 +149,56 @@ function* mapsOf({ store }: MapTable): Generator<Required<MapUsage> | undefined,
   for (const name of store.names()) {
     const totals = INTERNAL_MAPS.includes(name) ? undefined : store.mapNamed(name)?.totals
     yield totals && { name, entries: totals.count, bytes: totals.bytes }
+  }
+}
+
+// The clients for the status page and the metrics. In: the sessions in the replicas of this process. Out: the first
+// clients, and the number of sessions of each service.
+
+function clientLists(cluster: ClusterHandle): Pick<Usage, 'clients' | 'sessions'> {
+  const sessions: Record<string, number> = {}
+  let staleReason: string | undefined
+  for (const service of SESSION_SERVICES) {
+    const replica = replicaWithState(cluster, service)
+    if (replica?.sessions === undefined) continue
+    sessions[service] = replica.sessions.size
+    staleReason ??= replica.blockingReason
+  }
+  if (Object.keys(sessions).length === 0) return {}
+  const list = topRows(
+    examine(sessionsOf(cluster, EXAMINED_MAX + 1).map(client => ({ name: client.label, client }))),
+    (a, b) => Number(a.name > b.name) - Number(a.name < b.name),
+    ({ client: { credential, nodeId, leaseMs, services } }) => ({
+      credentialName: credential,
+      isLocal: credential === undefined,
+      nodeId,
+      leaseMs,
+      services,
+    }),
+  )
+  return { clients: { ...list, staleReason }, sessions }
+}
+
+// Decides which queues have a label in the metrics. A queue keeps its label, so that a drained queue reports 0, and an
+// application with a queue for each request cannot flood Prometheus with series. In: names and the time. Out: names.
+
+/** Each label costs six series on each node. */
+export const QUEUE_LABELS_MAX = 100
+/** A queue that has not been seen for this long loses its label. */
+export const LABEL_KEPT_MS = 3_600_000
+
+export class QueueLabels {
+  readonly #seenAt = new Map<string, number>()
+
+  /** Earlier candidates get the free labels first. */
+  update(nowMs: number, exists: (name: string) => boolean, candidates: readonly string[]): readonly string[] {
+    for (const [name, seenAt] of this.#seenAt) {
+      if (exists(name)) this.#seenAt.set(name, nowMs)
+      else if (nowMs - seenAt >= LABEL_KEPT_MS) this.#seenAt.delete(name)
+    }
+    for (const name of candidates) {
+      if (this.#seenAt.size < QUEUE_LABELS_MAX && name.length <= NAME_LENGTH_MAX) this.#seenAt.set(name, nowMs)
+    }
+    return [...this.#seenAt.keys()]
   }
 }

@@ -1,12 +1,15 @@
 // One ring of transport iba (spec: iba): connects the state machine in engine/iba/connection.ts to an RDMA port and
 // the event loop. In: packets, interface changes. Out: datagrams, and packets for the attached receiver.
 
+import { accessSync, constants, existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { SenderLog } from '../../../base/log-rate-limit.js'
+import { SysError } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import type { InterfaceAddress } from '../../../base/sys/netlink.js'
 import { refreshRdmaDevices } from '../../../base/sys/rdma.js'
 import { RDMA_LAYOUT } from '../../../base/sys/rdma-layout.js'
-import type { RdmaAddresses, RdmaPort } from '../../../base/sys/rdma-port.js'
+import { RDMA_MEMORY_BYTES, type RdmaAddresses, type RdmaPort } from '../../../base/sys/rdma-port.js'
 import type { RdmaReceiver } from '../../../base/sys/rdma-queue.js'
 import type { WireGeneration } from '../../../base/wire/generation.js'
 import { shortenLegacyToken } from '../../../base/wire/generation-legacy.js'
@@ -17,7 +20,6 @@ import { ringPacketKind } from '../../../engine/rrp/packets.js'
 import { selectAddress } from '../../net/link-state.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainTransportConfig } from '../../net/transport.js'
-import { explainRdmaError } from './iba-errors.js'
 import type { DatagramTaker } from './plain-receive.js'
 import type { RingLink } from './ring-link.js'
 import type { TransportEnvironment } from './transport.js'
@@ -237,5 +239,38 @@ export class IbaLink implements RingLink {
     const now = this.#options.host.clock()
     const line = this.#warnings.of(now, from)
     if (line.ready(now)) line.write(now, message)
+  }
+}
+
+// Explains why the RDMA resources of a ring cannot be created. In: the failed call. Out: its cause and the remedy.
+
+export function explainRdmaError(error: unknown, address: string, devices = '/dev/infiniband'): string {
+  const { message } = error as Error
+  if (!(error instanceof SysError))
+    return `cannot load the RDMA libraries: install librdmacm and libibverbs (${message})`
+  const cause = causeOf(error, address, devices)
+  return cause === undefined ? message : `${cause} (${message})`
+}
+
+function causeOf({ code, syscall }: SysError, address: string, devices: string): string | undefined {
+  if (code === 'EADDRINUSE') return 'mcastport is in use: another daemon runs on this RDMA device'
+  if (/^(ibv_reg_mr|ibv_create_cq|rdma_create_qp)$/.test(syscall) && (code === 'ENOMEM' || code === 'EPERM')) {
+    return `cannot lock ${Math.ceil(RDMA_MEMORY_BYTES / 2 ** 20)} MiB of memory for the ring: raise the limit with ulimit -l or LimitMEMLOCK, or grant CAP_IPC_LOCK`
+  }
+  if (!/^rdma_(create_event_channel|create_id|bind_addr)$/.test(syscall) || code === 'EMFILE') return undefined
+  // The libraries report a device that they may not open as missing.
+  if (isDenied(devices)) return `no permission to read and write the devices in ${devices}`
+  if (!existsSync(join(devices, 'rdma_cm')))
+    return `${devices}/rdma_cm is missing: load the kernel module rdma_ucm, or pass the RDMA devices to the container`
+  return `${address} does not belong to an RDMA device: see "rdma link", and install the device's provider (ibverbs-providers)`
+}
+
+function isDenied(devices: string): boolean {
+  try {
+    for (const name of readdirSync(devices))
+      if (/^(rdma_cm|uverbs)/.test(name)) accessSync(join(devices, name), constants.R_OK | constants.W_OK)
+    return false
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'ENOENT'
   }
 }

@@ -3,6 +3,7 @@
 // datagrams, packets for the node.
 
 import { earlier } from '../../../base/deadlines.js'
+import type { LogSink } from '../../../base/log-types.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
 import type { CryptoConfiguration, KnetConfiguration } from '../../../engine/config/types.js'
@@ -32,7 +33,6 @@ import { type KnetSocket, KnetSockets } from './knet-sockets.js'
 import { KnetStats } from './knet-stats.js'
 import { KnetStatus } from './knet-status.js'
 import { KnetTransmitter } from './knet-transmit.js'
-import { noCompression } from './no-compression.js'
 import { SideSender } from './side-sender.js'
 import type { ListedRefusal, MeasuredLink, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
@@ -423,5 +423,27 @@ export class KnetTransport implements RingTransport {
   #discard(): void {
     for (const fd of this.#open.keys()) this.#receiver.read(fd, DISCARD_ROUNDS_MAX)
     this.#discarding = false
+  }
+}
+
+// knet's compression on the portable engine, which cannot load the compression libraries. Out: one error for this
+// node's setting, and one for the packets of peers.
+
+function noCompression(log: LogSink, model = 'none'): PacketCompression {
+  if (model !== 'none') {
+    log('error', 'KNET', `compress: ${model} needs the native engine on Linux; packets are sent uncompressed`)
+  }
+  let isReported = false
+  return {
+    outgoing: undefined,
+    readsZstd: false,
+    result: new Uint8Array(0),
+    compress: () => 0,
+    decompress(): number {
+      const problem = 'another node compresses its packets, which the portable engine cannot read'
+      if (!isReported) log('error', 'KNET', `compress: ${problem}. Remove totem.knet_compression_model on every node.`)
+      isReported = true
+      return -1
+    },
   }
 }

@@ -20,7 +20,7 @@ import {
   CONNECTION_CHANNELS_MAX,
   reserveChannel,
   SERVER_CHANNELS_MAX,
-} from '../../../../src/coordination/channels/channel-limits.js'
+} from '../../../../src/coordination/channels/handlers.js'
 import {
   ALL_SESSION_TICKETS_MAX,
   SESSION_TICKETS_MAX,

@@ -13,8 +13,13 @@ import { listenerSourceOf } from '../../../../src/coordination/server/listener-r
 import { loadedReplicas } from '../../../../src/coordination/service/service-replica.js'
 import { startNode } from '../../../../src/index.js'
 import { healthSourceOf } from '../../../../src/node/health/cluster-source.js'
-import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/node/operations/usage/queue-labels.js'
-import { OWNERS_MAX, usageOf } from '../../../../src/node/operations/usage/reading.js'
+import {
+  LABEL_KEPT_MS,
+  OWNERS_MAX,
+  QUEUE_LABELS_MAX,
+  QueueLabels,
+  usageOf,
+} from '../../../../src/node/operations/usage/reading.js'
 import { EXAMINED_MAX, examine, ROWS_MAX } from '../../../../src/node/operations/usage/rows.js'
 import { startConfiguration } from '../../../../src/node/startup/start.js'
 import { NAME_LENGTH_MAX, withoutNames } from '../../../../src/runtime/observe/usage.js'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type CommandOutcome, reasonToStopDetached } from '../../../../src/cli/services/detached-processes.js'
+import { type CommandOutcome, reasonToStopDetached } from '../../../../src/cli/services/command-supervisor.js'
 
 const FINISHED: readonly CommandOutcome[] = (['lock', 'job'] as const).flatMap(kind =>
   [0, 1, 143, 255].map(status => ({

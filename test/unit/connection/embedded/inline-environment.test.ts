@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
-import { inlineEnvironment } from '../../../../src/connection/embedded/inline-environment.js'
+import { inlineEnvironment } from '../../../../src/connection/embedded/inline-node.js'
 import { type CfgNode, cfgNodes, request } from '../../../support/engine/cfg-node.js'
 import { FakeCluster } from '../../../support/engine/fake-ring.js'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { HandlerStarts } from '../../../../src/coordination/queues/handler-starts.js'
+import { HandlerStarts } from '../../../../src/coordination/queues/service.js'
 import { QueueWorker } from '../../../../src/coordination/queues/worker.js'
 
 const LEASE_MS = 20_000

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { inlineEnvironment } from '../../../../src/connection/embedded/inline-environment.js'
+import { inlineEnvironment } from '../../../../src/connection/embedded/inline-node.js'
 import { ClusterNode } from '../../../../src/engine/node/node.js'
 import { liveMap, nodeConfig } from '../../../../src/runtime/executive/setup.js'
 import { testSetup } from '../../../../src/testing/test-node.js'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { VoteInfo } from '../../../../src/connection/core/votequorum.js'
 import type { MapValue } from '../../../../src/engine/config/map.js'
-import { voteFacts } from '../../../../src/node/health/explain/vote-facts.js'
+import { voteFacts } from '../../../../src/node/health/explain/quorum.js'
 
 const INFO: VoteInfo = {
   nodeId: 1,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type JoinPlace, joinAddress } from '../../../../src/node/startup/join-address.js'
+import { type JoinPlace, joinAddress } from '../../../../src/node/startup/join.js'
 import { reachableAnswer } from '../../../../src/node/startup/own-name.js'
 
 describe('a node whose own name resolves to a loopback address', () => {

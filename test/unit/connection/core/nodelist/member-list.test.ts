@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ClusterHandle } from '../../../../../src/connection/core/handle.js'
-import { readMemberIds } from '../../../../../src/connection/core/nodelist/member-list.js'
+import { readMemberIds } from '../../../../../src/connection/core/nodelist/configured-nodes.js'
 
 type Keys = Record<string, string | number>
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { TotemEvent } from '../../../../../src/engine/totem/events.js'
-import { Relays } from '../../../../../src/engine/totem/failure-detection/relays.js'
+import { Relays } from '../../../../../src/engine/totem/failure-detection/failure-detector.js'
 import { FAST, RingNetwork } from '../../../../support/engine/ring-network.js'
 
 const PARAMETERS = { ...FAST, tokenTimeoutMs: 5000, removesDeadDaemons: true }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { neighboursOf } from '../../../../../src/engine/totem/failure-detection/neighbours.js'
+import { neighboursOf } from '../../../../../src/engine/totem/failure-detection/failure-detector.js'
 import { largestSet } from '../../../../../src/engine/totem/membership/largest-set.js'
 import { fc } from '../../../../support/properties.js'
 

@@ -2,7 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Agreement, FAST_PATH_MEMBERS_MAX } from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
+import {
+  Agreement,
+  FAST_PATH_MEMBERS_MAX,
+  PAUSE_VISITS,
+  SINGLE_LOSS_MS,
+} from '../../../../../src/engine/totem/ordering/fast-path/agreement.js'
 import {
   DIRECT_BYTES_MAX,
   LOAN_BYTES_MAX,
@@ -15,7 +20,6 @@ import {
   LIGHT_FRAMES_MAX,
   LOOP_LOANS,
 } from '../../../../../src/engine/totem/ordering/fast-path/load.js'
-import { PAUSE_VISITS, SINGLE_LOSS_MS } from '../../../../../src/engine/totem/ordering/fast-path/loss-pause.js'
 import { COUNT_SHIFT, ON_FLAG } from '../../../../../src/engine/totem/ordering/fast-path/token-fields.js'
 import { VISITS_AFTER_LOSS } from '../../../../../src/engine/totem/ordering/token-hold.js'
 import { FAST_PATH, FastPathRing, type PacketKind, TIMEOUT_MS } from '../../../../support/engine/fast-path-ring.js'

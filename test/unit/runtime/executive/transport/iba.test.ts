@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { CsError } from '../../../../../src/base/cs-errors.js'
 import { Errno, SysError } from '../../../../../src/base/sys/errno.js'
-import { explainRdmaError } from '../../../../../src/runtime/executive/transport/iba-errors.js'
+import { explainRdmaError } from '../../../../../src/runtime/executive/transport/iba-link.js'
 import { ScriptedFabric, type ScriptedNode } from '../../../../support/rdma/scripted-fabric.js'
 
 let fabric: ScriptedFabric
