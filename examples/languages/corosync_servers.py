@@ -38,7 +38,8 @@ log = logging.getLogger("corosync")
 
 
 def tls_context(ca: str | bytes | None) -> ssl.SSLContext:
-    text = ca.decode(json.detect_encoding(ca), "ignore") if isinstance(ca, bytes) else str(ca or "")
+    encoding = "utf-16" if ca and ca[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8"
+    text = ca.decode(encoding, "ignore") if isinstance(ca, bytes) else str(ca or "")
     if ca and " CERTIFICATE-----" not in text:
         raise ValueError("ca must contain certificates in PEM format; read the file first")
     # The ssl module refuses a byte order mark, and comments that are not ASCII.

@@ -3,6 +3,7 @@
 
 import { FileTooLargeError } from '../base/file-limit.js'
 import { readLimitedFileSync } from '../base/sys/limited-file.js'
+import { EncodingError } from '../base/wire/decode-text.js'
 import { textFileText, withPlainBlanks } from '../base/wire/text-file.js'
 import { ConfigurationMap, type MapChange } from '../connection/core/cmap.js'
 import { errorText } from '../engine/config/errors.js'
@@ -242,6 +243,7 @@ async function load(job: Job, file: string): Promise<void> {
     text = textFileText(readLimitedFileSync(file))
   } catch (error) {
     if (error instanceof FileTooLargeError) throw new Failure(error.message)
+    if (error instanceof EncodingError) throw new Failure(`Cannot load ${file}: ${error.message}`)
     // The C tool exits with 0 here, and scripts may rely on that.
     terminal.err(`Couldn't open file.: ${errorText(error)}`)
     return

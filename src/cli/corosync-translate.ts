@@ -3,7 +3,7 @@
 // the errors that `corosync -t` finds in the new file.
 
 import { textBytes } from '../base/wire/text.js'
-import { textFileBytes } from '../base/wire/text-file-bytes.js'
+import { textFileText } from '../base/wire/text-file.js'
 import { type ConfigurationSource, configurationSource } from '../daemon/configuration-source.js'
 import { numericAddress } from '../engine/config/addresses.js'
 import { parseText } from '../engine/config/grammar.js'
@@ -109,7 +109,7 @@ async function hostWithNames(source: ConfigurationSource): Promise<HostInfo> {
 
 function addressesIn({ path, read }: ConfigurationSource): string[] {
   try {
-    const { events } = parseText(textFileBytes(read(path)))
+    const { events } = parseText(textBytes(textFileText(read(path))))
     const values = events.flatMap(event =>
       event.kind === 'item' && /^(memberaddr|ring0_addr)$/.test(event.key) ? [event.value] : [],
     )

@@ -5,7 +5,7 @@ import { lookup } from 'node:dns/promises'
 import { connect, isIP, type Socket } from 'node:net'
 import tls, { connect as connectTls, createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls'
 import { isNodeJs } from '../base/sys/runtime.js'
-import { textFileBytes } from '../base/wire/text-file-bytes.js'
+import { decodeText } from '../base/wire/decode-text.js'
 import { CALLS_PORT, loopbackAddressOf } from '../connection/call-protocol/network.js'
 import { ConnectionLostError } from '../connection/core/errors.js'
 import { ArgumentError, describeValue } from '../connection/core/validation/arguments.js'
@@ -72,9 +72,9 @@ export function byIpVersion<Item extends { readonly address: ServerAddress }>(
   return [servers.filter(server => !ipv6.includes(server)), ipv6].filter(({ length }) => length > 0)
 }
 
-/** Accepts the byte order marks and the UTF-16 of Windows. */
-export function decodeText(file: Uint8Array): string {
-  return Buffer.from(textFileBytes(file)).toString().replaceAll('\ufeff', '')
+/** Files that were concatenated may each have a byte order mark, which OpenSSL refuses. */
+export function caText(ca: string | Uint8Array): string {
+  return decodeText(Buffer.from(ca as string), { file: 'ca', fatal: false }).replaceAll('\ufeff', '')
 }
 
 let lastTrusted: { readonly ca: string; readonly context: SecureContext } | undefined
@@ -111,7 +111,7 @@ export function dialServer(address: ServerAddress, ca: string | Uint8Array | und
     port,
     // Overrides NODE_TLS_REJECT_UNAUTHORIZED.
     rejectUnauthorized: true,
-    ...(ca === undefined ? {} : { secureContext: contextFor(decodeText(Buffer.from(ca as string))) }),
+    ...(ca === undefined ? {} : { secureContext: contextFor(caText(ca)) }),
     ...(isIP(host) === 0 ? { servername: host } : {}),
     ...(isIP(host) === 6
       ? { checkServerIdentity: (_: string, peer: PeerCertificate) => checkIpv6Identity(host, peer) }

@@ -4,6 +4,7 @@
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { readLimitedFile } from '../base/sys/limited-file.js'
+import { decodeText } from '../base/wire/decode-text.js'
 import type { ClusterContext } from '../connection/core/context.js'
 import {
   ArgumentError,
@@ -17,7 +18,7 @@ import { CALL_CHECKS } from '../connection/core/validation/call-options.js'
 import { STRICT } from '../connection/core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../connection/core/validation/options.js'
 import { checkLabel, LABEL_LENGTH_MAX, SESSION_LEASE_MIN_MS } from '../coordination/sessions/protocol.js'
-import { decodeText, parseServerAddress, type ServerAddress } from './addresses.js'
+import { caText, parseServerAddress, type ServerAddress } from './addresses.js'
 import { localSocketPath } from './local-socket.js'
 
 const TIMEOUT_MS = 30_000
@@ -101,7 +102,7 @@ function checkToken(name: string, value: unknown): void {
 
 function checkCertificates(name: string, value: unknown): void {
   const isText = typeof value === 'string' || value instanceof Uint8Array
-  if (!isText || !decodeText(Buffer.from(value as string)).includes(' CERTIFICATE-----'))
+  if (!isText || !caText(value).includes(' CERTIFICATE-----'))
     throw new ArgumentError(`${name} must contain certificates in PEM format; read the file first`)
 }
 

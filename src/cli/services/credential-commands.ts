@@ -4,7 +4,7 @@
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { markUnfinished } from '../../base/sys/unfinished-files.js'
-import { textFileText } from '../../base/wire/text-file.js'
+import { decodeText } from '../../base/wire/decode-text.js'
 import { parseServerAddress } from '../../client/addresses.js'
 import { type ClientOptions, readCredentialFile } from '../../client/settings.js'
 import type { CallClient } from '../../connection/call-protocol/client.js'
@@ -168,7 +168,7 @@ async function caOption(options: OptionValues): Promise<string | undefined> {
   if (caFile === undefined) return undefined
   try {
     // The file may also have a private key.
-    return parseCertificates(textFileText(await readLimitedFile(caFile))).join('')
+    return parseCertificates(decodeText(await readLimitedFile(caFile), { fatal: false })).join('')
   } catch (error) {
     throw servicesFailure(`cannot use --ca-file ${caFile}: ${(error as Error).message}`)
   }

@@ -5,7 +5,7 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
 import { readLimitedFileSync } from '../../base/sys/limited-file.js'
-import { textFileText } from '../../base/wire/text-file.js'
+import { decodeText } from '../../base/wire/decode-text.js'
 import { CALLS_PORT } from '../../connection/call-protocol/network.js'
 import { parseIp } from '../../engine/config/ip.js'
 import { endpointText, parseEndpoint, type TcpEndpoint } from '../../node/access/options.js'
@@ -44,7 +44,7 @@ export function addServers(folder: string, servers: readonly TcpEndpoint[], term
 /** Returns the servers that were added, if any, or 'fixed' if the file's list must stay as it is. */
 function addToFile(path: string, servers: readonly TcpEndpoint[]): readonly string[] | 'fixed' | undefined {
   if (!statSync(path).isFile()) return undefined
-  const file: CredentialFile = JSON.parse(textFileText(readLimitedFileSync(path))) ?? {}
+  const file: CredentialFile = JSON.parse(decodeText(readLimitedFileSync(path))) ?? {}
   const listed = typeof file.servers === 'string' ? file.servers.split(',') : file.servers
   if (typeof file.token !== 'string' || !Array.isArray(listed)) return undefined
   const known = listed.map(text => parseEndpoint(`${text}`.trim().replace(/^tls:\/\//i, '')))

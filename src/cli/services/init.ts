@@ -6,7 +6,7 @@ import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path'
 import { escapeControls } from '../../base/printable.js'
 import { readLimitedFileSync } from '../../base/sys/limited-file.js'
-import { textFileText } from '../../base/wire/text-file.js'
+import { decodeText } from '../../base/wire/decode-text.js'
 import { parsePrivateKey } from '../../connection/core/validation/pem.js'
 import { parseIp } from '../../engine/config/ip.js'
 import { createCredential } from '../../node/access/credentials.js'
@@ -54,7 +54,7 @@ export function initCommand(args: readonly string[], usage: string, terminal: Te
     const until = dayOf(expiryOf(certificate))
     terminal.out(isRenewal ? copyAdvice(folder, [...servers.map(({ host }) => host), ...wildcards]) : summary(folder))
     terminal.out(`The certificate is valid until ${until} for ${certifiedHosts(certificate).join(', ')}.`)
-    if (expiryOf(certificate) >= expiryOf(textFileText(readLimitedFileSync(join(folder, 'ca.crt')))))
+    if (expiryOf(certificate) >= expiryOf(readPem(join(folder, 'ca.crt'))))
       terminal.err(`${SERVICES_PROGRAM}: warning: the CA in ca.crt expires on ${until}. ${NEW_AUTHORITY} before then.`)
     if (!isRenewal && servers.length === 0)
       terminal.out('A wildcard names no server: add "servers" to both credential files, or set COROSYNC_SERVERS.')
@@ -74,6 +74,10 @@ function copyAdvice(folder: string, hosts: readonly string[]): string {
   if (hosts.length === 0) return `${copy} every node; no restart is needed.`
   const names = [...new Set(hosts)].join(', ')
   return `${copy} each node that clients reach as ${names}; no restart is needed. Others need it only before theirs expires.`
+}
+
+function readPem(file: string): string {
+  return decodeText(readLimitedFileSync(file), { file, fatal: false })
 }
 
 function dayOf(timeMs: number): string {
@@ -151,7 +155,7 @@ export function createSecrets(
 
 /** Keeps the key, so that one file changes, in one step. */
 function renewCertificate(folder: string, servers: readonly TcpEndpoint[], wildcards: readonly string[]): string {
-  const read = (name: string): string => textFileText(readLimitedFileSync(join(folder, name)))
+  const read = (name: string): string => readPem(join(folder, name))
   const authority = { key: read('ca.key'), certificate: read('ca.crt') }
   const issuer = new X509Certificate(authority.certificate)
   if (!issuer.checkPrivateKey(parsePrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')

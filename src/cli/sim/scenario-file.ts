@@ -2,7 +2,8 @@
 // JSON; sim/ validates the scenario.
 
 import { readLimitedFileSync } from '../../base/sys/limited-file.js'
-import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
+import { decodeText } from '../../base/wire/decode-text.js'
+import { withPlainBlanks } from '../../base/wire/text-file.js'
 import { DataError } from '../../sim/plain-data.js'
 import type { Scenario } from '../../sim/scenario.js'
 import { readScenario } from '../../sim/scenario-file.js'
@@ -13,7 +14,7 @@ export class ScenarioFileError extends Error {}
 
 export function loadScenario(file: string): Scenario {
   try {
-    return readScenario(parseJson(textFileText(readLimitedFileSync(file))))
+    return readScenario(parseJson(decodeText(readLimitedFileSync(file), { file })))
   } catch (error) {
     if (error instanceof DataError) throw new ScenarioFileError(`${file} is not a scenario: ${error.message}`)
     if (error instanceof SyntaxError) throw new ScenarioFileError(`${file} is not JSON: ${error.message}`)

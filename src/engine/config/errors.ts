@@ -1,6 +1,7 @@
 // Formats system errors with the same messages that C programs print.
 
 import { FILE_LIMIT_TEXT, FileTooLargeError } from '../../base/file-limit.js'
+import { EncodingError } from '../../base/wire/decode-text.js'
 
 /** The part of Node's system errors that is used here. */
 export interface SystemError {
@@ -32,6 +33,7 @@ export function asSystemError(error: unknown): SystemError {
 /** Returns the strerror text of an error, such as `No such file or directory`. */
 export function errorText(error: unknown): string {
   if (error instanceof FileTooLargeError) return `File is larger than ${FILE_LIMIT_TEXT}`
+  if (error instanceof EncodingError) return error.message
   const { code } = asSystemError(error)
   return KNOWN[code]?.[1] ?? code
 }

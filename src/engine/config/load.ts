@@ -2,6 +2,7 @@
 // performs no I/O itself; the caller provides access to files, directories and the host.
 
 import { FileTooLargeError } from '../../base/file-limit.js'
+import { EncodingError } from '../../base/wire/decode-text.js'
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import type { RunAgent } from './amf/check-resource-agents.js'
@@ -197,7 +198,10 @@ function readFiles(state: ReadState, options: LoadOptions, change: Change): void
       const message = isModule
         ? `Can't use the configuration module ${file}: ${(error as Error).message}`
         : `Can't read file ${file}: ${errorText(error)}`
-      const advice = error instanceof FileTooLargeError ? 'check that this is the right file' : READABLE_HELP
+      const advice =
+        error instanceof FileTooLargeError || error instanceof EncodingError
+          ? 'check that this is the right file'
+          : READABLE_HELP
       return end([
         {
           stage: 'parser',

@@ -135,7 +135,12 @@ interface FileAddresses {
 
 /** Lists the addresses and node names in a configuration file. Never throws, even on invalid input. */
 export function addressesInFile(file: Uint8Array): FileAddresses {
-  const text = withPlainBlanks(textFileText(file))
+  let text = ''
+  try {
+    text = withPlainBlanks(textFileText(file))
+  } catch {
+    // Loading the file reports its encoding.
+  }
   const addresses = new Set<string>()
   const names = new Set<string>()
   const candidates: NodeCandidate[] = []

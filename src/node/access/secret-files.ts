@@ -5,7 +5,7 @@ import { constants, type X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { CsError } from '../../base/cs-errors.js'
 import { readLimitedFile } from '../../base/sys/limited-file.js'
-import { textFileText } from '../../base/wire/text-file.js'
+import { type DecodeOptions, decodeText } from '../../base/wire/decode-text.js'
 import type { ClusterContext } from '../../connection/core/context.js'
 import { ClusterError } from '../../connection/core/errors.js'
 import type { Timer } from '../../connection/core/timers.js'
@@ -60,14 +60,21 @@ class FileSet<Value> {
   value: Value | undefined
   readonly #title: string
   readonly #paths: readonly string[]
+  readonly #decoding: DecodeOptions
   readonly #parse: (...texts: string[]) => Value
   #texts: readonly string[] = []
   #problem = ''
 
-  constructor(what: string, paths: readonly string[], parse: (...texts: string[]) => Value) {
+  constructor(
+    what: string,
+    paths: readonly string[],
+    parse: (...texts: string[]) => Value,
+    decoding: DecodeOptions = {},
+  ) {
     this.#title = `${what} in ${paths.join(' and ')}`
     this.#paths = paths
     this.#parse = parse
+    this.#decoding = decoding
   }
 
   /** True if the content has changed. */
@@ -75,7 +82,7 @@ class FileSet<Value> {
     try {
       const texts: string[] = []
       // One at a time, so that a hung mount occupies one thread of the pool.
-      for (const path of this.#paths) texts.push(textFileText(await readLimitedFile(path)))
+      for (const path of this.#paths) texts.push(decodeText(await readLimitedFile(path), this.#decoding))
       if (texts.every((text, index) => text === this.#texts[index])) return false
       this.value = this.#parse(...texts)
       this.#texts = texts
@@ -128,7 +135,8 @@ export class SecretFiles {
 
   private constructor({ credentialsFile, tls }: NetworkSettings) {
     this.#credentials = credentialsIn(credentialsFile)
-    this.#certificate = tls && new FileSet('the certificate', [tls.certFile, tls.keyFile], parseCertificate)
+    this.#certificate =
+      tls && new FileSet('the certificate', [tls.certFile, tls.keyFile], parseCertificate, { fatal: false })
   }
 
   get certificate(): ServerCertificate | undefined {

@@ -5,7 +5,7 @@ import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
 import { readLimitedFile, readLimitedFileSync } from '../../base/sys/limited-file.js'
-import { textFileText } from '../../base/wire/text-file.js'
+import { decodeText } from '../../base/wire/decode-text.js'
 import { parseServerIdentity } from '../../connection/core/validation/pem.js'
 import type { StatusListen } from '../../engine/config/status.js'
 import type { HttpReply } from './routes.js'
@@ -27,7 +27,7 @@ export interface StatusCredentials {
 export async function loadStatusCredentials(listen: StatusListen): Promise<StatusCredentials> {
   const texts = new Map<string, string>()
   for (const path of [listen.tokenFile, ...Object.values(listen.tls ?? {})]) {
-    if (path !== undefined) texts.set(path, textFileText(await readLimitedFile(path)))
+    if (path !== undefined) texts.set(path, decodeText(await readLimitedFile(path), { file: path, fatal: false }))
   }
   return parseCredentials(listen, path => texts.get(path)!)
 }
@@ -35,7 +35,7 @@ export async function loadStatusCredentials(listen: StatusListen): Promise<Statu
 /** For `corosync -t`: why the files are invalid. The configuration's own checks report unreadable ones. */
 export function whyCredentialsInvalid(listen: StatusListen): string | undefined {
   try {
-    parseCredentials(listen, path => textFileText(readLimitedFileSync(path)))
+    parseCredentials(listen, path => decodeText(readLimitedFileSync(path), { file: path, fatal: false }))
     return undefined
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
 import { Disk, hostDisk } from '../../base/sys/disk.js'
 import { replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
+import { decodeText } from '../../base/wire/decode-text.js'
 import {
   decodeWith,
   encodeWith,
@@ -48,7 +49,8 @@ export async function writeListFile(folder: string, stored: StoredNode): Promise
 export async function readListFile(folder: string): Promise<StoredNode | undefined> {
   const path = join(folder, LIST_FILE)
   try {
-    const { format, settings, ...fields } = JSON.parse((await hostDisk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
+    const bytes = Buffer.from(await hostDisk.readFile(path, 'latin1'), 'latin1')
+    const { format, settings, ...fields } = JSON.parse(decodeText(bytes))
     if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)
     const content = checked(CONTENT, format === FORMAT ? fields : undefined)
     const given = settings?.given === undefined ? undefined : checked(GIVEN, settings.given)

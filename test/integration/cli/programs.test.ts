@@ -192,7 +192,7 @@ describe('with a running daemon,', { skip: unless('binding') }, () => {
     const text = 'saved.wait u32 5s\n# remark\nsaved.name str Köln\n'
     const shown = 'saved.name (str) = Köln\nsaved.wait (u32) = 5\n'
     const warning = /^Warning: saved\.wait was set to 5, because only the start of "5s" was parsed\. .*\n$/
-    const saved = [text, `\ufeff${text}`, text.replaceAll('\n', '\r'), text.replaceAll(' ', '\u00a0')]
+    const saved = [text, `\ufeff${text}`, text.replaceAll('\n', '\r\n'), text.replaceAll(' ', '\u00a0')]
     for (const bytes of [...saved.map(each => Buffer.from(each)), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
       writeFileSync(file, bytes)
       const { exit, stderr } = await runTool(cmapctl, ['-p', file])
@@ -201,6 +201,10 @@ describe('with a running daemon,', { skip: unless('binding') }, () => {
       assert.equal((await runTool(cmapctl, ['saved.'])).stdout, shown)
       assert.equal((await runTool(cmapctl, ['-D', 'saved.'])).exit, '0')
     }
+    writeFileSync(file, text, 'utf16le')
+    const refused = await runTool(cmapctl, ['-p', file])
+    assert.equal(refused.exit, '1')
+    assert.match(refused.stderr, /keys: the file has NUL bytes/)
     assert.match((await runTool(cmapctl, ['-s', 'saved.wait', 'u32', '5s'])).stderr, warning)
     assert.equal((await runTool(cmapctl, ['-D', 'saved.'])).exit, '0')
   })

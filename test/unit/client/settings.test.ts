@@ -65,7 +65,7 @@ describe('the options of a network client', () => {
     assert.deepEqual(structuredClone(source)?.given.servers, ['n1'])
   })
 
-  it('accept a credential file saved by a Windows editor', async t => {
+  it('accept a credential file with a byte order mark, and name any other encoding as the cause', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-settings-'))
     t.after(() => rmSync(folder, { recursive: true }))
     const credentialFile = join(folder, 'app.json')
@@ -74,6 +74,10 @@ describe('the options of a network client', () => {
       const { token, servers } = await clientSettingsOf({ credentialFile })
       assert.deepEqual([token, servers.length], ['SECRET', 1])
     }
+    writeFileSync(credentialFile, '{"token":"SECRET\u00a0","servers":"n1"}', 'latin1')
+    await refuses({ credentialFile }, /app.json: the file is not valid UTF-8; save it as UTF-8$/)
+    writeFileSync(credentialFile, '{"token":"SECRET","servers":"n1"}', 'utf16le')
+    await refuses({ credentialFile }, /UTF-16 without a byte order mark/)
   })
 
   it('report what is wrong with a credential file, without showing its token', async t => {

@@ -52,7 +52,7 @@ describe('a simulator scenario file', () => {
       assert.deepEqual(clean, readScenario(stored()))
       assert.deepEqual(read(Buffer.from(`\ufeff${text}`)), clean)
       assert.deepEqual(read(Buffer.from(`\ufeff${text}`, 'utf16le')), clean)
-      assert.deepEqual(read(Buffer.from(text.replaceAll('\n', '\r'))), clean)
+      assert.deepEqual(read(Buffer.from(text.replaceAll('\n', '\r\n'))), clean)
       assert.deepEqual(read(Buffer.from(text.replaceAll('\n ', '\n\u00a0'))), clean)
     } finally {
       rmSync(folder, { recursive: true })

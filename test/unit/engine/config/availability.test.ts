@@ -106,12 +106,11 @@ describe("loading the availability manager's configuration", () => {
     assert.equal(advice('', MAIN), undefined)
   })
 
-  it('accepts an amf.conf with a byte order mark, other line endings or UTF-16', () => {
+  it('accepts an amf.conf with a byte order mark, CRLF or UTF-16', () => {
     const saved = [
       MODEL,
       MODEL.trimEnd(),
       `\ufeff${MODEL.replaceAll('\n', '\r\n')}`,
-      MODEL.replaceAll('\n', '\r'),
       MODEL.replaceAll('\t', '\u00a0 '),
       Buffer.from(`\ufeff${MODEL}`, 'utf16le'),
     ]

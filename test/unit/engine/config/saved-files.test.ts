@@ -56,12 +56,10 @@ const SAVED: Readonly<Record<string, (text: string) => Uint8Array>> = {
   'a byte-order mark': text => plain(`\ufeff${text}`),
   'little-endian UTF-16 encoding, as on Windows': text => utf16(text, true),
   'big-endian UTF-16 encoding': text => utf16(text, true, true),
-  'UTF-16 encoding and no byte-order mark': text => utf16(text, false),
   'CRLF line endings': text => plain(text.replaceAll('\n', '\r\n')),
   'line endings that were converted to CRLF twice': text => plain(text.replaceAll('\n', '\r\r\n')),
-  'the CR line endings of classic Mac OS': text => plain(text.replaceAll('\n', '\r')),
   'no-break spaces': text => plain(text.replaceAll(' ', NO_BREAK)),
-  'no-break spaces in Latin-1 encoding': text => Buffer.from(text.replaceAll(' ', NO_BREAK), 'latin1'),
+  'a comment in Latin-1 encoding': text => Buffer.from(text, 'latin1'),
   'no-break spaces after the colons': text => plain(text.replaceAll(': ', `:${NO_BREAK}`)),
   'zero-width spaces': text => plain(text.replaceAll(': ', ':\u200b ')),
   'the end-of-file character of DOS': text => plain(`${text}\u001a`),
@@ -77,6 +75,23 @@ describe('a configuration file is parsed to the usual values even if it is saved
       assert.deepEqual(values(plain(CLEAN), save(ids)), cleanIds)
       assert.equal(cleanIds['uidgid.config.uid.0'], 1)
       assert.deepEqual(namesToResolve(save(CLEAN), fakeHost()).names, ['node-1', 'n1'])
+    })
+  }
+})
+
+describe('a configuration file is refused with the cause if it is saved with', () => {
+  const refused: Record<string, [(text: string) => Uint8Array, RegExp]> = {
+    'little-endian UTF-16 and no byte order mark': [text => utf16(text, false), /without a byte order mark/],
+    'big-endian UTF-16 and no byte order mark': [text => utf16(text, false, true), /without a byte order mark/],
+    'UTF-16 that is cut off': [text => utf16(text, true).subarray(0, -1), /not valid UTF-16LE; save it as UTF-8/],
+    'CR line endings': [text => plain(text.replaceAll('\n', '\r')), /ends its lines with CR alone/],
+  }
+  for (const [name, [save, cause]] of Object.entries(refused)) {
+    it(name, () => {
+      for (const result of [load(save(CLEAN)), load(plain(CLEAN), save('# users\nuidgid {\n uid: root\n}\n'))]) {
+        assert.ok(!result.ok)
+        assert.match(result.problems[0]!.message, cause)
+      }
     })
   }
 })
