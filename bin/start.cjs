@@ -14,20 +14,23 @@ const MODULES = join(ROOT, 'dist', 'src')
 
 /** The length of the hash at the end of a chunk. */
 const MARK_LENGTH = 16
+/** After its start, a program reads no code cache, because the disk may hang. */
+const CACHE_MS = 3000
 /** Shells and container runtimes report death by signal N as this status plus N. */
 const SIGNAL_STATUS = 128
 
 /** Node.js 21 to 22.2 lack `process.getBuiltinModule`, which 20.19 has. */
 const NODE_NEEDED = 'corosync-ts needs Node.js 20.19, or 22.3 or newer'
 
-const PARAMETERS = ['module', 'exports', 'require', '__filename']
+const PARAMETERS = ['exports', 'require', '__filename']
 
-let usesCache = existsSync(CACHE)
-/** The exports and the source maps of chunks, by file name. */
+const cacheEnd = existsSync(CACHE) ? Date.now() + CACHE_MS : 0
+/** The exports of chunks, their placeholders until they are loaded, and their source maps, by file name. */
 const loaded = new Map()
+const namespaces = new Map()
 const sourceMaps = new Map()
-/** Chunks that run on demand are read at the start, because an upgrade replaces the files of a running program. */
-const readAhead = new Map()
+/** The text of each chunk that the program may need. */
+const texts = new Map()
 
 let scratch = Buffer.allocUnsafeSlow(256 * 1024)
 
@@ -69,7 +72,7 @@ function compiledCode(path, text) {
 function positionsOf(file) {
   try {
     const { SourceMap } = require('node:module')
-    return new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8')))
+    return new SourceMap(JSON.parse(require('node:zlib').gunzipSync(readFileSync(`${file}.map.gz`))))
   } catch {
     return undefined
   }
@@ -94,15 +97,15 @@ function titleOf(error) {
 function placeOf(chunk, line, column) {
   const file = join(CHUNKS, chunk)
   if (!sourceMaps.has(chunk)) sourceMaps.set(chunk, positionsOf(file))
-  const { originalSource, originalLine } = sourceMaps.get(chunk)?.findEntry(line - 1, column - 1) ?? {}
+  const { originalSource, originalLine, originalColumn } = sourceMaps.get(chunk)?.findEntry(line - 1, column - 1) ?? {}
   if (originalSource === undefined) return `${file}:${line}:${column}`
-  return `${new URL(originalSource, pathToFileURL(file))}:${originalLine + 1}:1`
+  return `${new URL(originalSource, pathToFileURL(file))}:${originalLine + 1}:${originalColumn + 1}`
 }
 
 /** @type {(error: Error, frames: NodeJS.CallSite[]) => string} */
 function stackTraceOf(error, frames) {
   const position = /(?<=^|[ (])([\w-]+\.cjs):(\d+):(\d+)/
-  const place = (text, chunk, line, column) => (loaded.has(chunk) ? placeOf(chunk, Number(line), Number(column)) : text)
+  const place = (text, chunk, line, column) => (texts.has(chunk) ? placeOf(chunk, Number(line), Number(column)) : text)
   return [titleOf(error), ...frames.map(frame => `    at ${String(frame).replace(position, place)}`)].join('\n')
 }
 
@@ -122,71 +125,54 @@ function scriptOf(chunk, text, cachedData) {
   return new Script(`(function (${PARAMETERS.join(', ')}) {${text}\n})`, { filename: chunk, cachedData })
 }
 
-/** @type {(chunk: string) => string} */
-function read(chunk) {
-  return readAhead.get(chunk) ?? readFileSync(CHUNKS + sep + chunk, 'utf8')
-}
-
-/** @type {(chunk: string, text: string) => Function} */
-function compile(chunk, text) {
-  const code = usesCache ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined
-  // A script needs a copy of the text, but only its cache can have the code of all functions.
-  if (code === undefined) return compileFunction(text, PARAMETERS, { filename: chunk })
-  return scriptOf(chunk, text, code).runInThisContext()
+/**
+ * Reads a chunk and all that it may need, because an upgrade replaces the files of a running program.
+ * @type {(chunk: string) => void}
+ */
+function readAhead(chunk) {
+  if (texts.has(chunk)) return
+  const text = readFileSync(CHUNKS + sep + chunk, 'utf8')
+  texts.set(chunk, text)
+  for (const [, name] of text.matchAll(/require\("\.\/([\w-]+\.cjs)"\)/g)) readAhead(name)
 }
 
 /**
- * Loads a chunk from the text that was read ahead. The first use of a deferred chunk may come while the disk hangs, as
- * when a guard must kill its processes.
- * @type {(specifier: string) => object}
+ * Runs a chunk once, and returns its exports. The `require` of Node.js 20 cannot use a code cache.
+ * @type {(chunk: string) => object}
  */
-function loadWithoutDisk(specifier) {
-  const usedCache = usesCache
-  usesCache = false
-  try {
-    return load(specifier)
-  } finally {
-    usesCache = usedCache
-  }
-}
-
-/**
- * The exports of a chunk that is loaded when the first of them is read (scripts/deferred-modules.mjs).
- * @type {(specifier: string) => object}
- */
-function defer(specifier) {
-  return (
-    loaded.get(specifier.slice(2)) ??
-    Object.create(
-      new Proxy(
-        {},
-        {
-          get(_, name, namespace) {
-            const exported = loadWithoutDisk(specifier)
-            return Object.assign(Object.setPrototypeOf(namespace, Object.prototype), exported)[name]
-          },
-        },
-      ),
-    )
-  )
-}
-
-/**
- * The `require` of chunks. That of Node.js 20 cannot use a code cache.
- * @type {(specifier: string) => object}
- */
-function load(specifier) {
-  if (!specifier.startsWith('./')) return require(specifier)
-  const chunk = specifier.slice(2)
+function load(chunk) {
   if (!loaded.has(chunk)) {
-    const module = { exports: {}, reachable: [], defer }
-    const run = compile(chunk, read(chunk))
-    readAhead.delete(chunk)
-    run(module, module.exports, load, CHUNKS + sep + chunk)
-    loaded.set(chunk, module.exports)
-    for (const name of module.reachable) if (!loaded.has(name)) readAhead.set(name, read(name))
+    const text = texts.get(chunk)
+    const code = Date.now() < cacheEnd ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined
+    // A script needs a copy of the text, but only its cache can have the code of all functions.
+    const run = code
+      ? scriptOf(chunk, text, code).runInThisContext()
+      : compileFunction(text, PARAMETERS, { filename: chunk })
+    const exported = {}
+    run(exported, requireLazily, CHUNKS + sep + chunk)
+    loaded.set(chunk, exported)
+    texts.set(chunk, '')
   }
   return loaded.get(chunk)
+}
+
+/**
+ * The `require` of chunks. It loads a chunk when the first of its exports is read, as `import defer` does: much of the
+ * code that a program imports serves commands, transports and services that it never uses.
+ * @type {(specifier: string) => object}
+ */
+function requireLazily(specifier) {
+  if (!specifier.startsWith('./')) return require(specifier)
+  const chunk = specifier.slice(2)
+  if (!namespaces.has(chunk)) {
+    /** @type {ProxyHandler<object>['get']} */
+    const get = (_, name, namespace) => {
+      const exported = load(chunk)
+      return Object.assign(Object.setPrototypeOf(namespace, Object.prototype), exported)[name]
+    }
+    namespaces.set(chunk, Object.create(new Proxy({}, { get })))
+  }
+  return loaded.get(chunk) ?? namespaces.get(chunk)
 }
 
 /**
@@ -215,7 +201,9 @@ module.exports = (names, run) => {
     Promise.all(names.map(name => import(pathToFileURL(join(MODULES, `${name}.js`))))).then(modules => run(...modules))
   } else if (isBundled) {
     Error.prepareStackTrace = stackTraceOf
-    run(...names.map(name => load(`./${chunkOf(name)}`)))
+    const chunks = names.map(chunkOf)
+    chunks.forEach(readAhead)
+    run(...chunks.map(load))
   } else {
     const program = basename(process.argv[1])
     console.error(`${program}: not built yet (${CHUNKS} is missing). Run 'npm run build' in the folder of corosync-ts.`)

@@ -6,19 +6,9 @@
 //   --clean     compiles everything into an empty dist/
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
-import { basename, dirname, join, relative } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -29,13 +19,9 @@ const everything = { folders: [...shipped.folders, 'test', 'bench'], stamp: join
 const isShippedOnly = process.argv.includes('--shipped')
 /** The scopes that this build brings up to date. The first contains the others. */
 const scopes = isShippedOnly ? [shipped] : [everything, shipped]
-/** The state of the modules from which the bundles were made. */
-const bundleStamp = join(dist, '.bundled')
-/** The version of Node.js for which the code cache is valid. */
-const cacheStamp = join(dist, '.cached')
 /** Exists while the compiler runs. One that is found at the start is left over from a build that was killed. */
 const unfinished = join(dist, '.unfinished')
-const modules = join(dist, 'src')
+const hasLibrary = existsSync(join(root, 'src', 'index.ts'))
 /** The modules behind `exports` in package.json. */
 const entryPoints = ['index', 'client', 'sa', 'testing']
 const [chunks, types] = ['exports', 'types'].map(name => join(dist, name))
@@ -81,49 +67,8 @@ function compiled(source) {
 /** @type {(scope: { folders: string[], stamp: string }) => boolean} */
 function isBuilt(scope) {
   const files = sources(scope)
-  return hasText(scope.stamp, stateOf(files)) && files.every(source => existsSync(compiled(source)))
-}
-
-/** @type {(file: string, text: string) => boolean} */
-function hasText(file, text) {
-  return existsSync(file) && readFileSync(file, 'utf8') === text
-}
-
-/** Puts conf/*.html into the module that reads them, because a bundled application has no files of the package. */
-function inlinePages() {
-  const module = join(modules, 'node', 'health', 'pages.js')
-  if (!existsSync(module)) return
-  const files = filesIn(join(root, 'conf')).filter(file => file.endsWith('.html'))
-  const pages = Object.fromEntries(files.map(file => [basename(file, '.html'), readFileSync(file, 'utf8')]))
-  const text = `const PAGES = ${JSON.stringify(pages)};\nexport const pageText = name => PAGES[name];\n`
-  if (!hasText(module, text)) replaceFile(module, text)
-}
-
-/**
- * Puts the program of the client's lease thread into the module that provides its text, for the same reason.
- * @returns {Promise<void>}
- */
-async function inlineLeaseThread() {
-  const folder = join(modules, 'client')
-  const module = join(folder, 'lease-thread-text.js')
-  if (!existsSync(module)) return
-  const esbuild = await import('esbuild')
-  const { outputFiles } = await esbuild.build({
-    entryPoints: [join(folder, 'lease-thread-program.js')],
-    write: false,
-    bundle: true,
-    minify: true,
-    platform: 'node',
-    target: 'node20',
-  })
-  const text = `export const LEASE_THREAD_TEXT = ${JSON.stringify(outputFiles[0]?.text)};\n`
-  if (!hasText(module, text)) replaceFile(module, text)
-}
-
-/** Replaces a file atomically, because programs may start meanwhile. */
-function replaceFile(file, text) {
-  writeFileSync(`${file}.new`, text)
-  renameSync(`${file}.new`, file)
+  const outputs = [scope.stamp, ...files.map(compiled), ...(hasLibrary ? [chunks, types] : [])]
+  return outputs.every(path => existsSync(path)) && readFileSync(scope.stamp, 'utf8') === stateOf(files)
 }
 
 /** Removes what was compiled from sources that are gone: a test that moved must not also run from its old place. */
@@ -166,6 +111,7 @@ function compile() {
 async function build() {
   console.error('corosync-ts: compiling')
   if (existsSync(unfinished)) rmSync(dist, { recursive: true })
+  const isBundled = isBuilt(shipped)
   for (const { stamp } of [shipped, everything]) rmSync(stamp, { force: true })
   // Taken first: a source that changes while the compiler runs is compiled by the next build.
   const files = sources(scopes[0])
@@ -176,31 +122,13 @@ async function build() {
     rmSync(dist, { recursive: true })
     compile()
   }
-  inlinePages()
-  await inlineLeaseThread()
+  if (hasLibrary && !(isBundled && existsSync(chunks))) {
+    const { bundle, programModules } = await import('./bundle.mjs')
+    const { writeDeclarations } = await import('./declarations.mjs')
+    await bundle(chunks, entryPoints, programModules())
+    writeDeclarations(types, entryPoints)
+  }
   for (const [stamp, state] of states) writeFileSync(stamp, state)
-}
-
-/**
- * Makes what packages ship, if the compiled modules have changed.
- * @returns {Promise<void>}
- */
-async function refreshBundles() {
-  const state = stateOf(filesIn(modules))
-  if (hasText(bundleStamp, state) && existsSync(chunks) && existsSync(types)) return
-  for (const file of [bundleStamp, cacheStamp]) rmSync(file, { force: true })
-  const { bundle, programModules } = await import('./bundle.mjs')
-  const { writeDeclarations } = await import('./declarations.mjs')
-  await bundle(chunks, entryPoints, programModules())
-  writeDeclarations(types, entryPoints)
-  writeFileSync(bundleStamp, state)
-}
-
-function refreshCodeCache() {
-  if (hasText(cacheStamp, process.version) && existsSync(join(dist, 'programs'))) return
-  const status = run(process.execPath, [join(root, 'bin', 'compile.cjs')])
-  if (status !== 0) process.exit(status)
-  writeFileSync(cacheStamp, process.version)
 }
 
 /**
@@ -238,6 +166,12 @@ const packaged = !existsSync(join(root, 'tsconfig.json'))
 const nested = process.env.COROSYNC_TS_INSTALLING === root
 
 if (!packaged && !nested) {
+  // Rolldown needs these versions, and npm silently leaves out its binary on others.
+  const [major, minor] = process.versions.node.split('.').map(Number)
+  if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
+    console.error(`corosync-ts: building needs Node.js 20.19, or 22.12 or newer, not ${process.version}`)
+    process.exit(1)
+  }
   await lock()
   if (!packagesAreInstalled()) {
     console.error('corosync-ts: installing packages (once)')
@@ -251,8 +185,5 @@ if (!packaged && !nested) {
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
   if (!scopes.every(isBuilt)) await build()
-  if (existsSync(join(modules, 'index.js'))) {
-    await refreshBundles()
-    refreshCodeCache()
-  }
+  if (hasLibrary) process.exitCode = run(process.execPath, [join(root, 'bin', 'compile.cjs')])
 }

@@ -1,52 +1,117 @@
-// Bundles the compiled modules into the code that is shipped. The library, the programs and their threads share chunks,
-// so each module exists once. Chunks are CommonJS, which Jest and V8's code cache accept. They keep their
-// names and line breaks, because stack traces point into them.
+// Bundles src/ into the code that is shipped, with Rolldown. The library and the programs share CommonJS chunks, which
+// Jest and V8's code cache accept. They keep their names and line breaks, because applications' stack traces show them.
+// docs/internals/architecture.md gives the reason for each plugin.
 import { createHash } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, join, posix, relative, sep } from 'node:path'
+import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build } from 'esbuild'
+import { gzipSync } from 'node:zlib'
+import { build } from 'rolldown'
 import start from '../bin/start.cjs'
-import { toCommonJs } from './commonjs.mjs'
-import { boundaries, isDeferred } from './deferred-modules.mjs'
-import { INTERNAL_MODULES, withPlainMembers } from './private-members.mjs'
+
+/** @typedef {import('rolldown').Plugin} Plugin */
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const dist = join(root, 'dist')
 
-/** @type {import('esbuild').BuildOptions} */
-const SPLIT_BUNDLE = {
-  absWorkingDir: dist,
-  outdir: 'exports',
-  write: false,
-  bundle: true,
-  // esbuild splits only ES modules.
-  splitting: true,
-  format: 'esm',
-  packages: 'external',
-  platform: 'node',
-  target: 'node20',
-  logLevel: 'warning',
-}
+/** A guard must kill while the disk hangs, so it is one file, which runs all its modules at the start. */
+const GUARD = /(guard|keeper)-program$/
 
-const RE_EXPORTED_CONSTANTS = /^saforum\/(amf|ckpt|evt|msg)\/types\.js$/
-
-/** Runs before any chunk. A library must not exit the process, so it throws an error that has no stack trace. */
+/** A library must not exit the process, so it throws an error that has no stack trace. */
 const VERSION_CHECK = `if (!process.getBuiltinModule) {
   const unsupportedVersion = new Error('${start.NODE_NEEDED}, not ' + process.version)
   unsupportedVersion.stack = String(unsupportedVersion)
   throw unsupportedVersion
-}
-`
+}`
 
-/** Provides `import.meta.url`. An application's bundle has either that or `__filename`, depending on its format. */
-const LOCATION = {
-  'location.cjs':
-    VERSION_CHECK +
-    "if (typeof __filename === 'string') exports.url = process.getBuiltinModule('node:url').pathToFileURL(__filename).href\n" +
-    'exports.update = url => { if (url) exports.url = url }\n',
-  'location.js': "import location from './location.cjs'\nlocation.update(import.meta.url)\n",
+/** The value of `import.meta.url`. An application that is bundled as an ES module has no `__filename`. */
+const OWN_URL = `process.getBuiltinModule('node:url').pathToFileURL(
+  typeof __filename === 'string' ? __filename : (process.argv[1] ?? '')).href`
+
+/** @type {import('rolldown').InputOptions} */
+const INPUT = {
+  cwd: root,
+  platform: 'node',
+  // Packages and built-in modules, but not the drive letters of Windows.
+  external: /^[\w@](?!:)/,
+  treeshake: { moduleSideEffects: false },
+  optimization: { inlineConst: { mode: 'all', pass: 3 } },
+  checks: { pluginTimings: false, ineffectiveDynamicImport: false },
 }
+
+/** @type {import('rolldown').OutputOptions} */
+const COMMONJS = {
+  format: 'cjs',
+  entryFileNames: '[name].cjs',
+  chunkFileNames: '[name]-[hash].cjs',
+  strict: true,
+  dynamicImportInCjs: false,
+  externalLiveBindings: false,
+  generatedCode: { symbols: false },
+  minifyInternalExports: true,
+  minify: { mangle: false, codegen: { removeWhitespace: false } },
+  // V8 checks at each use that a `const` is initialised.
+  topLevelVar: true,
+  // With one other character, V8 would store the whole chunk in two bytes each.
+  charset: 'ascii',
+  sourcemapExcludeSources: true,
+}
+
+/**
+ * Puts the status pages and the program of the lease thread into the modules that would read them, because an
+ * application's bundle has no files of the package.
+ * @type {Plugin}
+ */
+const inlineFiles = {
+  name: 'inline files',
+  load: {
+    filter: { id: /\b(health.pages|lease-thread-text)\.ts$/ },
+    async handler(path) {
+      if (basename(path) === 'pages.ts') {
+        const files = readdirSync(join(root, 'conf')).filter(file => file.endsWith('.html'))
+        const pages = files.map(file => [basename(file, '.html'), readFileSync(join(root, 'conf', file), 'utf8')])
+        return `export const pageText = name => (${JSON.stringify(Object.fromEntries(pages))})[name]`
+      }
+      const input = path.replace(/text\.ts$/, 'program.ts')
+      const { output } = await build({ ...INPUT, input, write: false, output: { format: 'cjs', minify: true } })
+      return `export const LEASE_THREAD_TEXT = ${JSON.stringify(output[0].code)}`
+    },
+  },
+}
+
+/**
+ * What Rolldown has no options for. `entryPoints` get the ES module NAME.js, which has the same objects as NAME.cjs.
+ * @type {(entryPoints: string[]) => Plugin}
+ */
+const finishChunks = entryPoints => ({
+  name: 'finish chunks',
+  renderChunk: code => ({
+    code: code
+      // Getters would slow each call between chunks. No module exports a variable that changes.
+      .replace(
+        /^Object\.defineProperty\(exports, (".+"), \{\n.*\n.*\n\s*return (.+);\n.*\n\}\);$/gm,
+        'exports[$1] = $2;',
+      )
+      // An application that is bundled as an ES module cannot `require` a built-in module.
+      .replaceAll('require("node:', 'process.getBuiltinModule("node:'),
+    // The exports follow the last line that has a source.
+    map: null,
+  }),
+  generateBundle(_, files) {
+    for (const [name, file] of Object.entries(files)) {
+      if (file.type === 'asset') {
+        delete files[name]
+        this.emitFile({ type: 'asset', fileName: `${name}.gz`, source: gzipSync(file.source) })
+        continue
+      }
+      // bin/start.cjs uses this hash to check that a code cache belongs to the chunk.
+      file.code += `//${createHash('sha256').update(file.code).digest('hex').slice(0, 16)}`
+      if (file.isEntry && entryPoints.includes(file.name)) {
+        const source = `import entry from './${name}'\nexport const { ${file.exports.join(', ')} } = entry\n`
+        this.emitFile({ type: 'asset', fileName: `${file.name}.js`, source })
+      }
+    }
+  },
+})
 
 /**
  * The modules that the files of bin/ pass to start.cjs.
@@ -62,161 +127,40 @@ export function programModules() {
 }
 
 /**
- * Restores the names of top-level classes and functions that esbuild has changed to `_Name` or `name2`. Its option
- * `keepNames` would also define a property on every named closure at run time.
- * @param {string} text a chunk
- * @param {string[]} inputs the paths of its modules below dist/
- * @returns {string} statements to append
- */
-function originalNames(text, inputs) {
-  const source = inputs.map(path => readFileSync(join(dist, path), 'utf8')).join('\n')
-  const declared = new Set(source.match(/(?<=^(?:export )?(?:async )?(?:class|const|function\*?) )\w+/gm))
-  const declarations = text.matchAll(/^(?:(?:var|\S.*,) (\w+) = class\b( _)?|(?:async )?function\*? (\w+))/gm)
-  const lines = [...declarations].map(([, className, underscore, variable = className]) => {
-    let name = variable
-    while (!declared.has(name) && /\d$/.test(name)) name = name.slice(0, -1)
-    return name === variable && !underscore ? '' : `Object.defineProperty(${variable}, "name", { value: "${name}" });\n`
-  })
-  return lines.join('')
-}
-
-/**
- * The chunks that a chunk may load, at once or on demand.
- * @param {string[]} names
- * @param {Map<string, { code: string }>} chunks
- * @returns {string[]}
- */
-function reachableChunks(names, chunks) {
-  const reached = new Set(names)
-  for (const each of reached)
-    for (const [, name] of chunks.get(each).code.matchAll(/require\("\.\/([\w-]+\.cjs)"\)/g))
-      if (chunks.has(name)) reached.add(name)
-  return [...reached]
-}
-
-/**
- * @param {string} name a chunk
- * @param {import('esbuild').Metafile} metafile
- * @param {boolean} hasPrograms
- * @returns {import('./commonjs.mjs').ImportRules}
- */
-function importRules(name, { outputs }, hasPrograms) {
-  const modulesOf = specifier => Object.keys(outputs[posix.join('exports', specifier)]?.inputs ?? {})
-  return {
-    isDeferred: specifier => hasPrograms && isDeferred(modulesOf(name), modulesOf(specifier)),
-    runsEntry: specifier => modulesOf(specifier).includes(outputs[`exports/${name}`].entryPoint),
-  }
-}
-
-/**
- * Provides the entry points `boundary:N`, which only make esbuild split chunks.
- * @param {string[][]} imports the modules of each
- * @returns {import('esbuild').Plugin}
- */
-function boundaryPlugin(imports) {
-  return {
-    name: 'boundaries',
-    setup({ onResolve, onLoad }) {
-      onResolve({ filter: /^boundary:/ }, ({ path }) => ({ path: path.split(':')[1], namespace: 'boundary' }))
-      onLoad({ filter: /./, namespace: 'boundary' }, ({ path }) => ({
-        contents: imports[Number(path)].map(module => `import './${module}'\n`).join(''),
-        resolveDir: dist,
-      }))
-    },
-  }
-}
-
-/**
- * A compact copy of the library as ES modules, for bundlers. Rollup and Vite's development server read no CommonJS.
- * @param {string[]} entryPoints each gets NAME.mjs
- * @returns {Promise<Record<string, string>>} the texts by file name
- */
-async function forBundlers(entryPoints) {
-  const { outputFiles } = await build({
-    ...SPLIT_BUNDLE,
-    entryPoints: entryPoints.map(name => `src/${name}.js`),
-    outExtension: { '.js': '.mjs' },
-    minify: true,
-    keepNames: true,
-    lineLimit: 200,
-  })
-  // rpmlint reports empty files.
-  return Object.fromEntries(outputFiles.map(({ path, text }) => [basename(path), text || 'export {}\n']))
-}
-
-/**
- * Drops the source map, so that positions refer to the compiled module.
- * @param {string} path
- * @returns {string}
- */
-function moduleText(path) {
-  const text = readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*/m, '')
-  const name = relative(join(dist, 'src'), path).replaceAll(sep, '/')
-  // If a namespace re-exports an inlined constant from another chunk, esbuild omits its import.
-  if (RE_EXPORTED_CONSTANTS.test(name)) return text.replace(/^export const /gm, 'export var ')
-  return INTERNAL_MODULES.some(pattern => pattern.test(name)) ? withPlainMembers(text) : text
-}
-
-/**
  * Replaces `folder` with the chunks of some modules, which are named by their paths below src/.
  * @param {string} folder
- * @param {string[]} entryPoints modules that applications import. Each gets NAME.cjs, and the ES module NAME.js
+ * @param {string[]} entryPoints modules that applications import. Each gets NAME.cjs, NAME.js and NAME.mjs
  * @param {string[]} programs modules that bin/start.cjs loads. Only with them, chunks get source maps
  * @returns {Promise<void>}
  */
 export async function bundle(folder, entryPoints, programs) {
-  const hasPrograms = programs.length > 0
-  const entries = [...entryPoints, ...programs].map(name => ({
-    in: `src/${name}.js`,
-    out: basename(start.chunkOf(name), '.cjs'),
-  }))
-  const splits = hasPrograms ? boundaries(dist) : []
-  const { outputFiles, metafile } = await build({
-    ...SPLIT_BUNDLE,
-    entryPoints: [...entries, ...splits.map((_, i) => ({ in: `boundary:${i}`, out: `boundary-${i}` }))],
-    outExtension: { '.js': '.cjs' },
-    metafile: true,
-    // Constants of other modules become plain numbers.
-    minifySyntax: true,
-    // Until V8 has optimised a function, this constant costs two property lookups.
-    define: { 'Number.POSITIVE_INFINITY': 'Infinity' },
-    sourcemap: 'external',
-    sourcesContent: false,
-    plugins: [
-      boundaryPlugin(splits),
-      {
-        name: 'compiled modules',
-        setup: ({ onLoad }) => onLoad({ filter: /\.js$/ }, ({ path }) => ({ contents: moduleText(path) })),
-      },
-    ],
-  })
-  const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
-  const files = { ...LOCATION, ...(await forBundlers(entryPoints)) }
-  const convert = name =>
-    toCommonJs(texts.get(name), texts.get(`${name}.map`), importRules(name, metafile, hasPrograms))
-  const chunks = new Map([...texts.keys()].filter(name => name.endsWith('.cjs')).map(name => [name, convert(name)]))
-  const entryChunks = entries.map(({ out }) => `${out}.cjs`)
-  for (const name of reachableChunks(entryChunks, chunks)) {
-    const { code, map } = chunks.get(name)
-    let text = code + originalNames(texts.get(name), Object.keys(metafile.outputs[`exports/${name}`].inputs))
-    // On the first line, so that the source map stays valid.
-    if (metafile.outputs[`exports/${name}`].entryPoint) text = text.replace('\n', ' require("./location.cjs");\n')
-    if (programs.map(start.chunkOf).includes(name))
-      text += `module.reachable = ${JSON.stringify(['location.cjs', ...reachableChunks([name], chunks)])};\n`
-    // start.cjs uses this hash to check that a code cache belongs to the chunk.
-    files[name] = `${text}//${createHash('sha256').update(text).digest('hex').slice(0, 16)}`
-    if (map !== undefined && hasPrograms) files[`${name}.map`] = map
-  }
-  for (const name of entryPoints) {
-    const names = metafile.outputs[`exports/${name}.cjs`].exports.map(each => `  ${each},\n`).join('')
-    files[`${name}.js`] =
-      `import './location.js'\nimport entry from './${name}.cjs'\nexport const {\n${names}} = entry\n`
-  }
   // Programs may start during a build, so the folder is replaced when it is complete.
-  const temporary = `${folder}.new`
-  rmSync(temporary, { recursive: true, force: true })
-  mkdirSync(temporary, { recursive: true })
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(temporary, name), text)
+  const dir = `${folder}.new`
+  /** @type {(names: string[], output: import('rolldown').OutputOptions) => import('rolldown').BuildOptions} */
+  const options = (names, output) => ({
+    ...INPUT,
+    input: Object.fromEntries(names.map(name => [basename(start.chunkOf(name), '.cjs'), `./src/${name}.ts`])),
+    plugins: [inlineFiles],
+    output: { dir, comments: false, keepNames: true, hashCharacters: 'base36', ...output },
+  })
+  /** @type {(names: string[]) => import('rolldown').BuildOptions} */
+  const commonJs = names => ({
+    ...options(names, {
+      ...COMMONJS,
+      sourcemap: programs.length > 0 && 'hidden',
+      intro: ({ isEntry, name }) => (isEntry && entryPoints.includes(name) ? VERSION_CHECK : ''),
+      plugins: [finishChunks(entryPoints)],
+    }),
+    // Until V8 has optimised a function, `Number.POSITIVE_INFINITY` costs two property lookups.
+    transform: { define: { 'import.meta.url': OWN_URL, 'Number.POSITIVE_INFINITY': 'Infinity' } },
+  })
+  rmSync(dir, { recursive: true, force: true })
+  await build([
+    commonJs([...entryPoints, ...programs.filter(name => !GUARD.test(name))]),
+    ...programs.filter(name => GUARD.test(name)).map(name => commonJs([name])),
+    // A compact copy for bundlers. Rollup and Vite's development server read no CommonJS.
+    options(entryPoints, { entryFileNames: '[name].mjs', chunkFileNames: '[name]-[hash].mjs', minify: true }),
+  ])
   rmSync(folder, { recursive: true, force: true })
-  renameSync(temporary, folder)
+  renameSync(dir, folder)
 }

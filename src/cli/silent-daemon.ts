@@ -59,7 +59,7 @@ export async function whyDaemonIsSilent(error: ClusterError): Promise<DaemonSile
 export async function stateDirectory(): Promise<string> {
   // Imported lazily: queries to a running daemon do not need the configuration parser.
   const { configurationSource } = await import('../daemon/configuration-source.js')
-  const { findStateDirectory } = await import('../engine/config/index.js')
+  const { findStateDirectory } = await import('../engine/config/load.js')
   return findStateDirectory(await configurationSource(undefined, process.env))
 }
 

@@ -149,7 +149,7 @@ describe('installation by ./configure and make', { skip: interopSkip() }, () => 
   })
 
   it('builds a V8 code cache that is valid for the programs after their default paths are replaced', () => {
-    const chunks = filesIn(`${program}/dist/exports`).filter(file => /(?<!location)\.cjs$/.test(file))
+    const chunks = filesIn(`${program}/dist/exports`).filter(file => file.endsWith('.cjs'))
     assert.ok(chunks.some(file => textOf(file).includes(sysconfdir)))
     for (const file of chunks) {
       const [, text, mark] = /^(.*)\/\/(\w+)$/s.exec(textOf(file))!

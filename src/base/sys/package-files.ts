@@ -11,7 +11,7 @@ export const BUNDLE_ADVICE =
   'bundle (esbuild: --external:corosync-ts)'
 
 /** The end of this module's URL, as the compiler writes it and as scripts/bundle.mjs does. */
-const OWN_PLACE = /\/dist\/(src\/base\/sys\/package-files\.js|exports\/(location\.c?js|[\w-]+\.mjs))$/
+const OWN_PLACE = /\/dist\/(src\/base\/sys\/package-files\.js|exports\/[\w-]+\.[cm]js)$/
 
 export function hasPackageFile(path: string): boolean {
   return OWN_PLACE.test(import.meta.url) && existsSync(packageFile(path))

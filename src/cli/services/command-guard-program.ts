@@ -22,7 +22,7 @@ let leaseEnd = Number.POSITIVE_INFINITY
 // A service manager signals all processes of a unit. The command may then need time to shut down.
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2']) process.on(signal, () => {})
 
-await new Promise<unknown>(resolve => {
+const mustKill = new Promise<unknown>(resolve => {
   // Reading the wrapper's connection would consume its replies, so a second one detects the server's exit.
   if (path) new CallClient(path).closed.then(resolve)
   const lines = createInterface(process.stdin).on('close', resolve).on('error', resolve)
@@ -40,7 +40,9 @@ await new Promise<unknown>(resolve => {
   lines.once('line', () => setInterval(() => setImmediate(check), CHECK_MS))
   process.stdout.on('error', resolve).write('ready\n')
 })
-if (family !== undefined) await new ProcessFamily(SYSTEM_HOST, family).kill()
-if (!path) process.exit()
-// Closing is not enough: a stopped wrapper, or a daemon that the command started, may have the descriptor too.
-new Socket({ fd: CONNECTION_FD, readable: false }).on('error', () => process.exit()).end(() => process.exit())
+mustKill.then(async () => {
+  if (family !== undefined) await new ProcessFamily(SYSTEM_HOST, family).kill()
+  if (!path) process.exit()
+  // Closing is not enough: a stopped wrapper, or a daemon that the command started, may have the descriptor too.
+  new Socket({ fd: CONNECTION_FD, readable: false }).on('error', () => process.exit()).end(() => process.exit())
+})

@@ -1,4 +1,4 @@
-// The pages of the status server. scripts/build.mjs replaces the compiled module with one that contains them.
+// The pages of the status server. scripts/bundle.mjs replaces this module with one that contains them.
 
 import { readFileSync } from 'node:fs'
 

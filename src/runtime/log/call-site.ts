@@ -1,6 +1,6 @@
 // Finds the file, line and function that wrote a log line, for `logging.fileline` and `logging.function_name`. The
 // thread that logs only takes the top of its stack. The main thread maps that to a module, because it may have to read
-// a source map from the disk. Lines are those of the compiled modules in dist/src/ of a checkout.
+// a source map from the disk.
 
 import { readFileSync } from 'node:fs'
 import { SourceMap, type SourceMapping } from 'node:module'
@@ -11,7 +11,7 @@ import type { CallSite } from './record.js'
 /** The number of stack frames captured, enough to get past the logging wrappers. */
 const FRAMES_MAX = 5
 /** The logging wrappers, whose stack frames are skipped when finding the origin of a log line. */
-const FORWARDERS: readonly string[] = ['log-rate-limit.js', 'log-budget.js']
+const FORWARDERS = /^log-(rate-limit|budget)\./
 
 /** Source maps by the name of a chunk in dist/exports/; undefined if it has no readable map. */
 const sourceMaps = new Map<string, SourceMap | undefined>()
@@ -49,8 +49,8 @@ export function originOf(callers: readonly CallSite[]): CallSite | undefined {
  * anonymous and called from their own module.
  */
 function passesOn({ file, name }: CallSite, caller: CallSite | undefined): boolean {
-  if (FORWARDERS.includes(file) || name === 'log') return true
-  return name === '' && caller !== undefined && (caller.file === file || FORWARDERS.includes(caller.file))
+  if (FORWARDERS.test(file) || name === 'log') return true
+  return name === '' && caller !== undefined && (caller.file === file || FORWARDERS.test(caller.file))
 }
 
 /** Maps a stack frame of a bundled program to its original module. Such frames have a file name without a directory. */
@@ -65,8 +65,10 @@ function inModule(site: CallSite): CallSite {
 function sourceMapOf(chunk: string): SourceMap | undefined {
   if (!sourceMaps.has(chunk)) {
     try {
-      const path = packageFile(`dist/exports/${chunk}.map`)
-      sourceMaps.set(chunk, new SourceMap(JSON.parse(readFileSync(path, 'utf8'))))
+      const path = packageFile(`dist/exports/${chunk}.map.gz`)
+      // Loaded here, so that programs start without it.
+      const { gunzipSync } = process.getBuiltinModule('node:zlib')
+      sourceMaps.set(chunk, new SourceMap(JSON.parse(gunzipSync(readFileSync(path)).toString())))
     } catch {
       sourceMaps.set(chunk, undefined)
     }

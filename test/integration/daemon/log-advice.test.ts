@@ -24,15 +24,15 @@ describe('a daemon with the logging options fileline and function_name', { skip 
   it('prints the module, function and line of each log call, in both threads', async t => {
     const { child } = await started(t, { more: 'logging {\nfileline: on\nfunction_name: on\n}\n' })
     for (const [folder, origin, text] of [
-      ['daemon', 'start.js:banner', 'Corosync built-in features'],
-      ['engine/node', 'totem-log.js:write', 'A new membership'],
+      ['daemon', 'start.ts:banner', 'Corosync built-in features'],
+      ['engine/node', 'totem-log.ts:write', 'A new membership'],
     ] as const) {
       const line = new RegExp(`\\] ${origin}:(\\d+) ${text}`).exec(child.stderr)?.[1]
       assert.ok(line !== undefined, child.stderr)
-      const module = readFileSync(new URL(`../../../src/${folder}/${origin.split(':')[0]}`, import.meta.url), 'utf8')
+      const module = readFileSync(new URL(`../../../../src/${folder}/${origin.split(':')[0]}`, import.meta.url), 'utf8')
       assert.match(module.split('\n')[Number(line) - 1] ?? '', new RegExp(`log\\(.*${text}`))
     }
-    for (const line of child.stderr.split('\n').slice(0, -1)) assert.match(line, /\] [\w-]+\.js:\S+:\d+ /)
+    for (const line of child.stderr.split('\n').slice(0, -1)) assert.match(line, /\] [\w-]+\.ts:\S+:\d+ /)
   })
 })
 

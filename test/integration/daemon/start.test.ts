@@ -182,7 +182,7 @@ describe('a starting daemon', { skip: unless('binding') }, () => {
     const { code, text } = await refused(['-c', path])
     assert.equal(code, 18)
     assert.match(text, /error {3}\[MAIN {2}\] Another Corosync instance is already running\.\n/)
-    assert.match(text, /Corosync Cluster Engine exiting with status 18 at start\.js:\d+\.\n$/)
+    assert.match(text, /Corosync Cluster Engine exiting with status 18 at start\.ts:\d+\.\n$/)
     first.kill('SIGKILL')
     await first.ended
     // The lock went with the process, though the file stays.
@@ -221,7 +221,7 @@ describe('a daemon that fails to start', { skip: unless('binding') }, () => {
       text,
       /\nerror {3}\[MAIN {2}\] {5}\S+corosync\.conf:4:\d+: totem\.token\nerror {3}\[MAIN {2}\] {5}help: /,
     )
-    assert.match(text, /exiting with status 8 at start\.js:\d+\.\n$/)
+    assert.match(text, /exiting with status 8 at start\.ts:\d+\.\n$/)
   })
   it('exits with 7 for an invalid logging section', async () => {
     const { code, text } = await refused(['-c', configuration({ logging: 'timestamp: sometimes' })])

@@ -86,21 +86,21 @@ describe('the command-line programs', () => {
        require('./start.cjs')(['cli/standalone'], () => {})`,
     )
     const { stdout } = run(join(root, 'bin/list'))
-    assert.match(stdout, /node\/startup\/start\.js/)
+    assert.match(stdout, /cli\/standalone\.ts/)
     assert.doesNotMatch(stdout, /daemon-ipc\/ipc-member|config\/amf\/read-model|generation-legacy|sober128/)
   })
 
-  it('run a deferred chunk once, at its first use, without reading a file', () => {
+  it('run a chunk once, at its first use, and read no file for it after the start', () => {
     const root = installation('late')
     const chunks = join(root, 'dist/exports')
     mkdirSync(chunks)
     mkdirSync(join(root, 'dist/programs'))
-    writeFileSync(join(chunks, 'late.cjs'), `console.log('loaded'); module.exports = require('./inner.cjs')`)
-    writeFileSync(join(chunks, 'inner.cjs'), 'module.exports = { a: 1, b: 2 }')
     writeFileSync(
-      join(chunks, 'main.cjs'),
-      `module.exports = [module.defer('./late.cjs'), module.defer('./late.cjs')]; module.reachable = ['late.cjs', 'inner.cjs']`,
+      join(chunks, 'late.cjs'),
+      `console.log('loaded'); exports.a = 1; exports.b = require("./inner.cjs").b`,
     )
+    writeFileSync(join(chunks, 'inner.cjs'), 'exports.b = 2')
+    writeFileSync(join(chunks, 'main.cjs'), 'exports.both = [require("./late.cjs"), require("./late.cjs")]')
     writeFileSync(
       join(root, 'bin/main'),
       `const fs = require('node:fs')
@@ -110,9 +110,10 @@ describe('the command-line programs', () => {
          if (hasStarted) console.log('opened', path)
          return openSync(path, flags)
        }
-       require('./start.cjs')(['main'], ([first, second]) => {
+       require('./start.cjs')(['main'], ({ both: [first, second] }) => {
          fs.rmSync(${JSON.stringify(chunks)}, { recursive: true })
          hasStarted = true
+         Date.now = () => Infinity
          console.log('started')
          console.log([first.a, first.b, second.a].join())
        })`,
