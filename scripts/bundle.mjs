@@ -47,8 +47,8 @@ const COMMONJS = {
   dynamicImportInCjs: false,
   externalLiveBindings: false,
   generatedCode: { symbols: false },
-  minifyInternalExports: true,
   minify: { mangle: false, codegen: { removeWhitespace: false } },
+  minifyInternalExports: false,
   // V8 checks at each use that a `const` is initialised.
   topLevelVar: true,
   // With one other character, V8 would store the whole chunk in two bytes each.

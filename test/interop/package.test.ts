@@ -113,7 +113,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   it('shows modules and line numbers in stack traces', async () => {
     const failing = `require('/usr/lib/corosync-ts/bin/start.cjs')(['cli/corosync'], ({ main }) =>
       main(null).catch(error => console.log(error.stack)))`
-    assert.match(await succeeds('node', '-e', failing), /at parseCommandLine \(file:.*\/src\/.*\.ts:\d+:\d+\)/)
+    assert.match(await succeeds('node', '-e', failing), /at Object.parseCommandLine \(file:.*\/src\/.*\.ts:\d+:\d+\)/)
   })
 
   it('starts no daemon if startup is disabled, and reports that it is disabled', async () => {

@@ -30,7 +30,13 @@ describe('a daemon with the logging options fileline and function_name', { skip 
       const line = new RegExp(`\\] ${origin}:(\\d+) ${text}`).exec(child.stderr)?.[1]
       assert.ok(line !== undefined, child.stderr)
       const module = readFileSync(new URL(`../../../../src/${folder}/${origin.split(':')[0]}`, import.meta.url), 'utf8')
-      assert.match(module.split('\n')[Number(line) - 1] ?? '', new RegExp(`log\\(.*${text}`))
+      assert.match(
+        module
+          .split('\n')
+          .slice(Number(line) - 1)
+          .join('\n'),
+        new RegExp(`^.*log\\([^)]*${text}`),
+      )
     }
     for (const line of child.stderr.split('\n').slice(0, -1)) assert.match(line, /\] [\w-]+\.ts:\S+:\d+ /)
   })

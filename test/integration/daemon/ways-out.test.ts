@@ -90,7 +90,7 @@ describe('a termination signal to the daemon', { timeout: 600_000 }, () => {
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 15)
     assert.match(daemon.stderr, /error {3}\[MAIN {2}\] The executive did not leave the ring within 5000 ms\.\n/)
-    assert.match(daemon.stderr, /exiting with status 15 at daemon\.ts:\d+\.\n$/)
+    assert.match(daemon.stderr, /exiting with status 15 at daemon\.js:\d+\.\n$/)
     assert.equal(flightRecord().reason, 'the executive did not leave the ring')
     assert.equal(existsSync(join(folder, 'pid')), true)
   })
@@ -125,7 +125,7 @@ describe("an unexpected exit of the daemon's protocol thread", () => {
     const daemon = start('fatal')
     assert.equal((await daemon.ended).code, 21)
     assert.match(daemon.stderr, /error {3}\[MAIN {2}\] Unable to store new ring id\n/)
-    assert.match(daemon.stderr, /Corosync Cluster Engine exiting with status 21 at daemon\.ts:\d+\.\n$/)
+    assert.match(daemon.stderr, /Corosync Cluster Engine exiting with status 21 at daemon\.js:\d+\.\n$/)
   })
 })
 

@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
+import { gunzipSync } from 'node:zlib'
 
 const DIST = new URL('../../../', import.meta.url)
 const ENTRY_POINTS = ['index.js', 'client.js', 'sa.js', 'testing.js']
 const CHUNKS = readdirSync(new URL('exports', DIST)).filter(name => /\.c?js$/.test(name))
 /** Loading one of these runs a thread or a helper process. Each has tests that start it. */
 const RUNS_AT_ONCE = /-(program|worker)\.cjs$/
-const GUARD = /(guard|keeper)-program\.cjs$/
+const GUARD = /(guard|keeper)-program\./
 const read = (path: string): string => readFileSync(new URL(path, DIST), 'utf8')
 
 /** Each export with its function name, and the first exports that are identical to it and to its base class. */
@@ -34,9 +35,10 @@ describe('the bundled entry points of the npm package', () => {
   })
 
   it('share each module with the command-line programs, except the guards, and export no mutable variable', () => {
-    const modules = CHUNKS.filter(name => !GUARD.test(name)).flatMap(name => [
-      ...new Set(read(`exports/${name}`).match(/(?<=^\/\/ )src\/.*\.ts$/gm)),
-    ])
+    const maps = readdirSync(new URL('exports', DIST)).filter(name => name.endsWith('.map.gz') && !GUARD.test(name))
+    const modules: string[] = maps
+      .flatMap(name => JSON.parse(gunzipSync(readFileSync(new URL(`exports/${name}`, DIST))).toString()).sources)
+      .map(path => path.replace('../../', ''))
     assert.ok(modules.includes('src/cli/standalone.ts'))
     assert.deepEqual(modules, [...new Set(modules)])
     // Other chunks would keep its first value.

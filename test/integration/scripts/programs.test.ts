@@ -80,14 +80,14 @@ describe('the command-line programs', () => {
       `const vm = require('node:vm')
        const { compileFunction } = vm
        vm.compileFunction = (text, ...rest) => {
-         console.log(text.match(/^\\/\\/ src.*/gm)?.join('\\n'))
+         console.log(text.match(/\\bfunction \\w+|\\bclass \\w+|\\w+ = class/g)?.join('\\n'))
          return compileFunction(text, ...rest)
        }
        require('./start.cjs')(['cli/standalone'], () => {})`,
     )
     const { stdout } = run(join(root, 'bin/list'))
-    assert.match(stdout, /cli\/standalone\.ts/)
-    assert.doesNotMatch(stdout, /daemon-ipc\/ipc-member|config\/amf\/read-model|generation-legacy|sober128/)
+    assert.match(stdout, /function standaloneNode/)
+    assert.doesNotMatch(stdout, /function startNode$|IpcMember|Sober128/m)
   })
 
   it('run a chunk once, at its first use, and read no file for it after the start', () => {
@@ -128,7 +128,7 @@ describe('the command-line programs', () => {
       `require(${JSON.stringify(join(ROOT, 'bin/start.cjs'))})(['cli/corosync'], ({ main }) =>
          main(null).catch(error => console.log(error.stack)))`,
     )
-    const [, path, line] = /at parseCommandLine \((.+):(\d+):\d+\)/.exec(run(file).stdout) ?? []
+    const [, path, line] = /at Object.parseCommandLine \((.+):(\d+):\d+\)/.exec(run(file).stdout) ?? []
     assert.ok(path && line)
     assert.match(readFileSync(fileURLToPath(path), 'utf8').split('\n')[Number(line) - 1]!, /args\.length/)
   })
