@@ -8,10 +8,25 @@ export interface IpAddress {
   readonly text: string
 }
 
-/** Parses a numeric IP address. Returns undefined for any other text. */
+/** Parses a numeric IP address, as inet_pton does. Returns undefined for any other text. */
 export function parseIp(text: string): IpAddress | undefined {
-  const bytes = text.includes(':') ? parseV6(text) : parseV4(text)
-  return bytes === undefined ? undefined : ipFromBytes(bytes)
+  // The URL parser also takes octal numbers, but rewrites them.
+  if (/^\d+(\.\d+){3}$/.test(text))
+    return urlHost(text) === text ? { family: 4, bytes: Uint8Array.from(text.split('.'), Number), text } : undefined
+  const canonical = /^[\da-f]*:[\da-f:.]+$/i.test(text) ? urlHost(`[${text}]`)?.slice(1, -1) : undefined
+  if (canonical === undefined) return undefined
+  const [head = [], tail = []] = canonical.split('::').map(half => half.match(/\w+/g) ?? [])
+  const words = [...head, ...Array(8 - head.length - tail.length).fill('0'), ...tail].map(word => Number(`0x${word}`))
+  return { family: 6, bytes: Uint8Array.from(words.flatMap(word => [word >> 8, word & 0xff])), text: canonical }
+}
+
+/** Validates an address and returns its canonical form. `net.isIP` only validates, and takes 5 ms to compile. */
+function urlHost(host: string): string | undefined {
+  try {
+    return new URL(`http://${host}`).hostname
+  } catch {
+    return undefined
+  }
 }
 
 /** Builds an address from a copy of 4 (IPv4) or 16 (IPv6) bytes. */
@@ -44,70 +59,8 @@ export function isLinkLocal(address: Uint8Array): boolean {
 
 export function formatIp(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join('.')
-  const words: number[] = []
-  for (let i = 0; i < 16; i += 2) words.push((bytes[i]! << 8) | bytes[i + 1]!)
-  let best = -1
-  let bestLength = 1
-  for (let i = 0; i < 8; i++) {
-    let end = i
-    while (end < 8 && words[end] === 0) end++
-    if (end - i > bestLength) {
-      best = i
-      bestLength = end - i
-    }
-    if (end > i) i = end
-  }
-  const text = words.map(word => word.toString(16))
-  if (best < 0) return text.join(':')
-  return `${text.slice(0, best).join(':')}::${text.slice(best + bestLength).join(':')}`
-}
-
-function parseV4(text: string): Uint8Array | undefined {
-  const parts = text.split('.')
-  if (parts.length !== 4) return undefined
-  const bytes = new Uint8Array(4)
-  for (let i = 0; i < 4; i++) {
-    const part = parts[i]!
-    if (!/^(0|[1-9][0-9]{0,2})$/.test(part) || Number(part) > 255) return undefined
-    bytes[i] = Number(part)
-  }
-  return bytes
-}
-
-function parseV6(text: string): Uint8Array | undefined {
-  const halves = text.split('::')
-  if (halves.length > 2) return undefined
-  const head = parseWords(halves[0]!, halves.length === 1)
-  const tail = halves.length === 2 ? parseWords(halves[1]!, true) : []
-  if (head === undefined || tail === undefined) return undefined
-  const missing = 8 - head.length - tail.length
-  // '::' replaces at least one zero word.
-  if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
-  const words = [...head, ...new Array<number>(missing).fill(0), ...tail]
-  const bytes = new Uint8Array(16)
-  for (let i = 0; i < 8; i++) {
-    bytes[2 * i] = words[i]! >> 8
-    bytes[2 * i + 1] = words[i]! & 0xff
-  }
-  return bytes
-}
-
-function parseWords(text: string, mayEndInV4: boolean): number[] | undefined {
-  if (text === '') return []
-  const words: number[] = []
-  const parts = text.split(':')
-  for (let i = 0; i < parts.length; i++) {
-    const part = parts[i]!
-    if (mayEndInV4 && i === parts.length - 1 && part.includes('.')) {
-      const v4 = parseV4(part)
-      if (v4 === undefined) return undefined
-      words.push((v4[0]! << 8) | v4[1]!, (v4[2]! << 8) | v4[3]!)
-    } else {
-      if (!/^[0-9a-fA-F]{1,4}$/.test(part)) return undefined
-      words.push(Number.parseInt(part, 16))
-    }
-  }
-  return words
+  const words = Array.from({ length: 8 }, (_, i) => ((bytes[2 * i]! << 8) | bytes[2 * i + 1]!).toString(16))
+  return urlHost(`[${words.join(':')}]`)!.slice(1, -1)
 }
 
 /** False for a host name. */

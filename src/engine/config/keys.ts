@@ -1,6 +1,7 @@
 // Pure lookups in the schema table (schema.ts): finding a key's row, converting text to the key's type, and checking
 // which keys cmap clients may not write.
 
+import { editDistance } from '../../base/edit-distance.js'
 import type { MapValue } from './map.js'
 import { INTEGER_RANGE } from './map.js'
 import { type KeySchema, READ_ONLY_KEYS, READ_ONLY_PREFIXES, SCHEMA } from './schema.js'
@@ -95,25 +96,11 @@ function plainName(name: string): string {
   return name.toLowerCase().replaceAll('-', '_').replace(/\d+$/, '')
 }
 
+/** Stricter than the suggestions for options of the library, because other programs keep their keys in the file. */
 function nearest(name: string, known: readonly string[]): string | undefined {
-  const within = (letters: number) =>
-    known.find(each => name.length > 2 * letters && isNear(plainName(name), plainName(each), letters))
-  return within(0) ?? within(1) ?? within(2)
-}
-
-/** Whether the edit distance between two words is at most `letters`. Swapping adjacent letters is one edit. */
-function isNear(a: string, b: string, letters: number): boolean {
-  if (a === b || letters === 0) return a === b
-  if (Math.abs(a.length - b.length) > letters) return false
-  let i = 0
-  while (a[i] === b[i]) i++
-  const [restA, restB] = [a.slice(i + 1), b.slice(i + 1)]
-  if (a[i] === restB[0] && b[i] === restA[0] && isNear(restA.slice(1), restB.slice(1), letters - 1)) return true
-  return [
-    [restA, restB],
-    [a.slice(i), restB],
-    [restA, b.slice(i)],
-  ].some(([x, y]) => isNear(x!, y!, letters - 1))
+  const edits = known.map(each => editDistance(plainName(name), plainName(each)))
+  const least = Math.min(...edits)
+  return least <= 2 && name.length > 2 * least ? known[edits.indexOf(least)] : undefined
 }
 
 /** Whether the value of this key is secret and must never be printed. */

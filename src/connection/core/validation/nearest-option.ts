@@ -1,5 +1,7 @@
 // Finds the option that a caller probably meant. In: an unknown name, and the valid ones. Out: the nearest valid name.
 
+import { editDistance } from '../../../base/edit-distance.js'
+
 /** For each valid option, a pattern of the names that other libraries use for it, as normalized by `plain`. */
 const SYNONYMS: Readonly<Record<string, RegExp>> = {
   waitMs: /timeout|deadline|^(max)?wait|^block/,
@@ -58,18 +60,7 @@ export function isMisspelling(name: string, word: string): boolean {
   return plain(name)[0] === word[0] && difference(plain(name), plain(word)) <= 1 / 3
 }
 
-/** The edit distance, in which a swap of two neighbors is one edit, as a share of the longer word. */
+/** The edit distance as a share of the longer word. */
 function difference(a: string, b: string): number {
-  const rows = [Array.from({ length: b.length + 1 }, (_, j) => j)]
-  for (let i = 1; i <= a.length; i++) {
-    const above = rows[i - 1]!
-    const row = [i]
-    for (let j = 1; j <= b.length; j++) {
-      const edits = Math.min(above[j]! + 1, row[j - 1]! + 1, above[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1))
-      const isSwap = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]
-      row.push(isSwap ? Math.min(edits, rows[i - 2]![j - 2]! + 1) : edits)
-    }
-    rows.push(row)
-  }
-  return rows[a.length]![b.length]! / Math.max(a.length, b.length, 1)
+  return editDistance(a, b) / Math.max(a.length, b.length, 1)
 }
