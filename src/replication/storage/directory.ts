@@ -413,7 +413,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   keepReplaced(reason: KeepReason): void {
-    this.#kept.request(reason, this.#lastNumber)
+    // If the log was compared, only some outcomes of `apply` are unknown. An ordinary kill can cause that.
+    this.#kept.request(reason, this.#lastNumber, reason === 'uncompared' && this.#isCompared)
   }
 
   /** Leaves room for the log to grow until the next image, and for an image of twice the size. */

@@ -15,6 +15,8 @@ export const OUTDATED_FILE = 'outdated'
 export const DAMAGED_PREFIX = 'damaged-'
 /** Stands for the manifest of a kept set until all its files are renamed. */
 export const PENDING_FILE = 'pending'
+/** Marks a kept set that is the first to be deleted. */
+export const EXPENDABLE_FILE = 'expendable'
 
 /** The name of a replaced state whose files are kept. */
 export function keptSet(number: number): string {
@@ -27,7 +29,7 @@ export function keptFile(number: number, name: string): string {
 
 /** The number of the set to which a kept file belongs; undefined for other files. */
 export function keptNumber(name: string): number | undefined {
-  const match = /^kept-([1-9]\d*)-(?:manifest|pending|(?:state|log)-\d+)$/.exec(name)
+  const match = /^kept-([1-9]\d*)-(?:manifest|pending|expendable|(?:state|log)-\d+)$/.exec(name)
   return match === null ? undefined : Number(match[1])
 }
 

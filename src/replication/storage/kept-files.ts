@@ -6,8 +6,16 @@
 
 import type { KeepReason } from '../consensus/journal.js'
 import { Damage } from './damage.js'
-import { keptFile, keptNumber, keptSet, listedFiles, MANIFEST_FILE, PENDING_FILE } from './file-names.js'
-import { isNearlyFull, isOutOfSpace, type StorageFiles } from './files.js'
+import {
+  EXPENDABLE_FILE,
+  keptFile,
+  keptNumber,
+  keptSet,
+  listedFiles,
+  MANIFEST_FILE,
+  PENDING_FILE,
+} from './file-names.js'
+import { isNearlyFull, isOutOfSpace, type StorageFiles, writeFile } from './files.js'
 import { MirroredRecord } from './mirrored-record.js'
 import { MANIFEST, type Manifest } from './records.js'
 import type { VolumeFiles } from './volume-files.js'
@@ -36,7 +44,7 @@ interface PendingSet {
 export class KeptFiles {
   readonly #files: StorageFiles
   readonly #options: KeptFilesOptions
-  #request: { readonly reason: KeepReason; readonly lastNumber: number } | undefined
+  #request: { readonly reason: KeepReason; readonly lastNumber: number; readonly isExpendable: boolean } | undefined
   #pending: PendingSet | undefined
   /** The numbers of the complete sets, oldest first. */
   #sets: readonly number[] = []
@@ -82,8 +90,8 @@ export class KeptFiles {
   }
 
   /** Keeps the files that are replaced by the first image with a number above `lastNumber`. */
-  request(reason: KeepReason, lastNumber: number): void {
-    this.#request ??= { reason, lastNumber }
+  request(reason: KeepReason, lastNumber: number, isExpendable: boolean): void {
+    this.#request ??= { reason, lastNumber, isExpendable }
   }
 
   /** True for a file that no manifest may list any more, and that must not be removed. */
@@ -108,6 +116,7 @@ export class KeptFiles {
     if (await isNearlyFull(this.#files)) return this.#giveUp(number, NO_SPACE)
     try {
       await MirroredRecord.create(this.#files, keptFile(number, PENDING_FILE), MANIFEST, old)
+      if (this.#request!.isExpendable) await writeFile(this.#files, keptFile(number, EXPENDABLE_FILE), [])
       await this.#files.syncNames()
     } catch (error) {
       if (isOutOfSpace(error)) return this.#giveUp(number, NO_SPACE)
@@ -149,8 +158,8 @@ export class KeptFiles {
   }
 
   /**
-   * Drops the oldest sets while there are too many, or space is short. A directory without a shared volume needs
-   * `neededBytes` of free space.
+   * Drops the oldest sets, expendable ones first, while there are too many, or space is short. A directory without a
+   * shared volume needs `neededBytes` of free space.
    */
   trim(neededBytes = 0): void {
     if (!this.isEmpty) this.#start(() => this.#lacksSpace(neededBytes))
@@ -184,14 +193,14 @@ export class KeptFiles {
       const known = this.#sets
       const names = await this.#files.list()
       const deleted = known.filter(number => !names.some(name => keptNumber(name) === number))
+      const next = known.find(number => names.includes(keptFile(number, EXPENDABLE_FILE))) ?? known[0]!
       if (deleted.length > 0) this.#sets = this.#sets.filter(number => !deleted.includes(number))
-      else await this.#dropOldest(isSurplus ? `only the newest ${KEPT_SETS_MAX} are kept` : NO_SPACE)
+      else await this.#drop(next, isSurplus ? `only ${KEPT_SETS_MAX} are kept` : NO_SPACE)
     }
   }
 
-  async #dropOldest(cause: string): Promise<void> {
-    const number = this.#sets[0]!
-    this.#sets = this.#sets.slice(1)
+  async #drop(number: number, cause: string): Promise<void> {
+    this.#sets = this.#sets.filter(each => each !== number)
     const path = `${this.#files.path}/${keptSet(number)}`
     this.#options.log?.('warning', `The replaced state ${path}-* is deleted, because ${cause}.`)
     await this.#remove(number)

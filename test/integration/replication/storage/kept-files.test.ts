@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { KeepReason } from '../../../../src/replication/consensus/journal.js'
 import { readFiles } from '../../../../src/replication/storage/read-files.js'
 import { filesKept } from '../../../../src/replication/storage/set-aside.js'
 import { isStored, onSmallVolumes, type SmallSite } from '../../../support/coordination/full-volumes.js'
@@ -17,8 +18,8 @@ async function withOldLog() {
   return { files, writer, lines }
 }
 
-function replace(writer: Writer, command: string): Promise<void> {
-  writer.directory.keepReplaced('uncompared')
+function replace(writer: Writer, command: string, reason: KeepReason = 'uncompared'): Promise<void> {
+  writer.directory.keepReplaced(reason)
   writer.directory.markCompared(true)
   writer.begin().append(command)
   return settle()
@@ -56,13 +57,26 @@ describe('the backup files that a replica keeps when its log is replaced', () =>
 
   it('are limited to the newest three sets, and survive compactions', async () => {
     const { files, writer, lines } = await withOldLog()
-    for (const command of 'abcd') await replace(writer, command)
+    for (const command of 'abcd') await replace(writer, command, 'discarded')
     writer.renewImage()
     await settle()
     await writer.directory.close()
     assert.deepEqual(setsOf(files), ['kept-2', 'kept-3', 'kept-4'])
     assert.equal(await keptCommands(files, 4), 'c')
-    assert.match(lines.at(-1)!, /kept-1-\* is deleted, because only the newest 3/)
+    assert.match(lines.at(-1)!, /kept-1-\* is deleted, because only 3 are kept/)
+  })
+
+  it('of a real difference outlast those whose outcomes were only unknown, even across restarts', async () => {
+    let { files, writer } = await withOldLog()
+    await replace(writer, 'differs')
+    for (const command of 'abcde') {
+      await replace(writer, command, command === 'a' ? 'disputed' : 'uncompared')
+      await writer.directory.close()
+      writer = (await open(files)).writer
+    }
+    await writer.directory.close()
+    assert.deepEqual(setsOf(files), ['kept-1', 'kept-2', 'kept-6'])
+    assert.deepEqual(await Promise.all([1, 2, 6].map(number => keptCommands(files, number))), ['old', 'differs', 'd'])
   })
 
   it('are deleted on a full volume, so that the new log is stored', async t => {
