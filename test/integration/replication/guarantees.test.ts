@@ -170,8 +170,8 @@ describe('a state on disk', () => {
               await refused(nodes, all.get(nodeId)!, advice(kind, stored))
               all.set(nodeId, await nodes.open(nodeId, own, name))
             }
-            await nodes.does([...all.values()].map(({ replica }) => replica.active()))
-            await nodes.write(diariesOf([...all.values()]), 'b', 'ab')
+            // A replica that has just opened must wait for the quorum. One whose timeout has expired rejects at once.
+            await nodes.write(diariesOf([...wrong, ...right].map(nodeId => all.get(nodeId)!)), 'b', 'ab')
             await nodes.closeAll([...all.values()])
           }
         }
