@@ -209,9 +209,20 @@ export class ReplicaComparison {
         this.#control!.stopAsOutvoted(outvotedError(this.#finding.index))
         return
       }
-      this.#report(history)
-    }
+      this.#report(history, this.#finding)
+    } else this.#breakTie()
     this.#releaseSnapshots()
+  }
+
+  /**
+   * A replica that is behind reports only while the others differ, and draws no conclusion. If 2 and 3 differ, neither
+   * sends a snapshot. Without this report, 1 would wait for ever, although its outcomes can outvote one of them.
+   */
+  #breakTie(): void {
+    const history = this.#control?.lastHistory
+    if (history === undefined) return
+    this.#differences.compare(history)
+    if (/* rule: lagging-replica-breaks-tie */ this.#differences.reported.length > 0) this.#report(history, undefined)
   }
 
   #conclude(): void {
@@ -278,7 +289,7 @@ export class ReplicaComparison {
     this.#cluster.context.alert('error', message)
   }
 
-  #report(history: string): void {
+  #report(history: string, finding: OutcomeFinding | undefined): void {
     const outcomes = this.#outcomes
     const { epoch, to } = outcomes
     const { wanted } = this.#differences
@@ -287,10 +298,10 @@ export class ReplicaComparison {
     if (isLost || this.#sent?.history !== history || this.#sent.epoch !== epoch) this.#sent = undefined
     const reported = this.#sent?.to ?? -1
     const asked = Math.max(this.#held.at(-1)?.index ?? 0, this.#disputedUpTo ?? 0)
-    const facts = JSON.stringify([this.#finding, asked, this.#verdict.serial])
+    const facts = JSON.stringify([finding, asked, this.#verdict.serial])
     const isDue = (wanted > reported && to > reported) || facts !== (this.#sent?.facts ?? '[null,0,0]')
     // Each further millisecond may acknowledge a command with the wrong state.
-    const isUrgent = this.#finding?.isOutvoted === true && !this.#isInFlight
+    const isUrgent = finding?.isOutvoted === true && !this.#isInFlight
     if (isDue && (isUrgent || now >= this.#nextReportAt)) {
       const range = rangeAfter(outcomes, reported)
       const isWhole = range.from === outcomes.from
@@ -298,15 +309,7 @@ export class ReplicaComparison {
       this.#isInFlight = true
       this.#lastReportAt = now
       this.#nextReportAt = now + RESEND_MS
-      const bytes = encodeOutcomeReport({
-        history,
-        epoch,
-        range,
-        isWhole,
-        asked,
-        finding: this.#finding,
-        verdict: this.#verdict,
-      })
+      const bytes = encodeOutcomeReport({ history, epoch, range, isWhole, asked, finding, verdict: this.#verdict })
       this.#driver!.presence.notify(bytes, COMPARISON_NOTICE).catch(() => {})
     } else if (isLost) this.#isInFlight = false
     outcomes.isWatched = wanted > (this.#sent?.to ?? -1)

@@ -280,6 +280,8 @@ export interface MajorityControl {
   readonly committedLog: { readonly level: number; readonly members: readonly ReplicaId[] }
   /** The state id of what the state machine has applied. Undefined unless this replica follows a log with it. */
   readonly appliedHistory: string | undefined
+  /** The same, even while this replica is behind, and waits for a transfer. Undefined if its state was outvoted. */
+  readonly lastHistory: string | undefined
   /** Closes this replica, whose state differs from a majority's. Its next start needs the state of another one. */
   stopAsOutvoted(error: Error): void
   /** The state has differed from another, and no majority has agreed with it since. The directory records this. */

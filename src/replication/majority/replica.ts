@@ -507,8 +507,16 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   // Comparison with the state machines of the other replicas.
 
   get appliedHistory(): string | undefined {
-    const isCurrent = this.#core.follows && !this.#isClosed && !this.#isGettingState && this.#foundings === 0
-    return isCurrent ? this.#core.kernel.log.stateId.join('.') : undefined
+    return this.#core.follows && !this.#core.isReceiving ? this.#machineHistory : undefined
+  }
+
+  get lastHistory(): string | undefined {
+    return /* rule: outvoted-state-breaks-no-tie */ this.#core.kernel.isOutvoted ? undefined : this.#machineHistory
+  }
+
+  get #machineHistory(): string | undefined {
+    const hasLogState = !this.#isClosed && !this.#machine.isRestoring && this.#foundings === 0
+    return hasLogState ? this.#core.kernel.log.stateId.join('.') : undefined
   }
 
   get isDisputed(): boolean {

@@ -407,6 +407,7 @@ describe('a replica that returns uncompared, and needs a snapshot', () => {
     await comeBack(site, 'kill')
     assert.deepEqual([site.losses, await keptOn(site, 1)], [[], ['kept-1-manifest']])
     assert.deepEqual(site.loggers(/could not be verified/), [1])
+    assert.ok((await site.files(1)).includes('kept-1-expendable'))
   })
 
   it('keeps its files if no record of the others goes back far enough', async t => {
@@ -545,6 +546,37 @@ describe('replicas that differ without a majority on either side', () => {
     await site.close(1)
     await site.test.advanceUntil(site.app(3).replica.active())
     assert.deepEqual(site.app(3).list, ['odd', 'a'])
+  })
+
+  for (const absence of ['partition', 'close']) {
+    it(`are decided by a replica that needs their snapshot after a ${absence}`, async t => {
+      const site = await siteOf(t, 3, {}, UNSYNCED)
+      await site.openAll({ 2: THROWS })
+      const { mock } = t.mock.method(site.entry(1).driver.presence, 'notify', async () => {})
+      await site.submit(3, 'odd')
+      await (absence === 'close' ? site.close(1) : site.test.partition([1]))
+      mock.restore()
+      await site.submit(3, 'later')
+      await site.settle()
+      assert.deepEqual(site.stopped(), [])
+      await (absence === 'close' ? site.open(1) : site.test.heal())
+      await site.test.advance(5000)
+      assert.deepEqual([site.stopped(), site.app(1).list, site.losses], [[2], ['odd', 'later'], []])
+    })
+  }
+
+  it('are not decided by a replica that was outvoted', async t => {
+    const site = await siteOf(t, 3)
+    await site.openAll({ 1: THROWS })
+    await site.submit(3, 'odd')
+    await site.settle()
+    await site.test.kill(2)
+    await site.test.restart(2)
+    await site.openAll({ 2: THROWS }, [2])
+    await site.open(1, THROWS)
+    await site.test.advance(5000)
+    assert.deepEqual(site.stopped(), [])
+    assert.deepEqual(site.entry(3).comparison.difference?.nodes, [2, 3])
   })
 
   for (const [kind, code] of KINDS) {

@@ -39,6 +39,8 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
       ['any equal nodes end a difference', set('verdict-needs-all-its-nodes', 'isEqual')],
     ],
     'does not withhold the last state': [['the last state is withheld', force('last-state-is-not-withheld', true)]],
+    'that needs their snapshot': [['a replica that is behind is silent', force('lagging-replica-breaks-tie', false)]],
+    'by a replica that was outvoted': [['an outvoted state votes again', force('outvoted-state-breaks-no-tie', false)]],
     'give no state to a third': [['a disputed state is sent', force('disputed-state-is-not-sent', false)]],
     'gets the state of the majority at its restart': [
       ['an outvoted replica forgets that', skip('outvoted-replica-marks-directory')],
