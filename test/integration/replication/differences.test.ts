@@ -498,6 +498,24 @@ describe('replicas that differ without a majority on either side', () => {
     })
   }
 
+  it('keep both states if one has fallen behind, and is still known to differ', async t => {
+    const site = await disputed(t, IN_MEMORY, 1)
+    // Node 1 keeps the report of 2, as if a pause had delayed it until the merge.
+    const { presence } = site.entry(1).driver
+    const { comparison } = presence
+    presence.comparison = { ...comparison!, onMembers: () => {} }
+    await site.test.partition([2])
+    await site.submit(1, 'later')
+    presence.comparison = comparison
+    await site.test.heal()
+    await site.test.advance(30_000)
+    assert.deepEqual([site.app(1).list, site.app(2).list, site.losses], [['later'], ['odd'], []])
+    assert.deepEqual(site.entry(1).comparison.difference?.nodes, [1, 2])
+    await site.close(2)
+    await site.openAll({}, [2])
+    assert.deepEqual(site.app(2).list, ['later'])
+  })
+
   for (const absence of ['partition', 'close', 'kill']) {
     it(`report a state that has failed verify, and is replaced after a ${absence}`, async t => {
       const site = await disputed(t, UNSYNCED, 0)

@@ -151,7 +151,7 @@ export class Application {
       instance!.lacksLastSnapshot = true
       this.#stage.count('closes without a snapshot')
     }
-    if (!/ differ among | differs from a majority since /.test(message)) return
+    if (!/ differ among | differs from a majority since | has differed from another/.test(message)) return
     const accused = /on node (\d+) differs/.exec(message)?.[1]
     const isWrong = accused === undefined || [this.suspect, ...this.wrong].includes(this.siteOf(Number(accused)))
     const fault = `${instance!.client.name} reports a false difference: ${message}`

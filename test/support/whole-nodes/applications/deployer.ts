@@ -17,6 +17,8 @@ const REPORT_MS = 5000
 const LOOK_MS = 50
 
 export class Deployer {
+  /** True once a replica waits for the operator to judge a difference. */
+  awaitsOperator = false
   readonly stage: Stage
   readonly operator: Operator
   readonly application: Application
@@ -105,6 +107,8 @@ export class Deployer {
   /** Resolves with the error if the states differ. */
   async verify({ instance }: Site): Promise<Verification | ClusterError> {
     let result: Verification | ClusterError | undefined
+    const { replicas } = this.application
+    await this.stage.until(() => !replicas.some(site => site.failsSnapshots), 'snapshots keep failing')
     await this.stir()
     await this.stage.deployment.runIn(instance!.client.process, async () => {
       result = await instance!.replica!.verify().catch(error => {
@@ -129,10 +133,24 @@ export class Deployer {
       }
       const { instance } = waiting[0]!
       const why = instance!.replica?.blockingReason?.text ?? instance!.replica?.state
+      if (stage.now >= until && instance!.replica?.state !== 'active' && this.#isUndecidable) {
+        this.awaitsOperator = true
+        return
+      }
       assert.ok(stage.now < until, `${instance!.client.name} does not serve after the faults have ended: ${why}`)
       if (instance!.replica?.state === 'active' && (await this.#isServing(waiting[0]!, until))) waiting.shift()
       else await stage.scheduler.sleep(LOOK_MS)
     }
+  }
+
+  /**
+   * True if a difference is reported, and neither side can have a majority. A replica that is behind must then wait,
+   * because a snapshot would replace what may be the only right state.
+   */
+  get #isUndecidable(): boolean {
+    const { wrong, replicas, hasReportedDifference } = this.application
+    const largerSide = Math.max(wrong.length, replicas.length - wrong.length)
+    return hasReportedDifference && wrong.length > 0 && 2 * largerSide <= this.operator.voters.length
   }
 
   async #isServing({ instance }: Site, until: number): Promise<boolean> {
@@ -157,7 +175,7 @@ export class Deployer {
         await stage.scheduler.sleep(LOOK_MS)
       await this.serve()
     }
-    await operator.awaitReady()
+    if (!this.awaitsOperator) await operator.awaitReady()
   }
 
   /** Ends a procedure. */
@@ -177,7 +195,6 @@ export class Deployer {
       () => instances.every(({ pending }) => [...pending.values()].every(at => at >= healedAt)),
       'a command neither succeeds nor fails',
     )
-    await stage.until(() => !replicas.some(site => site.failsSnapshots), 'snapshots keep failing')
     const result = await this.verify(stage.prng.pick(replicas))
     if (result instanceof ClusterError) assert.fail(`verify fails: ${result.message}`)
     assert.ok(result.compared.length === replicas.length, `verify fails: it skips ${JSON.stringify(result.skipped)}`)

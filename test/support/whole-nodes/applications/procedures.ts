@@ -90,6 +90,7 @@ export async function difference(deployer: Deployer): Promise<void> {
   else if (kind === 'throws' && prng.chance(0.5)) await mishap(deployer)
   await deployer.heal()
   site.defect = undefined
+  if (deployer.awaitsOperator) return stage.count('replicas that wait beside an undecided difference')
   // Until a majority has outvoted it, a wrong replica may pass its state on to one that is behind.
   const { wrong, replicas, hasReportedDifference } = application
   if (wrong.length > 0) {
