@@ -2,10 +2,8 @@
 // signals and sets the exit status as if node had started it, and no extra process disturbs a measurement.
 import { statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { similarNames } from './similar-names.mjs'
 
 const ROOT = new URL('../', import.meta.url)
-const SUGGESTIONS = 3
 
 /**
  * @typedef {object} Program
@@ -33,10 +31,7 @@ export async function runNamed(script, programs, fallback) {
   }
   if (name === 'help') return console.log(listOf(script, programs))
   if (program === undefined) {
-    const names = programs.map(each => each.name)
-    const similar = similarNames(name, names, SUGGESTIONS)
-    console.error(`${script}: unknown name '${name}'${similar.length > 0 ? `; similar: ${similar.join(', ')}` : ''}`)
-    console.error(`'npm run ${script} help' lists all names`)
+    console.error(`${script}: unknown name '${name}'; 'npm run ${script} help' lists all names`)
     process.exitCode = 2
   } else if (wantsHelp && program.usage !== undefined) {
     console.log(`usage: npm run ${script} ${name}${program.usage && ` -- ${program.usage}`}`)

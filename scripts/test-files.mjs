@@ -2,7 +2,6 @@
 // such as test/unit/engine/totem/membership/absent.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
-import { similarNames } from './similar-names.mjs'
 import { TIERS, tierOf } from './test-tiers.mjs'
 
 /** Names of all tests that are compiled. */
@@ -75,9 +74,4 @@ export function findTests(root, name) {
     if (found.length > 0) return found
   }
   return []
-}
-
-/** The five tests whose names are most similar to `name`. */
-export function namesLike(root, name) {
-  return similarNames(withoutEnds(root, name), allTests(root), 5)
 }

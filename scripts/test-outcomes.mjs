@@ -1,53 +1,45 @@
-// A reporter for node's test runner: one line of JSON for each test, with `skipped` (the reason) or `failure` (place,
-// name and error) if it did not pass. Tests that a pattern left out, which Node 20 reports as skipped, have none. Files
-// and suites have one only if they are skipped, or fail for a reason of their own.
-import { inspect, stripVTControlCharacters } from 'node:util'
+// Turns the events of `node:test` into one outcome for each test, and outcomes into the summary of a run. Files and
+// suites have an outcome only if they are skipped, or fail for a reason of their own.
+import { inspect } from 'node:util'
 
-/** @typedef {{ skipped?: string, failure?: string, isCancelled?: boolean }} Outcome */
+/** @typedef {import('node:test/reporters').TestEvent} TestEvent */
+/** @typedef {{ skipped?: string, failure?: string, isCancelled?: boolean }} Outcome Empty if the test has passed. */
 
 /** Bounds for the failures at the end of a run, so that they fit into the tail of a log. */
 const FAILURES_MAX = 10
 const FAILURES_CHARS = 6000
 
-export default async function* outcomes(events) {
-  /** The current test and its suites. */
+/**
+ * Returns a function that must get all events of a run, in order.
+ * @param {readonly string[]} files as passed to `run()`
+ * @returns {(event: TestEvent) => Outcome | undefined}
+ */
+export function createOutcomeReader(files) {
+  /** @type {string[]} The current test and its suites. */
   const names = []
   /** The end of each file's standard error, which has the cause if its process exits. */
-  const stderr = new Map()
-  for await (const { type, data } of events) {
-    const file = data?.file?.split('/').at(-1)
+  const stderr = new Map(files.map(file => [file, '']))
+  return ({ type, data }) => {
     if (type === 'test:start') names.splice(data.nesting, names.length, data.name)
-    if (type === 'test:stderr') stderr.set(file, `${stderr.get(file) ?? ''}${data.message}`.slice(-FAILURES_CHARS))
-    if (type !== 'test:pass' && type !== 'test:fail') continue
-    const outcome = outcomeOf(data, names.slice(0, data.nesting), stderr.get(file))
-    if (outcome !== undefined) yield `${JSON.stringify(outcome)}\n`
+    if (type === 'test:stderr') stderr.set(data.file, `${stderr.get(data.file)}${data.message}`.slice(-FAILURES_CHARS))
+    if (type !== 'test:pass' && type !== 'test:fail') return undefined
+    const isFile = stderr.has(data.name)
+    if (type === 'test:fail' && data.todo === undefined) {
+      const error = /** @type {Error & { failureType?: string, signal?: string }} */ (data.details.error)
+      if (error.failureType === 'subtestsFailed' && !isFile) return undefined
+      const title = [...names.slice(0, data.nesting), data.name].join(' > ')
+      const text = isFile ? `${error.signal ?? error.message}\n${stderr.get(data.name)}` : inspect(error.cause ?? error)
+      const withoutNodeFrames = text.replace(/^ +at .*\bnode:.*[^{\n]\n/gm, '')
+      return {
+        failure: `✖ ${title}${isFile ? '' : ` (${data.file}:${data.line}:${data.column})`}\n${withoutNodeFrames}`,
+        isCancelled: error.failureType === 'cancelledByParent' || error.failureType === 'testAborted',
+      }
+    }
+    // Node.js 20 reports the tests that a pattern leaves out as skipped.
+    if (data.skip === 'test name does not match pattern') return undefined
+    if (data.skip !== undefined) return { skipped: typeof data.skip === 'string' ? data.skip : 'no reason given' }
+    return data.details.type === 'suite' || isFile ? undefined : {}
   }
-}
-
-function outcomeOf({ name, file, line, column, skip, todo, details: { type, error } }, suites, stderr = '') {
-  if (skip === 'test name does not match pattern') return undefined
-  if (skip !== undefined) return { skipped: skip === true ? 'no reason given' : skip }
-  const isFile = /\.test\.m?js$/.test(name)
-  if (error === undefined || todo || error.failureType === 'subtestsFailed')
-    return type === 'suite' || isFile ? undefined : {}
-  const text = isFile ? `${error.signal ?? error.message}\n${stderr}` : inspect(error.cause ?? error)
-  return {
-    failure: `✖ ${[...suites, name].join(' > ')} (${file}:${line}:${column})\n${text.replace(/^ +at .*\bnode:.*[^{\n]\n/gm, '')}`,
-    isCancelled: error.failureType === 'cancelledByParent',
-  }
-}
-
-/**
- * Classifies a line of the `spec` reporter: `routine` for suites, counts and tests that did not fail, `failure` for the
- * name of a failed test, `errors` for the heading of the errors at the end, and `output` for everything else.
- * @param {string} line
- * @returns {'routine' | 'failure' | 'errors' | 'output'}
- */
-export function kindOfLine(line) {
-  const text = stripVTControlCharacters(line).trim()
-  if (text === '✖ failing tests:') return 'errors'
-  if (text.startsWith('✖ ')) return 'failure'
-  return /^([✔▶﹣] |ℹ \w+ [\d.]+$|$)/.test(text) ? 'routine' : 'output'
 }
 
 /**
@@ -73,14 +65,20 @@ export function skipSummary(all) {
   return packages.length === 0 ? lines : [...lines, `to run more tests on Debian: apt install ${packages.join(' ')}`]
 }
 
-/** The beginning and the end of each failure. Cancelled tests appear only if no other failure explains them. */
+/**
+ * The errors of the failed tests. Cancelled tests appear only if no other failure explains them. Errors that are too
+ * long for the tail of a log are followed by an excerpt.
+ * @param {readonly Outcome[]} all
+ * @returns {string[]}
+ */
 export function failureSummary(all) {
-  const failed = all.filter(({ failure }) => failure !== undefined)
-  const causes = failed.filter(({ isCancelled }) => !isCancelled)
-  const shown = (causes.length > 0 ? causes : failed).slice(0, FAILURES_MAX)
-  const half = Math.floor(FAILURES_CHARS / shown.length / 2)
-  const texts = shown.map(({ failure }) =>
-    failure.length > 2 * half ? `${failure.slice(0, half)}\n[...]\n${failure.slice(-half)}` : failure,
+  const causes = all.filter(({ failure, isCancelled }) => failure !== undefined && !isCancelled)
+  const texts = (causes.length > 0 ? causes : all).flatMap(({ failure }) => failure ?? [])
+  if (texts.join('').length <= FAILURES_CHARS) return texts
+  const first = texts.slice(0, FAILURES_MAX)
+  const half = Math.floor(FAILURES_CHARS / first.length / 2)
+  const excerpts = first.map(text =>
+    text.length > 2 * half ? `${text.slice(0, half)}\n[...]\n${text.slice(-half)}` : text,
   )
-  return failed.length > shown.length ? [...texts, `and ${failed.length - shown.length} more`] : texts
+  return [...texts, `in short, ${first.length} of ${texts.length} failures:`, ...excerpts]
 }

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import { groupsOf } from './test-tiers.mjs'
 
 /** Three more processes than cores, because many tests wait for a timeout of the protocol. */
-const CONCURRENCY = Math.min(availableParallelism() + 3, 8)
+export const CONCURRENCY = Math.min(availableParallelism() + 3, 8)
 
 /**
  * Groups and mutations mostly compute, so they are spread among the files that also wait, largest first. Half of those
@@ -18,8 +18,12 @@ function inStartOrder(groups) {
   return [...spread(computing, 0.5), ...spread(others, 1)].sort((a, b) => a.at - b.at).map(({ group }) => group)
 }
 
-/** Groups of tests in their start order, and how many run at a time. A name pattern finds no test inside a group. */
-export function batchOf(tests, hasNamePattern = false) {
-  const groups = hasNamePattern ? tests.map(test => [test]) : groupsOf(tests)
-  return { tests: inStartOrder(groups), concurrency: CONCURRENCY, isOrdered: true }
+/**
+ * The tests of each process, in start order. A name pattern finds no test inside a group.
+ * @param {readonly string[]} tests
+ * @param {boolean} hasNamePattern
+ * @returns {string[][]}
+ */
+export function scheduleOf(tests, hasNamePattern) {
+  return inStartOrder(hasNamePattern ? tests.map(test => [test]) : groupsOf(tests))
 }

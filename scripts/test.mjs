@@ -1,47 +1,67 @@
-// Runs tests with the test runner of Node.js. It prints progress, failures, the reasons for skipped tests, and counts.
+// Runs tests with `node:test`. It prints progress, failures, the reasons for skipped tests, and counts.
 // Tests are selected by tier (test-tiers.mjs), by a part of their path (engine/totem/membership/absent), or by the
 // source file that they check (src/engine/totem/membership/absent.ts). Without names, the fast tier runs, and with
-// --all also the slow one. --verbose lists every test, as does a run of few files. Other options go to the runner.
+// --all also the slow one. --verbose lists every test, as does --test-name-pattern or a run of few files.
 // In the full run of CI, a skipped test is a failure, unless it needs a peer that no package provides.
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { setMaxListeners } from 'node:events'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { getPriority, tmpdir } from 'node:os'
-import { basename, dirname, join, relative, resolve } from 'node:path'
-import { createInterface } from 'node:readline'
+import { dirname, join, relative, resolve } from 'node:path'
+import { run } from 'node:test'
+import { spec } from 'node:test/reporters'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
 import { runPooled } from './interop-schedule.mjs'
 import { createCostMeter } from './test-cost.mjs'
-import { findTests, namesLike } from './test-files.mjs'
-import { countSummary, failureSummary, kindOfLine, skipSummary } from './test-outcomes.mjs'
-import { batchOf } from './test-schedule.mjs'
+import { findTests } from './test-files.mjs'
+import { countSummary, createOutcomeReader, failureSummary, skipSummary } from './test-outcomes.mjs'
+import { CONCURRENCY, scheduleOf } from './test-schedule.mjs'
 import { TIERS, tierOf } from './test-tiers.mjs'
+
+/** @typedef {import('./test-outcomes.mjs').Outcome} Outcome */
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** A run of at most this number of files lists them, and all their tests. */
 const LISTED = 20
 const PROGRESS_MS = 10_000
-/** A batch that prints nothing for this long is interrupted. The runner then names the files that still run. */
-// At a low priority, tests get only the CPU time that others leave, so they may be silent for longer.
+/** A batch that is silent for this long hangs. At a low priority, tests get only the CPU time that others leave. */
 const SILENCE_MS = (getPriority() > 0 ? 60 : 15) * 60_000
 /**
  * Each names the installed tree of a peer that no package has. Without it, tests are skipped with 'VARIABLE is not
  * set'.
  */
 const OPTIONAL_PEERS = ['COROSYNC_LEGACY_14', 'COROSYNC_LEGACY_24', 'OPENAIS_LEGACY_080', 'OPENAIS_LEGACY_11']
-const names = []
-const options = []
-/** Options of the runner whose value may be an argument of its own. */
-const withValue = ['--test-name-pattern', '--test-skip-pattern', '--test-timeout']
-for (const [index, arg] of process.argv.slice(2).entries()) {
-  const isOption = arg.startsWith('-') || withValue.includes(process.argv[index + 1])
-  if (arg !== '--all' && arg !== '--verbose') (isOption ? options : names).push(arg)
+
+/** @type {(reason: string) => never} */
+function refuse(reason) {
+  console.error(reason)
+  process.exit(1)
 }
 
-/** SourceMap by compiled file; undefined where there is none. */
+function readArguments() {
+  try {
+    return parseArgs({
+      allowPositionals: true,
+      options: {
+        all: { type: 'boolean' },
+        verbose: { type: 'boolean' },
+        'test-name-pattern': { type: 'string', multiple: true },
+      },
+    })
+  } catch (error) {
+    refuse(`${error}\nusage: npm run t -- [NAME...] [--all] [--verbose] [--test-name-pattern=REGEXP]`)
+  }
+}
+
+const { values: options, positionals: names } = readArguments()
+const testNamePatterns = options['test-name-pattern']
+
+/** @type {Map<string, SourceMap | undefined>} By compiled file. */
 const maps = new Map()
 
+/** @type {(file: string) => SourceMap | undefined} */
 function sourceMap(file) {
   if (!maps.has(file)) {
     const stored = `${file}.map`
@@ -53,12 +73,13 @@ function sourceMap(file) {
 /**
  * Replaces positions in compiled files by those in the sources. --enable-source-maps would do that too, but adds a
  * sixth to the run time of all tests.
+ * @type {(text: string) => string}
  */
-function withSourcePlaces(line) {
-  return line.replace(/(?:file:\/\/)?([^\s:()'"]*\bdist\/[^\s:()'"]+\.js):(\d+):(\d+)/g, (place, path, row, column) => {
+function withSourcePlaces(text) {
+  return text.replace(/(?:file:\/\/)?([^\s:()'"]*\bdist\/[^\s:()'"]+\.js):(\d+):(\d+)/g, (place, path, row, column) => {
     const file = resolve(root, path)
     const entry = sourceMap(file)?.findEntry(Number(row) - 1, Number(column) - 1)
-    if (entry?.originalSource === undefined) return place
+    if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined) return place
     const source = relative(root, resolve(dirname(file), entry.originalSource))
     return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
   })
@@ -70,112 +91,138 @@ if (existsSync(join(root, 'dist/.shipped')) && !existsSync(join(root, 'dist/.bui
   if (status !== 0) process.exit(status ?? 1)
 }
 
-if (names.length === 0) names.push(...(process.argv.includes('--all') ? ['fast', 'slow'] : ['fast']))
+if (names.length === 0) names.push(...(options.all ? ['fast', 'slow'] : ['fast']))
 const found = names.map(name => findTests(root, name))
-for (const [index, name] of names.entries()) {
-  if (found[index].length === 0)
-    console.error(`no test matches '${name}'; similar: ${namesLike(root, name).join(', ')}`)
-}
-if (found.some(files => files.length === 0)) process.exit(1)
+const unknown = names.filter((_, index) => found[index]?.length === 0)
+if (unknown.length > 0) refuse(`no compiled test matches '${unknown.join("', '")}'`)
 const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
-const interop = files.filter(file => tierOf(file) === 'interop')
-const hasNamePattern = options.some(option => option.startsWith('--test-name-pattern'))
-const isVerbose = files.length <= LISTED || hasNamePattern || process.argv.includes('--verbose')
+const isVerbose = files.length <= LISTED || testNamePatterns !== undefined || options.verbose === true
 
-/** A module that runs the files one after the other. Each is a suite, which confines its top-level hooks. */
-function groupModule(tests) {
-  const suites = tests.map(test => {
-    const url = pathToFileURL(join(root, 'dist', `${test}.test.js`))
-    return `await describe(${JSON.stringify(`${test}.test.ts`)}, () => import(${JSON.stringify(url)}))\n`
-  })
-  return `import { describe } from 'node:test'\n${suites.join('')}`
-}
+process.chdir(root)
+const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
+process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
+// Each run listens to the process, and each of its files to the abort signal.
+setMaxListeners(0)
+/** A signal stops the tests, but the failures so far are still printed. */
+const interruption = new AbortController()
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interruption.abort(new Error(`got ${signal}`)))
 
-/** The runner sorts its files by path, so numbered names set their order. A list of tests becomes one file. */
-function numberedFiles(tests, folder) {
-  return tests.map((entry, index) => {
-    const group = [entry].flat()
-    const file = join(folder, `${String(index).padStart(3, '0')}-${basename(group[0])}.test.mjs`)
-    if (group.length > 1) writeFileSync(file, groupModule(group))
-    else symlinkSync(join(root, 'dist', `${group[0]}.test.js`), file)
-    return file
-  })
+const userEnvironment = { ...process.env }
+
+/** @type {(tier: string) => NodeJS.ProcessEnv} */
+function environmentOf(tier) {
+  const common = { COROSYNC_STRICT_INVARIANTS: '1', ...userEnvironment }
+  // The hosts of interoperation tests have their own /run.
+  if (tier === 'interop') return common
+  return {
+    COROSYNC_AMF_RUN_DIR: join(folder, 'amf'),
+    // Coverage is imprecise for cached code.
+    ...(!userEnvironment.NODE_V8_COVERAGE && { NODE_COMPILE_CACHE: join(folder, 'cache') }),
+    ...common,
+    // Only interoperation tests use a registry, and loading certificates more than doubles the start time of Node.js.
+    NODE_EXTRA_CA_CERTS: undefined,
+  }
 }
 
 /**
- * The complete lines that test-outcomes.mjs has written so far.
- * @param {string} file
- * @returns {import('./test-outcomes.mjs').Outcome[]}
+ * The module that runs these tests. In a group, each file is a suite, which confines its top-level hooks.
+ * @type {(group: readonly string[]) => string}
  */
-function readOutcomes(file) {
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : []
-  return lines.map(line => JSON.parse(line))
+function moduleOf(group) {
+  /** @type {(test: string | undefined) => string} */
+  const compiled = test => join(root, 'dist', `${test}.test.js`)
+  if (group.length === 1) return compiled(group[0])
+  const suites = group.map(
+    test => `await describe(${JSON.stringify(`${test}.test.ts`)}, () => import("${pathToFileURL(compiled(test))}"))\n`,
+  )
+  const file = join(folder, `group-of-${group[0]?.replaceAll('/', '-')}.test.mjs`)
+  writeFileSync(file, `import { describe } from 'node:test'\n${suites.join('')}`)
+  return file
 }
+
+/** @type {(outcomes: readonly Outcome[]) => boolean} */
+const hasFailure = outcomes => outcomes.some(({ failure }) => failure !== undefined)
+
+/**
+ * Runs each group in a process, and adds to `outcomes`. The errors are left to the summary.
+ * @type {(groups: readonly string[][], outcomes: Outcome[], write: (text: string) => void) => Promise<void>}
+ */
+async function runBatch(groups, outcomes, write) {
+  const modules = groups.map(moduleOf)
+  const outcomeOf = createOutcomeReader(modules)
+  const hang = new AbortController()
+  const watchdog = setTimeout(() => {
+    write(`no output for ${SILENCE_MS / 60_000} minutes: a test hangs\n`)
+    hang.abort(new Error('unfinished when a test hung'))
+  }, SILENCE_MS)
+  const signal = AbortSignal.any([hang.signal, interruption.signal])
+  const listing = new spec()
+  /** What the tests have printed. A quiet run shows it only if it fails. */
+  let held = ''
+  for await (const event of run({ files: modules, concurrency: CONCURRENCY, testNamePatterns, signal })) {
+    watchdog.refresh()
+    const outcome = outcomeOf(event)
+    if (outcome !== undefined) outcomes.push(outcome)
+    const { type, data } = event
+    // The reporter would print errors at these two events.
+    if (type === 'test:summary') continue
+    listing.write(type === 'test:fail' ? { type, data: { ...data, details: { ...data.details, error: null } } } : event)
+    const text = withSourcePlaces(`${listing.read() ?? ''}`)
+    if (isVerbose || type === 'test:fail') write(text)
+    else if (type === 'test:stdout' || type === 'test:stderr' || type === 'test:diagnostic') held += text
+  }
+  clearTimeout(watchdog)
+  if (signal.aborted && !hasFailure(outcomes)) outcomes.push({ failure: `✖ ${signal.reason}` })
+  if (hasFailure(outcomes)) write(held)
+}
+
+/** @type {(text: string) => void} */
+const print = text => process.stdout.write(text)
 
 /**
  * Prints the counts so far at intervals, if they have changed.
- * @param {string} outcomesFile
- * @returns {NodeJS.Timeout}
+ * @type {(tests: readonly string[]) => Promise<Outcome[]>}
  */
-function startProgress(outcomesFile) {
+async function runWithProgress(tests) {
+  /** @type {Outcome[]} */
+  const outcomes = []
   const began = performance.now()
-  let printed = countSummary([])
-  return setInterval(() => {
-    const counts = countSummary(readOutcomes(outcomesFile))
-    if (counts !== printed) console.log(`${((performance.now() - began) / 1000).toFixed().padStart(5)} s: ${counts}`)
+  let printed = countSummary(outcomes)
+  const progress = setInterval(() => {
+    const [seconds, counts] = [((performance.now() - began) / 1000).toFixed(), countSummary(outcomes)]
+    if (!isVerbose && counts !== printed) console.log(`${seconds.padStart(5)} s: ${counts}`)
     printed = counts
   }, PROGRESS_MS)
+  await runBatch(scheduleOf(tests, testNamePatterns !== undefined), outcomes, print)
+  clearInterval(progress)
+  return outcomes
 }
 
-/** Returns the runner's exit status, and the outcomes of the tests. */
-async function runBatch({ tests, concurrency, isOrdered }, print) {
-  const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
-  const outcomesFile = join(folder, 'outcomes')
-  const reporters = ['spec', 'stdout', './scripts/test-outcomes.mjs', outcomesFile].map(
-    (value, i) => `--test-reporter${i % 2 === 0 ? '' : '-destination'}=${value}`,
-  )
-  const isInterop = interop.includes(tests[0])
-  const env = {
-    COROSYNC_STRICT_INVARIANTS: '1',
-    ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
-    // The hosts of interoperation tests have their own /run.
-    ...(!isInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
-    // Coverage is imprecise for cached code.
-    ...(!isInterop && !process.env.NODE_V8_COVERAGE && { NODE_COMPILE_CACHE: join(folder, 'cache') }),
-    ...process.env,
-    // Only interoperation tests use a registry, and loading certificates more than doubles the start time of Node.js.
-    ...(!isInterop && { NODE_EXTRA_CA_CERTS: undefined }),
-  }
-  const paths = isOrdered ? numberedFiles(tests, folder) : tests.map(test => `dist/${test}.test.js`)
-  const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
-  const run = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'], env })
-  const ended = once(run, 'close')
-  const watchdog = setTimeout(() => {
-    print(`no output for ${SILENCE_MS / 60_000} minutes: a test hangs`)
-    run.kill('SIGINT')
-  }, SILENCE_MS)
-  const progress = isVerbose || isInterop ? undefined : startProgress(outcomesFile)
-  /** What the tests have printed. A quiet run shows it only if it fails. */
-  const held = []
-  let isQuiet = !isVerbose
-  for await (const line of createInterface({ input: run.stdout })) {
-    watchdog.refresh()
-    const kind = isQuiet ? kindOfLine(line) : undefined
-    if (kind === 'errors') {
-      for (const each of held.splice(0)) print(withSourcePlaces(each))
-      isQuiet = false
-    }
-    if (kind === 'output') held.push(line)
-    else if (kind !== 'routine') print(withSourcePlaces(line))
-  }
-  clearTimeout(watchdog)
-  clearInterval(progress)
-  const [code] = await ended
-  if (code !== 0) for (const line of held) print(withSourcePlaces(line))
-  const outcomes = readOutcomes(outcomesFile)
-  rmSync(folder, { recursive: true, force: true })
-  return { code: code ?? 1, outcomes }
+/** @type {string[]} */
+const failedFiles = []
+
+/**
+ * Prints each file's output in one piece, because other files run beside it.
+ * @type {(tests: readonly string[]) => Promise<Outcome[]>}
+ */
+async function runInterop(tests) {
+  /** @type {Outcome[]} */
+  const all = []
+  const costSince = createCostMeter()
+  await runPooled(tests, async (/** @type {string} */ test) => {
+    if (interruption.signal.aborted) return
+    const began = performance.now()
+    /** @type {Outcome[]} */
+    const outcomes = []
+    let output = ''
+    if (tests.length > 1) console.log(`${test}: started`)
+    await runBatch([[test]], outcomes, tests.length === 1 ? print : text => (output += text))
+    console.log(`${output}${test}: ${costSince(began)}`)
+    all.push(...outcomes)
+    if (hasFailure(outcomes)) failedFiles.push(test)
+  })
+  return all
 }
 
 /**
@@ -189,50 +236,32 @@ function maySkip(tier, reason) {
   return !isFullRun || OPTIONAL_PEERS.some(name => process.env[name] === undefined && reason === `${name} is not set`)
 }
 
-const results = []
-const failedFiles = []
-
-/** Prints the file's output in one piece, because other files run beside it. */
-async function runInterop(test, costSince) {
-  const began = performance.now()
-  const output = []
-  const print = interop.length === 1 ? console.log : line => output.push(line)
-  if (interop.length > 1) console.log(`${test}: started`)
-  const result = await runBatch({ tests: [test], concurrency: 1 }, print)
-  console.log([...output, `${test}: ${costSince(began)}`].join('\n'))
-  results.push(result)
-  if (result.code !== 0) failedFiles.push(test)
-}
-
+/** @type {Outcome[]} */
+const outcomes = []
 const costs = []
 const tiers = Object.keys(TIERS).filter(tier => files.some(file => tierOf(file) === tier))
 /** Reasons for skipped tests that fail the run. */
 const forbidden = new Set()
 for (const tier of tiers) {
+  if (interruption.signal.aborted) break
   const tests = files.filter(file => tierOf(file) === tier)
-  const [began, tierCost, fileCost, first] = [performance.now(), createCostMeter(), createCostMeter(), results.length]
+  const [began, costSince] = [performance.now(), createCostMeter()]
   if (!isVerbose) console.log(`running ${tests.length} files of the ${tier} tier; --verbose lists every test`)
-  if (tier === 'interop') await runPooled(tests, test => runInterop(test, fileCost))
-  else results.push(await runBatch(batchOf(tests, hasNamePattern), console.log))
-  const ofTier = results.slice(first).flatMap(({ outcomes }) => outcomes)
-  costs.push(`${tier} tier: ${tierCost(began)}${tiers.length > 1 ? `; ${countSummary(ofTier)}` : ''}`)
+  // `run()` of Node.js 20 has no option for the environment.
+  process.env = environmentOf(tier)
+  const ofTier = await (tier === 'interop' ? runInterop(tests) : runWithProgress(tests))
+  outcomes.push(...ofTier)
+  costs.push(`${tier} tier: ${costSince(began)}${tiers.length > 1 ? `; ${countSummary(ofTier)}` : ''}`)
   for (const { skipped } of ofTier) if (skipped !== undefined && !maySkip(tier, skipped)) forbidden.add(skipped)
 }
-let status = results.find(({ code }) => code !== 0)?.code ?? 0
-const outcomes = results.flatMap(result => result.outcomes)
+if (outcomes.length === 0) refuse(`no test ran${testNamePatterns ? ': the pattern matches no name' : ''}`)
 // All on one stream, which keeps the order in a pipe.
 for (const line of skipSummary(outcomes)) console.log(line)
 for (const text of failureSummary(outcomes)) console.log(`\n${withSourcePlaces(text)}`)
 if (failedFiles.length > 0) console.log(`failed: ${failedFiles.join(', ')}`)
-if (outcomes.length > 0) for (const line of [...costs, countSummary(outcomes)]) console.log(line)
-else if (status !== 0) console.error('no test ran: the runner has failed, as it does for an unknown option')
-
-if (status === 0 && forbidden.size > 0) {
-  console.error(`CI=true: a skipped test is a failure: ${[...forbidden].join('; ')}`)
-  status = 1
-}
-if (status === 0 && outcomes.length === 0) {
-  console.error('no test ran: the pattern matches no name')
-  status = 1
-}
-process.exitCode = status
+// The exit is explicit, because a process that survived its abort would keep this one alive.
+process.stdout.write(`${[...costs, countSummary(outcomes)].join('\n')}\n`, () => {
+  if (hasFailure(outcomes)) process.exit(1)
+  if (forbidden.size > 0) refuse(`CI=true: a skipped test is a failure: ${[...forbidden].join('; ')}`)
+  process.exit()
+})

@@ -25,10 +25,10 @@ for (const [script, typo, meant, defaultOption] of [
       assert.ok(stdout.includes(defaultOption))
     })
 
-    it('suggests similar names for an unknown program name', () => {
+    it('rejects an unknown program name', () => {
       const { status, stderr } = run(script, typo)
       assert.equal(status, 2)
-      assert.match(stderr, new RegExp(`unknown name '${typo}'; similar: ${meant}\\b`))
+      assert.equal(stderr, `${script}: unknown name '${typo}'; 'npm run ${script} help' lists all names\n`)
     })
   })
 }

@@ -1,6 +1,7 @@
 // Which tests scripts/test.mjs finds by a name, and which it lets be skipped, in small projects of their own.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -21,7 +22,6 @@ const TESTS = [
 
 interface Scripts {
   findTests(root: string, name: string): string[]
-  namesLike(root: string, name: string): string[]
 }
 const scripts: Scripts = await import(`${ROOT}scripts/test-files.mjs`)
 
@@ -81,11 +81,6 @@ describe("test selectors on the test runner's command line", () => {
     assert.deepEqual(found('src/totem/absent.ts'), ['unit/totem/absent', 'unit/totem/rules'])
     assert.deepEqual(found('src/sim/prng.ts'), ['unit/sim/clock'])
   })
-
-  it('produce suggestions if no test matches', () => {
-    assert.deepEqual(found('totem/abzent'), [])
-    assert.equal(scripts.namesLike(folder, 'totem/abzent')[0], 'test/unit/totem/absent')
-  })
 })
 
 describe('a --test-name-pattern that matches no test', () => {
@@ -133,8 +128,23 @@ describe('the test runner', () => {
     const { status, stdout } = run()
     assert.match(stdout, /✖ a in (\d+) .*✖ test\/unit\/area\/b.*✔ c in \1 .*✔ d in (?!\1 )(\d+) .*✔ e in (?!\2 )/s)
     assert.match(stdout, /✖ test\/unit\/area\/a.test.ts > a in .*in a hook.*while loading/s)
+    assert.deepEqual(stdout.match(/in a hook|while loading/g), ['in a hook', 'while loading'])
     assert.doesNotMatch(stdout, /✔ [fg] in/)
     assert.equal(status, 1)
+  })
+
+  it('rejects an unknown name or option, and runs nothing', () => {
+    const { status, stdout, stderr } = run('area/c', 'aera')
+    assert.deepEqual([status, stdout, stderr], [1, '', "no compiled test matches 'aera'\n"])
+    const option = run('--verbos')
+    assert.deepEqual([option.status, option.stdout], [1, ''])
+    assert.match(option.stderr, /'--verbos'.*\nusage: /)
+  })
+
+  it('counts only the tests that match a name pattern', () => {
+    const { status, stdout } = run('area/c', 'isolated', '--test-name-pattern=^[cd] in')
+    assert.match(stdout, /\n2 passed, 0 failed, 0 skipped\n$/)
+    assert.equal(status, 0)
   })
 
   it('adds the slow tier with --all, and prints the time that each tier takes', () => {
@@ -202,7 +212,7 @@ describe('the test runner with many files', () => {
     const { status, stdout } = run()
     for (const part of [/✖ fails/, /chatter/, /the cause/, /^20 passed, 1 failed, 4 skipped$/m])
       assert.match(stdout, part)
-    assert.doesNotMatch(stdout, /✔/)
+    assert.doesNotMatch(stdout, /✔|the cause.*the cause/s)
     assert.equal(status, 1)
   })
 
@@ -211,6 +221,62 @@ describe('the test runner with many files', () => {
     const { status, stderr } = run([], { CI: 'true', NODE_OPTIONS: asUser(0) })
     assert.match(stderr, /^CI=true: a skipped test is a failure: needs b .*; needs root\n$/)
     assert.equal(status, 1)
+  })
+})
+
+describe('the test runner fails', () => {
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env
+  const HANGS = `it('hangs', () => new Promise(() => setInterval(() => console.log('waiting'), 1000)))`
+  let folder: string
+
+  /** Writes the only test file, and returns the arguments that run it. */
+  function project(text: string): string[] {
+    const file = join(folder, 'dist/test/isolated/only.test.js')
+    writeFileSync(file, `const { after, describe, it } = require('node:test')\n${text}`)
+    return [join(folder, 'scripts/test.mjs')]
+  }
+
+  before(() => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-crashes-'))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    mkdirSync(join(folder, 'dist/test/isolated'), { recursive: true })
+  })
+  after(() => rmSync(folder, { recursive: true }))
+
+  for (const [what, text, cause] of [
+    ['a process is killed', `it('a', () => process.kill(process.pid, 'SIGKILL'))`, /SIGKILL/],
+    ['a process exits with an error', `it('a', () => { console.error('why'); process.exit(3) })`, /✖ .*why/s],
+    ['a file does not load', `throw Error('why')`, /✖ .*why/s],
+    ['a test throws after its end', `it('a', () => { setTimeout(() => { throw Error('why') }, 50) })`, /why/],
+    ['a test throws after it was skipped', `it('a', t => { t.skip(); throw Error('why') })`, /why/],
+    ['the hook of a suite throws', `describe('s', () => { after(() => { throw Error('why') }); it('a') })`, /why/],
+    ['the hook of a file throws', `after(() => { throw Error('why') }); it('a')`, /why/],
+  ] as const) {
+    it(`if ${what}`, () => {
+      const { status, stdout } = spawnSync(process.execPath, project(text), { encoding: 'utf8', env })
+      assert.match(stdout, cause)
+      assert.match(stdout, /\n\d passed, [1-9] failed, 0 skipped\n$/)
+      assert.equal(status, 1)
+    })
+  }
+
+  it('if a test hangs, and names its file', () => {
+    const hurry = 'const set = setTimeout; globalThis.setTimeout = (call, ms) => set(call, ms > 60000 ? 500 : ms)'
+    const args = [`--import=data:text/javascript,${encodeURIComponent(hurry)}`, ...project(HANGS)]
+    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    assert.match(stdout, /a test hangs\n.*✖ \S+only.test.js.*\n0 passed, 1 failed, 0 skipped\n$/s)
+    assert.equal(status, 1)
+  })
+
+  it('if it is stopped, and prints the errors so far', async () => {
+    const runner = spawn(process.execPath, project(`it('a', () => { throw Error('why') })\n${HANGS}`), { env })
+    let stdout = ''
+    runner.stdout.on('data', data => {
+      stdout += data
+      if (stdout.includes('✖ a') && !runner.killed) runner.kill('SIGTERM')
+    })
+    assert.deepEqual(await once(runner, 'close'), [1, null])
+    assert.match(stdout, /why.*\n0 passed, \d failed, 0 skipped\n$/s)
   })
 })
 
