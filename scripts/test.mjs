@@ -70,13 +70,16 @@ function sourceMap(file) {
   return maps.get(file)
 }
 
+/** Without the lookbehind, the time would grow with the square of a word's length. */
+const COMPILED_PLACE = /(?<![^\s:()'"])(?:file:\/\/)?([^\s:()'"]*\bdist\/[^\s:()'"]+\.js):(\d+):(\d+)/g
+
 /**
  * Replaces positions in compiled files by those in the sources. --enable-source-maps would do that too, but adds a
  * sixth to the run time of all tests.
  * @type {(text: string) => string}
  */
 function withSourcePlaces(text) {
-  return text.replace(/(?:file:\/\/)?([^\s:()'"]*\bdist\/[^\s:()'"]+\.js):(\d+):(\d+)/g, (place, path, row, column) => {
+  return text.replace(COMPILED_PLACE, (place, path, row, column) => {
     const file = resolve(root, path)
     const entry = sourceMap(file)?.findEntry(Number(row) - 1, Number(column) - 1)
     if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined) return place
