@@ -447,7 +447,7 @@ describe('the consensus protocol', () => {
       'replication/majority/restored.ts',
       'replication/storage/saved-log.ts',
     ])
-    const kernel = code.find(([name]) => name === `${CONSENSUS}kernel/kernel.ts`)![1]
+    const kernel = code.find(([name]) => name === `${CONSENSUS}kernel/kernel.ts`)![1].split('export class ')[1]!
     assert.match(kernel, /^ {2}get log\(\): ReadonlyLog /m)
     assert.doesNotMatch(kernel, /^ {2}(set \w|(readonly )?\w+\??(:| =))/m, 'all its fields are private')
   })
@@ -461,6 +461,10 @@ describe('the consensus protocol', () => {
     assert.deepEqual(filesWith(changesDisk), ['kernel/kernel.ts'])
     assert.deepEqual(filesWith(/type: GroupMessage\.OPEN\b/), ['kernel/opening.ts'])
     assert.deepEqual(filesWith(/\b(openingOf|roleInTerm|verdictOnOffer)\((?!\s*\w+:)/), ['kernel/kernel.ts'])
+  })
+
+  it('gives the kernel and the quorum rules only their declared inputs', () => {
+    assert.deepEqual(filesWith(/\b(ReplicaContext|ConsensusCore)\b/, /\/consensus\/(kernel|quorum)\//), [])
   })
 
   it('reads the options that select a quorum in one file', () => {

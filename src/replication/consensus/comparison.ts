@@ -5,23 +5,11 @@
 import type { ReplicaContext } from './context.js'
 import type { Conflict } from './election/conflicts.js'
 import type { SavedReplica } from './journal.js'
-import type { ReadonlyLog } from './log.js'
 import { type ChecksumMessage, type ConflictMessage, GroupMessage, type LogChecksum } from './messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { remembers, type StatusReport } from './status/report.js'
-import {
-  compareLogs,
-  compareTerms,
-  type Fingerprint,
-  NO_FINGERPRINT,
-  NO_TERM,
-  sameFingerprint,
-  type Term,
-} from './term.js'
+import { compareLogs, compareTerms, NO_FINGERPRINT, NO_TERM, sameFingerprint, type Term } from './term.js'
 import { countVoters, majorityOf } from './voters.js'
-
-/** `unknown`: one of the two replicas no longer has the checksum at that index. */
-export type ComparisonResult = 'equal' | 'different' | 'unknown'
 
 const includes = (list: readonly ReplicaId[], replica: ReplicaId): boolean =>
   list.some(each => sameReplica(each, replica))
@@ -70,18 +58,6 @@ export class LogComparison {
     this.#isCompared = isCompared
   }
 
-  /** The checksum of the first `length` entries of this replica's log; undefined if it is no longer known. */
-  checksumAt(length: number): Fingerprint | undefined {
-    const { cache, kernel } = this.#context
-    return kernel.log.checksumAt(length) ?? cache.recent.checksumAt(length)
-  }
-
-  /** True if the other log is known to start with the first `length` entries of this one. */
-  isPrefixOf(other: ReadonlyLog, length: number): boolean {
-    const fingerprint = other.checksumAt(length)
-    return fingerprint !== undefined && this.compare({ length, fingerprint }) === 'equal'
-  }
-
   /** The conflicts that members have found in this round. */
   get conflicts(): readonly Conflict[] {
     return this.#conflicts
@@ -113,14 +89,6 @@ export class LogComparison {
     this.#contradicting = undefined
   }
 
-  compare({ length, fingerprint }: LogChecksum): ComparisonResult {
-    const { kernel } = this.#context
-    if (length > kernel.log.point.length) return 'different'
-    const own = this.checksumAt(length)
-    if (own === undefined || sameFingerprint(fingerprint, NO_FINGERPRINT)) return 'unknown'
-    return sameFingerprint(own, fingerprint) ? 'equal' : 'different'
-  }
-
   /** Call this after a durable commit. A report counts only if its checksum matches. */
   noteCommit(): void {
     if (this.isCompared) return
@@ -135,7 +103,7 @@ export class LogComparison {
   report(term: Term, follows: boolean): void {
     const { kernel, options, send } = this.#context
     const { stateId, committed: length } = kernel.log
-    const committed = { length, fingerprint: this.checksumAt(length) ?? NO_FINGERPRINT }
+    const committed = { length, fingerprint: kernel.checksumAt(length) ?? NO_FINGERPRINT }
     send({ type: GroupMessage.CHECKSUM, incarnation: options.self.incarnation, term, follows, stateId, committed })
   }
 
@@ -160,7 +128,7 @@ export class LogComparison {
     const mustHaveEntry = isOwnCommitted || compareLogs(log.point, other.point) >= 0
     const isOfLaterTerm = compareTerms(log.terms.termAt(committed.length) ?? NO_TERM, other.point.term) > 0
     // rule: elections-compare-checksums
-    const lacksEntry = this.compare(committed) === 'different' || isOfLaterTerm
+    const lacksEntry = kernel.compare(committed) === 'different' || isOfLaterTerm
     if (!mustHaveEntry || !lacksEntry) return false
     this.#add([options.self, sender])
     if (isOwnCommitted) this.contradictedBy(sender)

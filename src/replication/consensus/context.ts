@@ -19,7 +19,6 @@ import type { ReplicaAddress, ReplicaId } from './replica-id.js'
 import type { Certainty } from './status/certainty.js'
 import type { StatusRequest } from './status/report.js'
 import type { InterruptedTransfer } from './transfer/interrupted-transfer.js'
-import type { EntryCache } from './transfer/recent-entries.js'
 import type { SentTransfers } from './transfer/sent-transfers.js'
 import type { TransferPace } from './transfer/transfer-pace.js'
 import type { UsedState } from './used-state.js'
@@ -293,7 +292,6 @@ export interface ReplicaContext {
   readonly rules: ReplicaQuorum
   readonly journal: Journal
   readonly certainty: Certainty
-  readonly cache: EntryCache
   readonly usedState: UsedState
   readonly group: ReplicaGroup
   readonly pending: PendingCommands
@@ -342,6 +340,8 @@ export interface ReplicaContext {
   readonly securedLength: number
   /** How often this replica has been removed from the group. A command sent before the last removal is void. */
   readonly departures: number
+  /** The others continue without this replica. `forNode`: one of them runs on this node, and takes its vote. */
+  stayBehind(forNode: boolean): void
   /** Ends the open term, and starts another election on the same ring. */
   electAgain(): void
   reportStatus(request?: OwnRequest): void

@@ -46,7 +46,7 @@ import { NodeClocks } from './node-clocks.js'
 import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import { hasPendingTakeover } from './quorum/cluster-quorum.js'
-import { ReplicaQuorum } from './quorum/rules.js'
+import type { ReplicaQuorum } from './quorum/rules.js'
 import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { StalledVoters } from './stalled-voters.js'
 import { Certainty } from './status/certainty.js'
@@ -57,7 +57,6 @@ import { type RecoveryRequest, remembers, type StatusReport } from './status/rep
 import { compareTerms, type Term } from './term.js'
 import { withStamp } from './time-stamps.js'
 import { InterruptedTransfer } from './transfer/interrupted-transfer.js'
-import { EntryCache } from './transfer/recent-entries.js'
 import { SentTransfers } from './transfer/sent-transfers.js'
 import { TransferPace } from './transfer/transfer-pace.js'
 import { hasOldLog, lowestLevelOf, supportedLevelOf } from './upgrade.js'
@@ -82,11 +81,10 @@ export type ViewEntry = 'first' | 'successor' | 'joined'
 
 export class ConsensusCore implements ReplicaContext {
   readonly options: ConsensusOptions
-  readonly kernel: Kernel = new Kernel(this)
+  readonly kernel: Kernel
   readonly rules: ReplicaQuorum
   readonly journal: Journal
   readonly certainty = new Certainty()
-  readonly cache = new EntryCache()
   readonly usedState = new UsedState()
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
@@ -132,7 +130,16 @@ export class ConsensusCore implements ReplicaContext {
     this.interrupted = new InterruptedTransfer(this, this.#electionTimeout)
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
-    this.rules = new ReplicaQuorum(options, this.kernel)
+    this.kernel = new Kernel(options, this.journal, {
+      appended: (entry, index, before) => this.sent.retain(entry, index, before),
+      stateBegan: () => this.certainty.copies.end(),
+      logDropped: log => this.usedState.givenUp(log),
+      logReplaced: () => {
+        this.comparison.isCompared = true
+        this.certainty.end()
+      },
+    })
+    this.rules = this.kernel.rules
     this.clocks = options.versions && new NodeClocks(this, options.versions.clock)
   }
 
@@ -141,7 +148,9 @@ export class ConsensusCore implements ReplicaContext {
    * since. Throws a RangeError if the data is inconsistent.
    */
   resume(saved: SavedReplica): void {
-    if (this.kernel.resume(saved)) this.comparison.resume(saved)
+    const lackingLevel = this.kernel.resume(saved)
+    if (lackingLevel === undefined) this.comparison.resume(saved)
+    else this.halt('outdated', lackingLevel)
   }
 
   /** This replica has the log of the open term, and appends to it. */
@@ -683,7 +692,7 @@ export class ConsensusCore implements ReplicaContext {
     const { self } = this.options
     this.comparison.logReplaced(sender)
     if (this.transferPhase === 'catching up') return
-    if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.kernel.stayBehind(true)
+    if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.stayBehind(true)
   }
 
   #beginRound(ring: Term): void {
@@ -768,9 +777,18 @@ export class ConsensusCore implements ReplicaContext {
     if (this.#term?.isAbandoned) this.electAgain()
   }
 
+  stayBehind(forNode: boolean): void {
+    this.certainty.end()
+    // Suppose that node 2 runs two replicas. One helps to commit a command, and crashes. If the other still counted, it
+    // would report its old log on behalf of node 2.
+    // rule: stale-replica-abstains
+    if (!forNode) return
+    this.kernel.yieldVote()
+  }
+
   electAgain(): void {
     // A replica that is about to follow may append to the log until it hears of the new round.
-    this.kernel.stayBehind(false)
+    this.stayBehind(false)
     this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
   }
 

@@ -111,9 +111,11 @@ export interface ReplicaStorage {
   startImage(log: number, length: number): (image: ImageSource) => void
 }
 
+type JournalOutput = Pick<ConsensusOutput, 'snapshot' | 'violated'>
+
 export class Journal {
   #storage: ReplicaStorage | undefined
-  readonly #output: ConsensusOutput
+  readonly #output: JournalOutput
   /** The number of the log that is being written. */
   #log = 0
   #storedLength = 0
@@ -130,7 +132,7 @@ export class Journal {
   /** The log in memory does not continue the stored one, and its image is not started yet. */
   #isDetached = false
 
-  constructor(output: ConsensusOutput, storage: ReplicaStorage | undefined) {
+  constructor(output: JournalOutput, storage: ReplicaStorage | undefined) {
     this.#output = output
     this.#storage = storage
   }

@@ -129,20 +129,20 @@ export class OpenTerm {
 
   /** Handles the checksum of a follower. */
   compare(sender: ReplicaId, { term, stateId, committed }: ChecksumMessage): void {
-    const { comparison, kernel } = this.#context
+    const { kernel } = this.#context
     if (!this.follows || compareTerms(term, this.id) !== 0 || !sameFingerprint(stateId, kernel.log.stateId)) return
-    if (comparison.compare(committed) === 'different') this.#differs(sender)
+    if (kernel.compare(committed) === 'different') this.#differs(sender)
     else if (this.#isUnknownHolder(sender, committed)) this.ready(sender)
   }
 
   /** A donor passes on only the holders that it has heard from. The checksum of a follower identifies the others. */
   #isUnknownHolder(follower: ReplicaId, checksum: LogChecksum): boolean {
-    const { comparison, group, kernel } = this.#context
+    const { group, kernel } = this.#context
     if (!kernel.hasTermLog || group.isHolder(follower) || checksum.length < kernel.log.openedAt) return false
     // Suppose that 3 has joined during the election, and has not heard from the busy holder 2. It passes its list on to
     // 1, which would otherwise wait for 2 in `ready()` forever.
     // rule: matching-follower-is-holder
-    return comparison.compare(checksum) === 'equal'
+    return kernel.compare(checksum) === 'equal'
   }
 
   /** The election finds out whether the difference is in committed entries, and which log continues. */
@@ -234,7 +234,7 @@ export class OpenTerm {
     // returned with a new disk, both would wait.
     // rule: void-term-keeps-certainty
     const isVoid = !message.isNew && isHolder && this.#isNeededIn(message)
-    if (!this.follows && !isVoid) kernel.stayBehind(group.hasSibling(self))
+    if (!this.follows && !isVoid) context.stayBehind(group.hasSibling(self))
     // This replica has given up its log since its report, because READY of a second replica on its node has crossed the
     // election. The others would wait for it to lead, and it is not silent.
     // rule: leader-without-log-resigns
@@ -297,7 +297,7 @@ export class OpenTerm {
   commit(directLength = 0): void {
     const { certainty, comparison, group, kernel, options, pending, rules } = this.#context
     const { log } = kernel
-    const entries = kernel.commit(directLength)
+    const entries = kernel.commit(this.#context, directLength)
     if (entries === undefined) return
     this.#apply(entries)
     if (rules.waitsForDisks && this.follows) comparison.noteCommit()

@@ -3,6 +3,7 @@
 
 import type { ConsensusOptions, ReplicaContext, ServiceOptions } from './context.js'
 import { BASE_LEVEL, hasRule, isUpgrade, LOWEST_RUNNING_LEVEL, levelWithVersion } from './feature-rules.js'
+import type { ReadonlyLog } from './log.js'
 import { unheardRivals } from './older/unlabelled-logs.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { hasDirectory, type StatusReport } from './status/report.js'
@@ -41,10 +42,14 @@ export function lowestLevelOf(service: ServiceOptions | undefined): number {
 
 /** True if this replica has a log that must switch before it runs. */
 export function hasOldLog({ kernel: { log }, options }: Pick<ReplicaContext, 'kernel' | 'options'>): boolean {
-  return log.point.length > 0 && isUpgrade(log.features.level, lowestLevelOf(options.service))
+  return isOldLog(log, options.service)
 }
 
-export function supportedLevelOf({ service, versions }: ConsensusOptions): number {
+export function isOldLog(log: ReadonlyLog, service: ServiceOptions | undefined): boolean {
+  return log.point.length > 0 && isUpgrade(log.features.level, lowestLevelOf(service))
+}
+
+export function supportedLevelOf({ service, versions }: Pick<ConsensusOptions, 'service' | 'versions'>): number {
   return service?.level ?? levelWithVersion(versions?.supported ?? 0)
 }
 

@@ -433,7 +433,7 @@ class ReplicaHistory {
     const isLatest = (program: CommittingProgram) =>
       holders.every(other => compareTerms(termOf(program), termOf(other)) >= 0)
     if (holders.length > 0 && !holders.some(program => program.keepsState && isLatest(program))) return true
-    if (holders.some(({ core }) => core.kernel.remembers && core.certainty.isSureOf(core.kernel.log))) return false
+    if (holders.some(({ core }) => core.kernel.remembers && core.certainty.isSureOf(core.kernel))) return false
     return holders.some(({ core, stateId }) => {
       const knowing = this.#programs.filter(
         other => other.remembers || (other.sawBeginning && other.stateId === stateId),

@@ -91,7 +91,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'a replica discards its log before the state transfer is complete',
     shown: 'a replica dies while it sends its snapshot to the others',
-    change: rewrite('keep-log-during-transfer', '$it this.#context.kernel.stayBehind(true)'),
+    change: rewrite('keep-log-during-transfer', '$it this.#context.stayBehind(true)'),
   },
   {
     words: 'a replica with a stale log casts the vote of its node',

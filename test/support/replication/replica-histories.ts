@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { GroupMessage } from '../../../src/replication/consensus/messages.js'
+import type { RecentEntries } from '../../../src/replication/consensus/transfer/recent-entries.js'
 import { ReplicaStage } from './replica-stage.js'
 import { WITNESS_HISTORIES } from './witness-histories.js'
 
@@ -255,7 +256,8 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   'a snapshot is sent to replicas with slow disks': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(2, 3).kill(2).kill(3).submit(1, 'b')
     // Without the recent entries, they get a snapshot.
-    stage.program(1).core.cache.recent.clear()
+    const recent = stage.program(1).core.kernel.recent as RecentEntries
+    recent.clear()
     assert.deepEqual(stage.start(2).start(3).shown, ['1 2 3: a'])
   },
 

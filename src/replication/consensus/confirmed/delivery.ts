@@ -238,7 +238,7 @@ export class ConfirmedDelivery {
       // The other helps to commit a command, and crashes. If this one still counted, it would resume and report its old
       // log on behalf of node 2.
       // rule: excluded-replica-abstains
-      if (this.#mayMakeSiblingHolder(bytes)) this.#core.kernel.stayBehind(true)
+      if (this.#mayMakeSiblingHolder(bytes)) this.#core.stayBehind(true)
       // rule: excluded-receiver-keeps-chunks
       this.#core.overhear(from, bytes)
       return
@@ -463,7 +463,7 @@ export class ConfirmedDelivery {
   #forget(): void {
     this.#core.uncertain([this.#self.nodeId])
     this.#flush()
-    this.#core.kernel.stayBehind(true)
+    this.#core.stayBehind(true)
   }
 
   /**

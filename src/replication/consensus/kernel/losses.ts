@@ -1,5 +1,6 @@
 // Every way in which the protocol may give up acknowledged writes. The kernel does that only under one of these names,
 // and the log then has another state id. "Where the guarantee ends" in docs/internals/safety.md lists them for users.
+// It also lists the one loss that has no name: a last batch without an intact copy looks torn, and is dropped.
 
 /** A quorum rule lets a log continue that may be incomplete. */
 export type ElectionLoss =

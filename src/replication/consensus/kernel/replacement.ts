@@ -2,23 +2,28 @@
 // Here the donor's election may have missed this replica, or belong to another cluster, so the receiver checks again.
 // These functions are pure; kernel.ts applies their results.
 
-import type { HaltReason, ReplicaContext } from '../context.js'
+import type { ConsensusOptions, HaltReason } from '../context.js'
 import { isDispensable, isOnePrimary, outlasts, outranksTermOf, winsMerge } from '../election/precedence.js'
 import { areUnrelated } from '../election/unrelated.js'
 import { hasRule, supportsLevel } from '../feature-rules.js'
 import type { ReadonlyLog } from '../log.js'
-import type { ReplicaId } from '../replica-id.js'
+import type { ReplicaQuorum } from '../quorum/rules.js'
 import { reportedLog } from '../status/codec.js'
 import { sameFingerprint } from '../term.js'
 import { supportedLevelOf } from '../upgrade.js'
 import type { ReplacementLoss } from './losses.js'
 
+/** A received log, and what the replica has learned about its own log from the other members. */
 export interface OfferedLog {
   readonly log: ReadonlyLog
-  /** The holders of that log at the marker of its transfer. */
-  readonly holders: readonly ReplicaId[]
-  /** The history of the primary component to which the donor's log belongs. */
-  readonly historyRoot: number | undefined
+  /** The decision of the primary component about this replica's log, if any (../election/primary-lineage.ts). */
+  readonly merge: 'keep' | 'refuse' | 'yield' | undefined
+  /** A holder of the received log lacks an entry that this replica has committed. */
+  readonly isContradicted: boolean
+  /** This replica has stopped as diverged, and has committed nothing since. */
+  readonly hasDiverged: boolean
+  /** Its committed writes are known to be those of a majority. */
+  readonly isCompared: boolean
 }
 
 export type ReplacementVerdict =
@@ -35,12 +40,22 @@ export type ReplacementVerdict =
   /** This log must never be replaced by that one. */
   | { readonly kind: 'conflict'; readonly reason: HaltReason }
 
-type Facts = Pick<ReplicaContext, 'kernel' | 'comparison' | 'lineage' | 'options' | 'rules'>
+/** The receiving replica. kernel.ts describes these members. */
+interface Facts {
+  readonly kernel: {
+    readonly log: ReadonlyLog
+    readonly remembers: boolean
+    readonly hasDurableWrites: boolean
+    readonly mayHaveAcknowledgedTail: boolean
+    isPrefixOf(other: ReadonlyLog, length: number): boolean
+  }
+  readonly options: Pick<ConsensusOptions, 'self' | 'service' | 'versions'>
+  readonly rules: ReplicaQuorum
+}
 
 export function verdictOnOffer(offer: OfferedLog, facts: Facts): ReplacementVerdict {
-  const { kernel, lineage, options, rules } = facts
-  const { log } = offer
-  const merge = lineage.mergeWith(log, offer.historyRoot)
+  const { kernel, options, rules } = facts
+  const { log, merge } = offer
   if (merge === 'refuse') return { kind: 'refuse donor' }
   if (merge === 'keep') return { kind: 'keep' }
   const isDefeated = merge === 'yield'
@@ -65,8 +80,9 @@ function lossTo(log: ReadonlyLog, { kernel, rules }: Facts): ReplacementLoss {
   return rules.allowsMerges ? 'lost merge' : 'superseded log'
 }
 
-function conflictWith({ log, holders }: OfferedLog, facts: Facts): HaltReason | undefined {
-  const { comparison, kernel, options } = facts
+function conflictWith(offer: OfferedLog, facts: Facts): HaltReason | undefined {
+  const { kernel, options } = facts
+  const { log } = offer
   const own = kernel.log
   if (!supportsLevel(supportedLevelOf(options), log.features.level)) return 'outdated'
   const byRestore = own.features.restoredAt - log.features.restoredAt
@@ -82,8 +98,7 @@ function conflictWith({ log, holders }: OfferedLog, facts: Facts): HaltReason | 
   // A replica that has stopped as diverged accepts only a log that is known to have its committed entries. Otherwise it
   // would be overwritten if it restarts after the others have dropped the checksum at its commit index.
   // rule: conflict-stops-transfer
-  const isContradicted =
-    comparison.isContradictedBy(holders) || (comparison.hasDiverged && !comparison.isPrefixOf(log, own.committed))
+  const isContradicted = offer.isContradicted || (offer.hasDiverged && !kernel.isPrefixOf(log, own.committed))
   if (!sameFingerprint(own.stateId, log.stateId)) return isContradicted ? 'diverged' : undefined
   const common = Math.min(own.committedIn(log), log.point.length)
   const reason = common < own.writtenAt ? 'ahead' : 'diverged'

@@ -47,10 +47,10 @@ export class ReplicaQuorum {
   readonly needsClusterQuorum: boolean
   /** True if a primary component is configured, even while the log's level is too low for it. */
   readonly hasPrimary: boolean
-  readonly #options: ConsensusOptions
+  readonly #options: Pick<ConsensusOptions, 'service'>
   readonly #own: OwnLog
 
-  constructor(options: ConsensusOptions, own: OwnLog) {
+  constructor(options: Pick<ConsensusOptions, 'service'>, own: OwnLog) {
     const { service } = options
     this.isService = service !== undefined
     this.commitsOnDisk = !service?.commitsInMemory

@@ -108,6 +108,6 @@ export class DirectReports {
     // rule: withdrawal-voids-direct-reports
     if (ordered.length === 0) return false
     // rule: direct-report-must-match-log
-    return this.#context.comparison.compare(report) === 'equal'
+    return this.#context.kernel.compare(report) === 'equal'
   }
 }

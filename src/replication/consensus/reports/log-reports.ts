@@ -75,7 +75,7 @@ export class LogReports {
   }
 
   takeStored(mustOrder = false): StoredMessage | DirectStoredMessage | undefined {
-    const { comparison, journal, kernel, options, rules, mayCommit } = this.#context
+    const { journal, kernel, options, rules, mayCommit } = this.#context
     const { directoryId, self } = options
     if (directoryId === undefined || !kernel.log.isDurable) return undefined
     // The others may commit on this report and close, so this replica must be able to commit the same entries.
@@ -92,7 +92,7 @@ export class LogReports {
     // rule: memory-commits-need-no-direct-report
     const isDirect = mayPutOff && length > this.#sentLength && rules.waitsForDisks
     if (mayPutOff && !isDirect && this.#orderedLength >= this.#dueLength) return undefined
-    const fingerprint = comparison.checksumAt(length) ?? NO_FINGERPRINT
+    const fingerprint = kernel.checksumAt(length) ?? NO_FINGERPRINT
     this.#sentLength = length
     if (isDirect) return { type: GroupMessage.DIRECT_STORED, incarnation, term, directoryId, fingerprint, length }
     this.#orderedLength = length
@@ -122,8 +122,8 @@ export class LogReports {
 
   /** A report that cannot be compared counts only if it commits nothing. */
   check({ fingerprint, length }: StoredMessage): 'counts' | 'ignored' | 'different' {
-    const { comparison, kernel } = this.#context
-    const result = comparison.compare({ length, fingerprint })
+    const { kernel } = this.#context
+    const result = kernel.compare({ length, fingerprint })
     if (result === 'different') return result
     return result === 'equal' || length <= kernel.log.committed ? 'counts' : 'ignored'
   }

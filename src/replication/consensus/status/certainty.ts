@@ -1,7 +1,7 @@
 // What a replica knows about commits that it may have missed. In: its terms, ring changes, and departures. Out: whether
 // it is sure that there are none, in which case an election needs no majority that remembers (../quorum/memory.ts).
 
-import type { ReadonlyLog } from '../log.js'
+import type { Kernel } from '../kernel/kernel.js'
 import { ContinuousPeers } from './continuous-peers.js'
 import { Copies } from './copies.js'
 
@@ -9,12 +9,10 @@ export class Certainty {
   readonly copies = new Copies()
   /** True if no voter can have taken over without this replica. ../../majority/quorum-follower.ts decides that. */
   isInSync = false
-  /** True if the state was created here, and has not been sent to another replica. */
-  isOnlyCopy = false
   readonly #continuousPeers = new ContinuousPeers()
 
   /** True if no majority can have committed anything without this replica since it last started to follow this log. */
-  isSureOf(log: ReadonlyLog): boolean {
+  isSureOf({ log, isOnlyCopy }: Kernel): boolean {
     // Without this rule, if 1 takes over and closes, non-voter 3 would report a loss: it has every write, but has not
     // seen the takeover commit.
     // rule: departure-settles-takeover
@@ -24,7 +22,7 @@ export class Certainty {
     // rule: sure-after-departures
     if (this.copies.areAccountedFor) return true
     // rule: sure-replica
-    return /* rule: only-copy-is-sure */ this.isOnlyCopy || this.#continuousPeers.areSure(log.voters)
+    return /* rule: only-copy-is-sure */ isOnlyCopy || this.#continuousPeers.areSure(log.voters)
   }
 
   /** This replica holds the log of a term. `nodes` have received all messages up to here, if that is known. */

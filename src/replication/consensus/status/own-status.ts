@@ -39,7 +39,7 @@ export function ownStatus(
     sawBeginning,
     hasRestarted,
     isDamaged: isDamaged || /* rule: outvoted-state-is-last-resort */ isWithheld,
-    sure: remembers && certainty.isSureOf(log) && !mayBeOvertaken,
+    sure: remembers && certainty.isSureOf(kernel) && !mayBeOvertaken,
     // This waits until the ring has been checked for quorum and for pauses. Otherwise, after 2 and 3 were paused, 2
     // could notice its own pause, and still open a term on the report of 3.
     isInSync: certainty.isInSync && /* rule: report-sync-after-check */ isQuorate,

@@ -242,7 +242,7 @@ export class Donor {
     const { log } = this.#context.kernel
     const { term, length } = report.log.point
     if (!remembers(report) || !sameFingerprint(report.log.stateId, log.stateId)) return undefined
-    const fingerprint = this.#context.cache.recent.checksumAt(length)
+    const fingerprint = this.#context.kernel.recent.checksumAt(length)
     const ownTerm = log.terms.termAt(length)
     const isPrefix = ownTerm !== undefined && compareTerms(ownTerm, term) === 0
     return fingerprint !== undefined && isPrefix ? { term, length, fingerprint } : undefined
@@ -250,12 +250,12 @@ export class Donor {
 
   /** Starts a snapshot once this replica's MARKER is delivered. */
   sendSnapshot(counter: number, isForWitnesses: boolean): void {
-    const { certainty, group, kernel, options, rules, sent, send } = this.#context
+    const { group, kernel, options, rules, sent, send } = this.#context
     const transfer = sent.begin(counter)
     // Only a service decodes a snapshot while it arrives.
     transfer.progress = rules.isService ? { offset: 0, silentTicks: 0 } : undefined
     this.#send(transfer)
-    certainty.isOnlyCopy = false
+    kernel.markCopied()
     const history = encodeTransferHistory(kernel.log, group)
     if (isForWitnesses) {
       sent.start(transfer, new OutgoingState(counter, history, NO_BYTES))
@@ -287,7 +287,7 @@ export class Donor {
 
   /** Starts sending the missed entries once this replica's CATCH_UP is delivered. */
   sendMissed({ counter, base }: CatchUpMarker): void {
-    this.#sendEntries(counter, this.#context.cache.recent.after(base.length), 0)
+    this.#sendEntries(counter, this.#context.kernel.recent.after(base.length), 0)
   }
 
   /** The same for its RESUME. */

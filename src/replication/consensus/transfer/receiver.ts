@@ -168,7 +168,7 @@ export class TransferReceiver {
     // halfway, while the first one commits more with 1, and exits. If the second still counted, 2 and 3 would continue
     // without those entries.
     // rule: partial-log-beside-sibling-abstains
-    if (!follows && this.isCatchingUp && this.#hadSibling) kernel.stayBehind(true)
+    if (!follows && this.isCatchingUp && this.#hadSibling) this.#context.stayBehind(true)
     this.#catchUp = undefined
     this.transfer.close()
     this.#term.ended()
@@ -189,7 +189,7 @@ export class TransferReceiver {
     const { kernel } = this.#context
     const { entries, length, committed } = missed
     if (!kernel.isContinuedBy(entries, length)) return false
-    kernel.stayBehind(false)
+    this.#context.stayBehind(false)
     for (const entry of entries) {
       yield entry.data.length
       if (!kernel.appendMissed(entry)) return false
@@ -218,7 +218,11 @@ export class TransferReceiver {
     const given = decodeTransferHistory(history, missed)
     if (given === undefined || !this.#term.fits(given.log.isDurable)) return undefined
     const { log, holders } = given
-    const verdict = context.kernel.replaceLog({ log, holders, historyRoot: this.#term.historyRoot }, state)
+    const { comparison, kernel, lineage } = context
+    const { hasDiverged, isCompared } = comparison
+    const merge = lineage.mergeWith(log, this.#term.historyRoot)
+    const isContradicted = comparison.isContradictedBy(holders)
+    const verdict = kernel.replaceLog({ log, merge, isContradicted, hasDiverged, isCompared }, state)
     if (verdict.kind === 'replace') return given
     if (verdict.kind === 'refuse donor') this.#term.refuseDonor()
     if (verdict.kind === 'elect again' && context.isCertain) context.electAgain()

@@ -99,11 +99,3 @@ export class RecentEntries {
     return viewOf(head.finish(), ...parts)
   }
 }
-
-/** The entries that a replica keeps for transfers. The kernel adds each one that it appends. */
-export class EntryCache {
-  /** For returning replicas to catch up from. It stays empty unless commits wait for the disks. */
-  recent = new RecentEntries()
-  /** On a donor: the entries since the first marker of the transfers that it can resume. */
-  retained: RecentEntries | undefined
-}

@@ -3,7 +3,7 @@
 
 import type { SnapshotView } from '../../../connection/codecs/snapshot-view.js'
 import type { ReplicaContext } from '../context.js'
-import type { ReadonlyLog } from '../log.js'
+import type { LogEntry, ReadonlyLog } from '../log.js'
 import { MarkerFlag } from '../messages.js'
 import { addressKey, type ReplicaAddress } from '../replica-id.js'
 import { type Fingerprint, sameFingerprint } from '../term.js'
@@ -74,6 +74,8 @@ export class SentTransfers {
   readonly #context: ReplicaContext
   #transfers: readonly SentTransfer[] = []
   #count = 0
+  /** The entries since the first marker of the transfers that can be resumed. */
+  #retained: RecentEntries | undefined
 
   constructor(context: ReplicaContext) {
     this.#context = context
@@ -92,18 +94,22 @@ export class SentTransfers {
 
   /** Call this when a marker of this replica is delivered. The entries that follow it are retained. */
   begin(counter: number): SentTransfer {
-    const { cache, kernel, isRingEnding } = this.#context
+    const { kernel, isRingEnding } = this.#context
     const transfer = new SentTransfer(counter, kernel.log)
     this.#keep(each => each.isPrefixOf(kernel.log))
     this.#transfers = [...this.#transfers, transfer]
-    cache.retained ??= new RecentEntries(this.#limitOf(0))
+    this.#retained ??= new RecentEntries(this.#limitOf(0))
     if (isRingEnding) this.close()
     return transfer
   }
 
+  retain(entry: LogEntry, index: number, before: Fingerprint): void {
+    this.#retained?.add(entry, index, before)
+  }
+
   /** A large transfer may retain as many entries as its receiver may buffer. */
   start(transfer: SentTransfer, outgoing: OutgoingState): void {
-    const { retained } = this.#context.cache
+    const retained = this.#retained
     transfer.start(outgoing)
     if (retained !== undefined) retained.limitBytes = Math.max(retained.limitBytes, this.#limitOf(outgoing.total))
   }
@@ -118,7 +124,7 @@ export class SentTransfers {
    */
   resumable(counter: number): SentTransfer | undefined {
     const { log } = this.#context.kernel
-    const { retained } = this.#context.cache
+    const retained = this.#retained
     const transfer = this.#transfers.find(each => each.counter === counter)
     if (transfer === undefined || !transfer.isPrefixOf(log)) return undefined
     const hasEntries = transfer.length === log.point.length || retained?.checksumAt(transfer.length) !== undefined
@@ -128,7 +134,7 @@ export class SentTransfers {
   /** The encoded entries since the marker of that transfer; none if it is not resumable. */
   entriesAfter(counter: number): SnapshotView {
     const { log } = this.#context.kernel
-    const { retained = new RecentEntries() } = this.#context.cache
+    const retained = this.#retained ?? new RecentEntries()
     return retained.after(this.resumable(counter)?.length ?? log.point.length)
   }
 
@@ -176,6 +182,6 @@ export class SentTransfers {
     const kept = this.#transfers.filter(isKept)
     for (const transfer of this.#transfers) if (!kept.includes(transfer)) transfer.close()
     this.#transfers = kept
-    if (kept.length === 0) this.#context.cache.retained = undefined
+    if (kept.length === 0) this.#retained = undefined
   }
 }
