@@ -3,11 +3,12 @@
 // docs/internals/architecture.md gives the reason for each plugin.
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
 import start from '../bin/start.cjs'
+import { INTERNAL_MODULES, withPlainMembers } from './private-members.mjs'
 
 /** @typedef {import('rolldown').Plugin} Plugin */
 
@@ -75,6 +76,15 @@ const inlineFiles = {
       const { output } = await build({ ...INPUT, input, write: false, output: { format: 'cjs', minify: true } })
       return `export const LEASE_THREAD_TEXT = ${JSON.stringify(output[0].code)}`
     },
+  },
+}
+
+/** @type {Plugin} */
+const plainMembers = {
+  name: 'plain members',
+  transform(code, path) {
+    const name = relative(join(root, 'src'), path).replaceAll(sep, '/')
+    return INTERNAL_MODULES.some(pattern => pattern.test(name)) ? { code: withPlainMembers(code), map: null } : null
   },
 }
 
@@ -149,8 +159,8 @@ export async function bundle(folder, entryPoints, programs) {
       ...COMMONJS,
       sourcemap: programs.length > 0 && 'hidden',
       intro: ({ isEntry, name }) => (isEntry && entryPoints.includes(name) ? VERSION_CHECK : ''),
-      plugins: [finishChunks(entryPoints)],
     }),
+    plugins: [inlineFiles, plainMembers, finishChunks(entryPoints)],
     // Until V8 has optimised a function, `Number.POSITIVE_INFINITY` costs two property lookups.
     transform: { define: { 'import.meta.url': OWN_URL, 'Number.POSITIVE_INFINITY': 'Infinity' } },
   })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
+import { inspect } from 'node:util'
 import { gunzipSync } from 'node:zlib'
 
 const DIST = new URL('../../../', import.meta.url)
@@ -23,6 +24,46 @@ async function exportsIn(folder: string) {
       : [key],
   )
 }
+
+describe('private class members in the JavaScript bundles', async () => {
+  const { withPlainMembers } = await import(`${DIST}../scripts/private-members.mjs`)
+
+  it('are compiled to plain properties, without changing values or line numbers', () => {
+    const text = `class Base {
+      static #count = 0;
+      #given;
+      #unset;
+      constructor(given) { this.#given = given; Base.#count++ }
+      get #twice() { return 2 * this.#given }
+      *#values(other) { yield* [this.#twice, this.#unset, other?.#given, Base.#count, '.#given'] }
+      values() { return [...this.#values(), ...this.#values(this)] }
+    }
+    new class extends Base { #given = 7; own() { return this.#given } }(2)`
+    const plain = withPlainMembers(text)
+    const [before, after] = [text, plain].map(each => new Function(each.replace('new class', 'return $&'))())
+    assert.deepEqual([after.values(), after.own()], [before.values(), 7])
+    assert.deepEqual(Object.keys(after), ['#unset', '#given'])
+    assert.equal(plain.split('\n').length, text.split('\n').length)
+  })
+
+  it('fail the build if a plain property would behave differently', () => {
+    for (const value of ['#a in this.#a', 'class { b = this.#a }'])
+      assert.throws(() => withPlainMembers(`class A { #a = ${value} }`), /internal class/)
+  })
+
+  it('stay hidden in the objects that the public API returns', async t => {
+    const { replicate } = await import(`${DIST}exports/index.js`)
+    const test = await (await import(`${DIST}exports/testing.js`)).createTestCluster({ nodes: 1 })
+    t.after(() => test.close())
+    const [node] = test.nodes
+    const [map, queue] = [node.map('a'), node.queue('a')]
+    await queue.put(1)
+    const machine = { apply() {}, snapshot: () => new Uint8Array(), restore() {} }
+    const opened = [map.watch(), queue.take(), node.lock('a'), node.cpg.join('a'), replicate(node, 'b', machine)]
+    const objects = [test, node, map, queue, node.channel('a'), await Promise.all(opened)]
+    assert.doesNotMatch(inspect(objects, { depth: null }), /'#\w+':/)
+  })
+})
 
 describe('the bundled entry points of the npm package', () => {
   it('export the same names and class hierarchy as the unbundled modules', async () => {

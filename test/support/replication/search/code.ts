@@ -1,14 +1,15 @@
-// Loads the replica of a build for the search. Private members become properties, so that the search can hash the whole
-// state of a replica. Each call yields separate classes, so one process can mix releases and mutants.
+// Loads the replica of a build for the search. Private members become properties, as they do in the shipped bundle, so
+// that the search can hash the whole state of a replica. Each call yields separate classes, so one process can mix
+// releases and mutants.
 
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import type { MajorityReplica } from '../../../../src/replication/majority/replica.js'
 import type { SimDirectory } from '../../../../src/sim/replicas/disk.js'
 import type { MutatedModule } from '../../mutants/mutant-hooks.js'
 import { moduleIn, THIS_BUILD } from '../../releases/release.js'
-import { withPlainMembers } from './plain-members.js'
 
 export interface ReplicaCode {
   readonly MajorityReplica: typeof MajorityReplica
@@ -20,6 +21,7 @@ export interface ReplicaCode {
 const converted = new Map<string, string>()
 
 export async function loadCode(checkout = THIS_BUILD, mutation?: MutatedModule): Promise<ReplicaCode> {
+  const { withPlainMembers } = await import(pathToFileURL(join(THIS_BUILD, 'scripts/private-members.mjs')).href)
   const from = (root: string, module: string) => `from ${JSON.stringify(moduleIn(root, module))}\n`
   const textOf = (path: string) =>
     pathToFileURL(path).href === mutation?.url ? mutation.source : readFileSync(path, 'utf8')
