@@ -326,7 +326,7 @@ export function exitWithStatus(code: number, logger: Logger): never {
   process.exit(code)
 }
 
-/** `daemon.js:123`: the position from which the calling function was called. */
+/** `daemon.ts:123`: the position from which the calling function was called. */
 function callerOfCaller(): string {
   const frame = new Error().stack?.split('\n')[3] ?? ''
   return /([^/(\s]+:\d+):\d+\)?$/.exec(frame)?.[1] ?? 'daemon'
