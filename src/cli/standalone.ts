@@ -3,7 +3,6 @@
 
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { setProgramWording } from '../base/program-wording.js'
 import { disk } from '../base/sys/disk.js'
 import { withDiskPool } from '../base/sys/disk-pool.js'
 import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../base/sys/jit.js'
@@ -16,7 +15,6 @@ import type { Cluster } from '../node/cluster/cluster.js'
 import { NotAMemberError } from '../node/membership/errors.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
-import { withOptionNames } from './standalone/option-names.js'
 import { NODE_PROGRAM, NODE_USAGE, parseStandaloneOptions, type StandaloneOptions } from './standalone/options.js'
 import { ServiceLog } from './standalone/service-log.js'
 import { reportToSystemd } from './standalone/systemd.js'
@@ -49,7 +47,7 @@ export async function standaloneNode(args: readonly string[], terminal: Terminal
     } else await withDiskPool(() => runLocked(options, terminal))
     return 0
   } catch (error) {
-    terminal.err(`${NODE_PROGRAM}: ${withOptionNames(failureText(error as Error))}`)
+    terminal.err(`${NODE_PROGRAM}: ${failureText(error as Error)}`)
     return 1
   }
 }
@@ -76,10 +74,9 @@ function failureText(error: Error): string {
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
-  setProgramWording(withOptionNames)
   let cluster: Cluster | undefined
   const print = (level: string, message: string): void =>
-    terminal.err(`${new Date().toISOString()} ${level}: ${withOptionNames(message)}`)
+    terminal.err(`${new Date().toISOString()} ${level}: ${message}`)
   const isUsed = (service: string): boolean =>
     (cluster && loadedReplicas(cluster).get(service)?.identity?.isUsed) === true
   const services = new ServiceLog(print, isUsed)

@@ -121,7 +121,17 @@ const CHECKS: OptionChecks<ClientOptions> = {
   strict: checkBoolean,
 }
 
-export async function clientSettingsOf(options: ClientOptions): Promise<ClientSettings> {
+/** The names of missing options in an error. */
+interface ContactNames {
+  readonly servers: string
+  readonly credential: string
+}
+const CONTACT_NAMES: ContactNames = { servers: 'servers', credential: 'credentialFile or token' }
+
+export async function clientSettingsOf(
+  options: ClientOptions,
+  names: ContactNames = CONTACT_NAMES,
+): Promise<ClientSettings> {
   checkOptions(options, CHECKS, 'connect', STRICT)
   const path = options.credentialFile ?? variable('COROSYNC_CREDENTIAL_FILE')
   const servers = options.servers ?? variable('COROSYNC_SERVERS')
@@ -132,7 +142,7 @@ export async function clientSettingsOf(options: ClientOptions): Promise<ClientSe
     ca: options.ca,
     learnServers: options.learnServers ?? switchVariable('COROSYNC_LEARN_SERVERS'),
   }
-  const contact = contactWith(given, path === undefined ? {} : await readCredentialFile(path))
+  const contact = contactWith(given, path === undefined ? {} : await readCredentialFile(path), names)
   const absolute = path && (ifPermitted(() => resolve(path)) ?? path)
   return {
     ...options,
@@ -146,20 +156,20 @@ export async function clientSettingsOf(options: ClientOptions): Promise<ClientSe
 
 /** Reads the credential file again. Rejects while it is invalid. */
 export async function reloadContact(source: NonNullable<ClientSettings['source']>): Promise<ContactSettings> {
-  return { ...contactWith(source.given, await readCredentialFile(source.path)), source }
+  return { ...contactWith(source.given, await readCredentialFile(source.path), CONTACT_NAMES), source }
 }
 
-function contactWith(options: CredentialFile, file: CredentialFile): ContactSettings {
+function contactWith(options: CredentialFile, file: CredentialFile, names: ContactNames): ContactSettings {
   const token = (options.token ?? file.token ?? variable('COROSYNC_TOKEN'))?.trim()
   const listed = options.servers ?? file.servers ?? (token ? [] : localSocketPath())
   const texts = (typeof listed === 'string' ? listed.split(',') : listed).map(text => text.trim())
-  if (texts.length === 0) throw new ArgumentError('there is no server: pass servers, or set COROSYNC_SERVERS')
+  if (texts.length === 0) throw new ArgumentError(`there is no server: pass ${names.servers}, or set COROSYNC_SERVERS`)
   const servers = [...new Map(texts.map(parseServerAddress).map(server => [server.text, server])).values()]
   const remote = servers.find(({ kind }) => kind !== 'socket')
   if (remote !== undefined && servers.some(({ kind }) => kind === 'socket'))
     throw new ArgumentError('servers cannot mix sockets and network addresses: a session is bound to its credential')
   if (remote !== undefined && token === undefined) {
-    const advice = 'pass credentialFile or token, or set COROSYNC_CREDENTIAL_FILE'
+    const advice = `pass ${names.credential}, or set COROSYNC_CREDENTIAL_FILE`
     throw new ArgumentError(`the server ${remote.text} needs a credential: ${advice}`)
   }
   const learnServers = options.learnServers ?? file.learnServers ?? true

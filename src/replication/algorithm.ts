@@ -2,7 +2,6 @@
 // (majority/). With a smaller quorum or none, it is acknowledged when it is applied locally (optimistic/).
 
 import { randomInt } from 'node:crypto'
-import { inProgramWording } from '../base/program-wording.js'
 import { PACKAGE_VERSION } from '../base/version.js'
 import type { ClusterHandle } from '../connection/core/handle.js'
 import { KeptOutWatch } from '../connection/core/kept-out-watch.js'
@@ -86,7 +85,7 @@ export function createAlgorithm<Result>(
     configured: cluster.nodes,
     recoveryHint,
     loneNodeAdvice: options.loneNodeAdvice,
-    reword: inProgramWording,
+    wording: cluster.context.wording,
     keptOut: KeptOutWatch.of(cluster),
     configuration: () => configured?.lists,
     changing: configured?.changing,

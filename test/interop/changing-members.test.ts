@@ -206,10 +206,10 @@ describe('an encrypted cluster of embedded nodes', { timeout: 240_000, concurren
 
     await two.close()
     const stateDir = site.volume(2)
-    await assert.rejects(other.join(2, { stateDir }), /its state directory belongs to another cluster/)
+    await assert.rejects(other.join(2, { stateDir }), /its state directory belongs to another cluster. Check member/)
     assert.deepEqual(idsOf(foreign), [1])
     await foreign.addNode({ nodeId: 7, address: '127.0.0.7' })
-    await assert.rejects(other.join(2, { stateDir }), /its state directory belongs to another cluster/)
+    await assert.rejects(other.join(2, { stateDir }), /its state directory belongs to another cluster. Check member/)
     assert.deepEqual(idsOf(foreign), [1, 7])
   })
 })

@@ -26,7 +26,7 @@ describe('two nodes whose nodelists differ', { skip: interopSkip(), concurrency:
             /Absence explained: Node 2 \(n2\) .*does not list this node/,
             /^Node 2 \(n2\) .*does not list this node/m,
           ],
-          [lacks, /ode (1 )?at 10\.77\.0\.1 .*missing from the nodelist/, /not in the nodelist, from 10\.77\.0\.1/],
+          [lacks, /ode (1 )?at 10\.77\.0\.1 .*missing from the node list/, /not in the node list, from 10\.77\.0\.1/],
         ] as const) {
           await until(
             `host ${host.index} to say why`,

@@ -22,6 +22,9 @@ const EXCEPTIONS = [
   // These choose only how a log line is shown. Log lines have no codes, because their text is the interface.
   'cli/services/server-log.ts',
   'cli/standalone.ts',
+  // This only appends the variables of the options that a usage error names.
+  'cli/standalone/options.ts',
+  // This only chooses how a log line is shown.
   'cli/standalone/service-log.ts',
   // This only prints equal messages once. A message of another form is kept as it is.
   'client/server-reasons.ts',

@@ -38,6 +38,15 @@ export function blockingCodeOf(reason: string): keyof typeof BLOCKING_PHRASES | 
   return codeOf(BLOCKING_PHRASES, phrase => reason.includes(phrase))
 }
 
+// Joining a cluster. A refusal has only the text of its reason.
+
+const REFUSAL_SENTENCES = { other_cluster: 'its state directory belongs to another cluster' } as const
+export const OTHER_CLUSTER = REFUSAL_SENTENCES.other_cluster
+
+export function refusalCodeOf(reason: string): keyof typeof REFUSAL_SENTENCES | undefined {
+  return codeOf(REFUSAL_SENTENCES, sentence => reason === sentence)
+}
+
 // The availability manager. Its snapshots have codes only from feature level 7 on.
 
 export const EVIDENCE_SENTENCES = {

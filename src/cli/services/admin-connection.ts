@@ -6,7 +6,6 @@ import type { ServerAddress } from '../../client/addresses.js'
 import type { ClientSettings } from '../../client/settings.js'
 import type { CallClient } from '../../connection/call-protocol/client.js'
 import { ConnectionLostError } from '../../connection/core/errors.js'
-import { ArgumentError } from '../../connection/core/validation/arguments.js'
 import { refuseOldServer } from '../../coordination/server-connection/server-requests.js'
 import type { ServedNodeStatus } from '../../node/access/admin-calls.js'
 import { SILENT_SECONDS_MAX, unlessFrozen } from './frozen-server.js'
@@ -23,11 +22,7 @@ interface ServerChoice {
 export async function targetSettings(target: Target & Pick<ClientSettings, 'token'>): Promise<ClientSettings> {
   // Loading node:tls would delay every command for a daemon.
   const { clientSettingsOf } = await import('../../client/settings.js')
-  return clientSettingsOf(target).catch(error => {
-    if (!(error instanceof ArgumentError)) throw error
-    const message = error.message.replace('pass credentialFile or token', 'pass --credential-file')
-    throw new ArgumentError(message.replace('pass servers', 'pass --server'))
-  })
+  return clientSettingsOf(target, { servers: '--server', credential: '--credential-file' })
 }
 
 /** A node in `avoided` is used only if no other has a majority. */

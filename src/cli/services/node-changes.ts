@@ -7,7 +7,6 @@ import { nodesInWords } from '../../connection/core/members.js'
 import type { ListedNode, NodeListing } from '../../node/access/node-listing.js'
 import { checkAddress, normalAddress } from '../../node/membership/member-checks.js'
 import { type UncoveredReplica, uncoveredLine } from '../../replication/uncovered.js'
-import { withOptionNames } from '../standalone/option-names.js'
 import { type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { changeOn, nodeStatusOf, withServer } from './admin-connection.js'
 import { hostSettings, settingLines } from './host-settings.js'
@@ -100,10 +99,7 @@ async function admit(
       ...settingLines(variables),
     ])
   }
-  return withServer(settings, work).catch((error: Error) => {
-    error.message = withOptionNames(error.message)
-    throw error
-  })
+  return withServer(settings, work)
 }
 
 export function addNodeCommand(request: AdminRequest): Promise<AdminOutput> {

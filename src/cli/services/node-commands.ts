@@ -91,8 +91,8 @@ function lackOf({ isRunning, ringKeys }: ListedNode): string {
 
 function fingerprintOfFile(keyFile: string): string {
   try {
-    return keyFileFingerprint(keyFile)
+    return keyFileFingerprint(keyFile, '--has-key')
   } catch (error) {
-    throw servicesFailure((error as Error).message.replace('encryption.keyFile', '--has-key'))
+    throw servicesFailure((error as Error).message)
   }
 }

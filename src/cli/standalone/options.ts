@@ -145,9 +145,10 @@ export function parseStandaloneOptions(
   try {
     return { ...checkedOptions(options), shared: sharedSettings(options, environment?.variables ?? {}) }
   } catch (error) {
-    const withSource = (flag: string, name: string): string =>
-      inherited?.has(name) ? `${flag} (${variableOf(name)})` : flag
-    throw new Failure((error as Error).message.replace(/--([a-z-]+)/g, withSource))
+    const { message } = error as Error
+    const flags: readonly string[] = message.match(/--[a-z-]+/g) ?? []
+    const named = [...(inherited?.keys() ?? [])].filter(name => flags.includes(`--${name}`))
+    throw new Failure(message + named.map(name => ` (${variableOf(name)} sets --${name})`).join(''))
   }
 }
 
@@ -269,6 +270,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
   const keyFile = listen.secretsDir && resolve(listen.secretsDir, 'ring.key')
   const status = statusOptionsOf(options)
   return {
+    audience: 'corosync-node',
     stateDir,
     engine,
     listen: { ...listen, socket },

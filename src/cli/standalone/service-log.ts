@@ -7,7 +7,8 @@ import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 
 /** The services report one event within this time. */
 export const GATHER_MS = 500
-const GROUP = new RegExp(`'${SHARED_GROUP_PREFIX}([a-z ]+)'`)
+/** Only after the words that introduce a group, so that a path with such a name stays as it is. */
+const GROUP = new RegExp(`(?<=\\b(?:replicas?|of|group|state|to|join) )'${SHARED_GROUP_PREFIX}([a-z ]+)'`)
 /** Reports of waiting and continuing, which mean nothing for a service without data. */
 const PROGRESS = /^The replicas '[^']+' (wait\b|continue\.|continue from their directories)/
 

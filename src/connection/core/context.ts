@@ -3,6 +3,7 @@
 
 import type { LogLevel } from '../../base/log-types.js'
 import { escapeControls } from '../../base/printable.js'
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import { ReplicaDeparture } from './departure.js'
@@ -20,6 +21,7 @@ export class ClusterContext {
   logger: ((record: LogRecord) => void) | undefined
   /** Set while the coordination server logs the SA Forum calls of its clients. A call starts without `rc`. */
   logSaCall: ((name: string, pid: number, rc?: number) => void) | undefined
+  wording: Wording = LIBRARY_WORDING
   /** The `strict` option of `startNode` or `connect`. */
   isStrict = true
   readonly hasStrictOption = true

@@ -3,6 +3,7 @@
 
 import { join } from 'node:path'
 import type { LogSink } from '../../base/log-types.js'
+import { wordingFor } from '../../base/program-wording.js'
 import { createDeathNotice, createRunId } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
 import { NameLookups } from '../../runtime/executive/name-service.js'
@@ -84,6 +85,7 @@ export function createDgramConnection(
   const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
 
   const watch: InlineMonitor = new InlineMonitor({
+    wording: wordingFor(setup),
     nodeId: setup.nodeId,
     node: () => node,
     transport: {

@@ -2,6 +2,7 @@
 // the events of the ring, the transport's readings. Out: a monitor, and the explanations in the statistics map.
 
 import type { LogSink } from '../../base/log-types.js'
+import type { Wording } from '../../base/program-wording.js'
 import type { ClusterNode } from '../../engine/node/node.js'
 import type { NodeOptions } from '../../engine/node/types.js'
 import { Explanations, type ExplanationsOptions, type LostHost } from '../../runtime/executive/explanations.js'
@@ -12,6 +13,7 @@ import { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
 
 export interface InlineMonitorOptions {
+  readonly wording: Wording
   readonly nodeId: number
   /** A getter, because the node is created with the hooks of this monitor. */
   readonly node: () => ClusterNode
@@ -38,10 +40,11 @@ export class InlineMonitor {
   #isClosed = false
 
   constructor(options: InlineMonitorOptions) {
-    const { nodeId, node, transport, log } = options
+    const { nodeId, node, transport, log, wording } = options
     this.#options = options
     this.#explanations = new Explanations({
       nodeId,
+      wording,
       transport,
       ring: () => node().ring,
       log,

@@ -3,6 +3,7 @@
 // about a rotation is stored: a restarted node learns from its peers' packets which key is in use.
 
 import { CsError } from '../../base/cs-errors.js'
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { readLimitedFile } from '../../base/sys/limited-file.js'
 import { KEY_BYTES_MAX, KEY_BYTES_MIN, keyFileWarnings } from '../../engine/config/crypto.js'
 import type { Configuration } from '../../engine/config/types.js'
@@ -14,18 +15,20 @@ import { type EncryptionOptions, ringKeyOf, weakKeyWarning } from './encryption.
 export function readRingKey(
   encryption: EncryptionOptions | undefined,
   field: 'key' | 'nextKey',
+  { nameOf }: Pick<Wording, 'nameOf'> = LIBRARY_WORDING,
 ): Uint8Array | undefined {
   const [given, path] = [encryption?.[field], encryption?.[`${field}File`]]
   if (path === undefined) return given === undefined ? undefined : ringKeyOf(given)
+  const option = nameOf(`encryption.${field}File`)
   let key: Uint8Array
   try {
     key = HOST_FILES.read(path).subarray(0, KEY_BYTES_MAX)
   } catch (error) {
-    const message = `cannot read encryption.${field}File: ${(error as Error).message}`
+    const message = `cannot read ${option}: ${(error as Error).message}`
     throw new ClusterError(CsError.INVALID_PARAM, message, { cause: error })
   }
   if (key.length >= KEY_BYTES_MIN) return key
-  const problem = `encryption.${field}File '${path}' must have at least ${KEY_BYTES_MIN} bytes, not ${key.length}`
+  const problem = `${option} '${path}' must have at least ${KEY_BYTES_MIN} bytes, not ${key.length}`
   throw new ClusterError(CsError.INVALID_PARAM, `${problem}. Create one with corosync-keygen`)
 }
 
@@ -53,8 +56,9 @@ export function withNextKey(
   configuration: Configuration,
   encryption: EncryptionOptions,
   warn: (message: string) => void,
+  wording: Wording,
 ): Configuration {
-  const nextKey = readRingKey(encryption, 'nextKey')
+  const nextKey = readRingKey(encryption, 'nextKey', wording)
   if (nextKey === undefined) return configuration
   const { crypto, file } = configuration
   if (crypto === undefined) {

@@ -274,7 +274,8 @@ class GrantKeeper {
     const ms = Math.ceil(this.#pause.sinceMs + leaseMs + LEASE_MARGIN_MS - this.#timers.now())
     if (leaseMs === 0 || ms <= 0) return false
     const when = 'after a first start, a restart of a majority, a restore or a forced recovery'
-    const reason = `${when}, a client may still rely on an earlier one for ${leaseMs} ms (maxLeaseMs)`
+    const option = this.#cluster.context.wording.nameOf('maxLeaseMs')
+    const reason = `${when}, a client may still rely on an earlier one for ${leaseMs} ms (${option})`
     this.#cluster.context.log('notice', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
     await untilGate(this.#timers, this.#gate, isOver, ms)
     return true

@@ -52,7 +52,7 @@ import type { CommandSource, ServiceBackend, StateIdentity } from './service-bac
 
 const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
 
-const RECOVERY_HINT = `force a recovery (corosync-services ${BLOCKING_PHRASES.needs_recovery}, or cluster.forceRecovery())`
+const RECOVERY_HINT = `force a recovery (corosync-services ${BLOCKING_PHRASES.needs_recovery}; in an application, cluster.forceRecovery())`
 /** The interval at which the lock service batches disk writes. Locks do not wait for the disk. */
 const LOCK_BATCH_MS = 50
 /** The minimum time that a read waits for other replicas to report the service time. */

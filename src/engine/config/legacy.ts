@@ -223,7 +223,7 @@ export function checkRrpMode(settings: Settings): void {
   const rule = schemaOf(key).words
   const mode = settings.text(key)
   if (rule === undefined || rule.words.includes(mode)) return
-  settings.fail(key, PARSE_ERROR + rule.reason.replace('<value>', mode), `use one of: ${rule.words.join(', ')}`)
+  settings.fail(key, PARSE_ERROR + rule.reason.replace('<value>', () => mode), `use one of: ${rule.words.join(', ')}`)
 }
 
 export function checkCompatibility(settings: Settings): void {
@@ -231,5 +231,9 @@ export function checkCompatibility(settings: Settings): void {
   const rule = schemaOf(key).words
   const value = settings.given(key)
   if (rule === undefined || value === undefined || rule.words.includes(value)) return
-  settings.fail(key, rule.reason.replace('<value>', value), `use one of: ${rule.words.join(', ')}, or remove the key`)
+  settings.fail(
+    key,
+    rule.reason.replace('<value>', () => value),
+    `use one of: ${rule.words.join(', ')}, or remove the key`,
+  )
 }

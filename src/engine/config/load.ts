@@ -2,6 +2,7 @@
 // performs no I/O itself; the caller provides access to files, directories and the host.
 
 import { FileTooLargeError } from '../../base/file-limit.js'
+import type { Wording } from '../../base/program-wording.js'
 import { EncodingError } from '../../base/wire/decode-text.js'
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
@@ -54,6 +55,7 @@ export interface LoadOptions {
    * Stops errors from suggesting totem.wire, when the file cannot be from corosync 2 or the protocol is already fixed.
    */
   readonly withoutWireAdvice?: boolean
+  readonly wording?: Wording
   /** Makes `live` the default of totem.name_lookup, as it is for embedded nodes. */
   readonly prefersLiveNames?: boolean
   /** Knet encrypts only if the file asks for it. For embedded nodes, whose `encryption` option decides instead. */
@@ -123,7 +125,7 @@ function loadText(options: LoadOptions, change: Change, state: ReadState = creat
     readFiles(state, options, change)
     options.afterReading?.(state.map)
     const given = state.map.keys().map(key => [key, state.map.get(key)!] as const)
-    const settings = new Settings(state, options.path, generationOf(state))
+    const settings = new Settings(state, options.path, generationOf(state), options.wording)
     logging = readLogging(settings, options.openLogFile)
     return { ok: true, configuration: { ...validate(settings, state, options, logging), given } }
   } catch (error) {

@@ -431,7 +431,7 @@ function checkNodes(
       settings.fail(
         other.rings.get(link)?.key,
         `${PARSE_ERROR}Nodes for link ${link} have different IP families (compared ${a.address || other.rings.get(link)?.text} with ${b.address || first!.rings.get(link)?.text})`,
-        'use one address family for all nodes of a link; totem.ip_version decides how names are resolved',
+        `use one address family for all nodes of a link${settings.wording.hasConfigKeys ? '; totem.ip_version decides how names are resolved' : ''}`,
       )
     }
   }

@@ -1,6 +1,7 @@
 // Combines the configuration map with the defaults of one corosync version, to give each key's effective value and
 // origin. All code after the parser reads values through this class, so defaults exist only in the schema.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { addressCorrection } from './address-text.js'
 import { ExitCode } from './exit-codes.js'
 import { defaultOf, schemaOf } from './keys.js'
@@ -31,14 +32,16 @@ export class Settings {
   readonly legacy: boolean
   readonly generation: DefaultsGeneration
   readonly file: string
+  readonly wording: Wording
 
-  constructor(state: ReadState, file: string, generation: DefaultsGeneration) {
+  constructor(state: ReadState, file: string, generation: DefaultsGeneration, wording: Wording = LIBRARY_WORDING) {
     this.map = state.map
     this.origins = state.origins
     this.warnings = state.warnings
     this.legacy = state.legacy
     this.generation = generation
     this.file = file
+    this.wording = wording
   }
 
   /** Returns the key's text from the file, or undefined if it is not set. */

@@ -1,6 +1,7 @@
 // The keys of the status server, `system.status_*`. In: the settings. Out: its address and the paths of its
 // credentials. Any client that connects can read the cluster's state, so an address beyond loopback needs credentials.
 
+import type { SettingName } from '../../base/program-wording.js'
 import { errorText } from './errors.js'
 import { type IpAddress, isLoopback, parseIp } from './ip.js'
 import type { LoadOptions } from './load.js'
@@ -59,8 +60,9 @@ export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 
     if (tokenFile === undefined && tls?.clientCaFile === undefined) {
       settings.fail(LISTEN, invalid, `use a loopback address, or require credentials with ${TOKEN} or ${CLIENT_CA}`)
     }
+    const advice = `set ${settings.wording.nameOf(CERT)} and ${settings.wording.nameOf(KEY)}`
     if (tls === undefined)
-      settings.warn(`The token of the status server crosses the network unencrypted: set ${CERT} and ${KEY}`, TOKEN)
+      settings.warn(`The token of the status server crosses the network unencrypted: ${advice}`, TOKEN)
   }
   return {
     address: address.text,
@@ -72,7 +74,9 @@ export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 
 }
 
 function readTls(settings: Settings, options: Pick<LoadOptions, 'read'>): StatusListen['tls'] {
-  const [certFile, keyFile, clientCaFile] = [CERT, KEY, CLIENT_CA].map(key => readPath(settings, key, options))
+  const [certFile, keyFile, clientCaFile] = ([CERT, KEY, CLIENT_CA] as const).map(key =>
+    readPath(settings, key, options),
+  )
   if (certFile !== undefined && keyFile !== undefined)
     return { certFile, keyFile, ...(clientCaFile === undefined ? {} : { clientCaFile }) }
   const given = [CERT, KEY, CLIENT_CA].find(key => settings.given(key))
@@ -86,14 +90,15 @@ function readTls(settings: Settings, options: Pick<LoadOptions, 'read'>): Status
 }
 
 /** An unreadable file is only a warning, because monitoring must not keep a node out of its cluster. */
-function readPath(settings: Settings, key: string, { read }: Pick<LoadOptions, 'read'>): string | undefined {
+function readPath(settings: Settings, key: SettingName, { read }: Pick<LoadOptions, 'read'>): string | undefined {
   const path = settings.given(key)
   if (!path) return undefined
   if (!path.startsWith('/')) settings.fail(key, `${PARSE_ERROR}Invalid ${key} value ${path}`, 'use an absolute path')
   try {
     read(path)
   } catch (error) {
-    settings.warn(`Cannot read ${key} ${path}: ${errorText(error)}. The status server does not start without it`, key)
+    const problem = `Cannot read ${settings.wording.nameOf(key)} ${path}: ${errorText(error)}`
+    settings.warn(`${problem}. The status server does not start without it`, key)
   }
   return path
 }

@@ -258,7 +258,7 @@ function checkTransport(settings: Settings, network: ConfiguredNetwork, crypto: 
   const rule = schemaOf('totem.link_mode').words!
   const mode = settings.text('totem.link_mode')
   if (!settings.legacy && !rule.words.includes(mode)) {
-    const reason = rule.reason.replace('<value>', mode)
+    const reason = rule.reason.replace('<value>', () => mode)
     settings.fail('totem.link_mode', PARSE_ERROR + reason, `use one of: ${rule.words.join(', ')}`)
   }
   // In legacy files, redundant rings and secauth are rejected at startup instead (refusals.ts).

@@ -33,7 +33,8 @@ export class DropLog {
     const line = this.#unknownSenders.of(now, from)
     if (!line.ready(now)) return
     const why = `packets from ${from} are encrypted, but those of this node are not, or they use another protocol`
-    const advice = 'Compare totem.secauth, totem.crypto_* and totem.transport on both nodes.'
+    const advice =
+      'Check that both nodes run the same program; on daemons, compare totem.secauth, totem.crypto_* and totem.transport.'
     line.write(now, `rx: Packet version does not match: ${why}. ${advice}`)
   }
 }

@@ -151,7 +151,8 @@ export class SecuritySlots {
     const line = this.#unsealed.of(now, from)
     if (!line.ready(now)) return
     const why = `packets from ${from} are not encrypted, but those of this node are`
-    const advice = 'To join an unencrypted ring, set "secauth: off" on this node; otherwise encrypt on that one.'
+    const advice =
+      'Encrypt on that node, as corosync-node always does. A daemon joins an unencrypted ring with "secauth: off".'
     line.write(now, `Digest does not match: ${why}. ${advice}`)
   }
 

@@ -117,7 +117,7 @@ function cannotListen(place: string, cause: Error): Error {
 /** Rejects for an unusable file, so that a node can fail before it has disturbed the ring. */
 export async function checkSecretFiles(options: ListenOptions): Promise<void> {
   if (options.socket && process.platform === 'win32')
-    throw cannotListen(options.socket, new Error('Node.js has no Unix sockets on Windows; use listen.address'))
+    throw cannotListen(options.socket, new Error('Node.js has no Unix sockets on Windows; listen on TCP instead'))
   const network = networkSettingsOf(options)
   if (network !== undefined) await SecretFiles.read(network)
 }

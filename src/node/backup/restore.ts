@@ -4,6 +4,7 @@
 
 import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
+import type { Wording } from '../../base/program-wording.js'
 import { disk } from '../../base/sys/disk.js'
 import { commitRename, replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
 import { markUnfinished } from '../../base/sys/unfinished-files.js'
@@ -62,6 +63,7 @@ export interface RestoreTarget {
   readonly directory: string
   readonly nodeId: number
   readonly allowedLevel: number
+  readonly wording: Wording
   /** Gets the maps of the backup, which it may change, and when their cluster was restored (0: never). */
   readonly visitMaps: (maps: MapTable, restoredAt: number) => void
   /** Adds files to the folder that will become `directory`. */
@@ -76,7 +78,7 @@ export function restoreNode(path: string, target: RestoreTarget): Promise<Restor
 async function restoreContent(
   path: string,
   content: BackupContent,
-  { directory, nodeId, allowedLevel, visitMaps, addFiles }: RestoreTarget,
+  { directory, nodeId, allowedLevel, wording, visitMaps, addFiles }: RestoreTarget,
 ): Promise<RestoredNode> {
   // This timestamp is the new cluster id and the base of counter-floors.ts. The local clock may be behind that of the
   // node that took the backup.
@@ -89,7 +91,7 @@ async function restoreContent(
   })
   await withFileErrors(`cannot restore into ${directory}`, async () => {
     // rule: restore-needs-empty-folder
-    await checkEmpty(directory)
+    await checkEmpty(directory, wording)
     checkServices(path, services)
     for (const { name, saved } of replicas) {
       if (!isReplicaLevel(saved.featureLevel)) throw newerBackup(path, `the replica '${name}' has a later format`)
@@ -147,13 +149,13 @@ function restoredLevel(path: string, snapshots: readonly SavedSnapshot[], allowe
   throw new BackupError(CsError.VERSION, `cannot restore ${path}: ${reason}; remove ${HOLD_KEY} and ${HOLD_VARIABLE}`)
 }
 
-async function checkEmpty(directory: string): Promise<void> {
+async function checkEmpty(directory: string, wording: Wording): Promise<void> {
   const names = await disk.readdir(directory).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error
     return []
   })
   if (names.length === 0) return
-  const advice = 'stop the node and move that folder away first'
+  const advice = `to give that state up, stop the node and ${wording.discard('that folder')} first`
   throw new BackupError(CsError.EXIST, `cannot restore into ${directory}: it is not empty; ${advice}`)
 }
 

@@ -44,7 +44,13 @@ export async function startHealth(
   const { context } = cluster
   const log: LogSink = (level, _subsystem, message) =>
     level === 'notice' ? context.log(level, message) : context.alert(level, message)
-  const server = new StatusServer({ listen: statusListen, monitor, health: healthOf(cluster), log })
+  const server = new StatusServer({
+    listen: statusListen,
+    monitor,
+    health: healthOf(cluster),
+    log,
+    wording: context.wording,
+  })
   cluster.once('end', () => server.close())
   await server.listen()
 }

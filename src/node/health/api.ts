@@ -3,7 +3,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
-import { inProgramWording } from '../../base/program-wording.js'
+import type { Wording } from '../../base/program-wording.js'
 import { lazyModule } from '../../base/sys/lazy-module.js'
 import { ClusterError } from '../../connection/core/errors.js'
 import { checkWord } from '../../connection/core/validation/arguments.js'
@@ -65,6 +65,7 @@ export interface HealthSource {
   /** Why the node has stopped; undefined while it runs. */
   readonly endReason: string | undefined
   readonly isEmbedded?: boolean
+  readonly wording?: Wording
   /** Why no client can connect to this node's listener. */
   readonly listenerProblem?: string | undefined
   ring(): Promise<RingStanding>
@@ -205,12 +206,12 @@ export class Health {
       const { explainTopic } = await loadTopics()
       const { isEmbedded = false } = this.#source
       const explained = await this.#source.withClients(clients =>
-        explainTopic({ ...explainSession(clients), isEmbedded }, topic, options),
+        explainTopic({ ...explainSession(clients, '', this.#source.wording), isEmbedded }, topic, options),
       )
       const majority =
         topic === undefined || topic === 'quorum' ? explainMajority(await nodeReply(this.#source.ring())) : []
       const { text, json } = joinParts(explained, ...majority)
-      return { text: inProgramWording(text), json: { schema: EXPLAIN_SCHEMA, ...json } }
+      return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
     } finally {
       this.#explanations--
     }
@@ -234,7 +235,7 @@ export class Health {
       uncovered: this.#source.uncovered?.bind(this.#source),
     }
     const { text, json } = await this.#source.withClients(async clients =>
-      explainedHealth(await checkHealth(explainSession(clients), services, without)),
+      explainedHealth(await checkHealth(explainSession(clients, '', this.#source.wording), services, without)),
     )
     return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
   }
@@ -264,7 +265,7 @@ export class Health {
 }
 
 function checkOfAll(reasons: readonly string[]): HealthCheck {
-  return { isOk: reasons.length === 0, reasons: reasons.map(inProgramWording) }
+  return { isOk: reasons.length === 0, reasons }
 }
 
 function checkOf(reason: string | undefined): HealthCheck {

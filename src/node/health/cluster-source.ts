@@ -1,6 +1,7 @@
 // The facts about the node of a cluster handle, for `cluster.health`. In: the handle, and the monitor of an embedded
 // engine. Out: the ring and the replicas as they are now. Nothing is kept between calls, because the node list changes.
 
+import type { Wording } from '../../base/program-wording.js'
 import { FeatureKey } from '../../connection/core/context.js'
 import { ConnectionLostError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
@@ -57,6 +58,10 @@ export class ClusterHealthSource implements HealthSource {
 
   get strictness(): Strictness {
     return this.#cluster.context
+  }
+
+  get wording(): Wording {
+    return this.#cluster.context.wording
   }
 
   get isStopping(): boolean {

@@ -9,7 +9,7 @@ import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import type { LogSink } from '../../base/log-types.js'
 import { printableJson } from '../../base/printable.js'
-import { inProgramWording } from '../../base/program-wording.js'
+import type { Wording } from '../../base/program-wording.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
 import { settledWithin } from '../../connection/core/validation/wait-options.js'
 import type { StatusListen } from '../../engine/config/status.js'
@@ -53,6 +53,7 @@ export interface StatusServerOptions {
   readonly log: LogSink
   readonly monitor: NodeMonitor
   readonly health: Health
+  readonly wording?: Wording
   /** Fetches the availability manager's report, and rejects if there is none. Undefined if the manager is disabled. */
   readonly availability?: (() => Promise<object>) | undefined
 }
@@ -260,8 +261,8 @@ export class StatusServer {
   async #readStatus(): Promise<object> {
     const changes = this.#options.monitor.records.map(record => ({
       time: record.time,
-      summary: inProgramWording(membershipSentence(record)),
-      evidence: membershipEvidence(record).map(inProgramWording),
+      summary: membershipSentence(record, this.#options.wording),
+      evidence: membershipEvidence(record),
     }))
     const availability = this.#options.availability !== undefined
     const node = await this.#options.monitor.snapshot()

@@ -2,6 +2,7 @@
 // node repeats its request until it gets `welcome` or `refused`, so no reply has to be reliable.
 
 import { CsError } from '../../base/cs-errors.js'
+import { OTHER_CLUSTER } from '../../base/wire/released-sentences.js'
 import { ClusterError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import type { PeerControl } from '../../connection/core/peer-control.js'
@@ -17,7 +18,6 @@ import type { ClusterSettings } from './settings.js'
 
 /** A member adds at most this many nodes at a time. Further requests get `wait`. */
 const ADDING_MAX = 8
-const OTHER_CLUSTER = 'its state directory belongs to another cluster'
 const OTHERS_JOIN = 'other nodes are joining'
 
 type JoinRequest = MessageOfKind<'join'>
@@ -73,7 +73,8 @@ export class Admission {
     if (!editor.hasMajority && !editor.canCommit) return wait(join, `node ${this.#cluster.nodeId} has no majority`)
     const wasRemoved = list.removed.includes(join.nodeId)
     if (wasRemoved && !join.rejoin) return { ...refused(join, ''), wasRemoved }
-    if (!isAuthenticated) return refused(join, 'the cluster has no encryption, so a member must call addNode first')
+    if (!isAuthenticated)
+      return refused(join, `the cluster has no encryption, so ${this.#cluster.context.wording.addNode} first`)
     if (this.#adding.size >= ADDING_MAX) return wait(join, OTHERS_JOIN)
     const { version } = list.id
     return join.version === version ? 'add' : { ...wait(join, 'the node list has changed'), version }
@@ -92,7 +93,10 @@ export class Admission {
     const standing = this.#standingOf(source, join)
     if (standing.kind !== 'retired') return wait(join, 'the node list has changed')
     gossip.logRetiredHost(this.#cluster.context.timers.now(), join.nodeId, source, standing.address)
-    return (isCurrent ? refused : wait)(join, retiredReason(join.nodeId, standing.address))
+    return (isCurrent ? refused : wait)(
+      join,
+      retiredReason(join.nodeId, standing.address, this.#cluster.context.wording),
+    )
   }
 
   /** Finds the node by its id or, if the request has none, by its address. */

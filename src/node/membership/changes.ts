@@ -98,7 +98,9 @@ function added(list: NodeList, node: ClusterMember, present: readonly number[], 
   const known = findNode(list, nodeId)
   if (known !== undefined && !known.isLeaving) {
     if (known.address !== address) {
-      throw refusal(CsError.EXIST, `node ${nodeId} exists at ${known.address}; setNodeAddress changes its address`)
+      const advice =
+        "'corosync-services node set-address' changes its address, as does setNodeAddress in an application"
+      throw refusal(CsError.EXIST, `node ${nodeId} exists at ${known.address}; ${advice}`)
     }
     if (known.sharedState === entry.sharedState && (name === undefined || name === known.name)) return undefined
     throw refusal(CsError.EXIST, `node ${nodeId} exists with another name or sharedState; remove it first`)

@@ -103,6 +103,7 @@ export class MembershipDriver {
       joined,
       isAuthenticated,
       hasFolder: setup.folder !== undefined,
+      wording: cluster.context.wording,
       output: this.#output,
     })
     const limits = { nodeIdMax, ownAddress: peers.addressOf(nodeId) ?? '' }
@@ -231,7 +232,7 @@ export class MembershipDriver {
     const { nodeId, context } = this.#cluster
     const [name, address] = [findNode(this.gossip.list, nodeId)?.address, this.#setup.peers.addressOf(nodeId)]
     const state = `This node runs at ${address}, but stays listed as ${name}, which does not lead to this host`
-    context.log('warning', `${state}. Update that name, or call setNodeAddress(${nodeId}, '${address}').`)
+    context.log('warning', `${state}. Update that name, or ${context.wording.setAddress(nodeId, `${address}`)}.`)
   }
 
   #logDifferences(): void {
@@ -240,7 +241,7 @@ export class MembershipDriver {
     const { context } = this.#cluster
     if (describeList(list) !== describeList(given)) {
       const lists = `The stored node list (${describeList(list)}) wins over the given one (${describeList(given)}).`
-      context.log('notice', `${lists} A higher totem.config_version would override it.`)
+      context.log('notice', `${lists} ${context.wording.overrideStoredList}.`)
     }
     for (const { nodeId, address } of given.nodes) {
       const node = findNode(list, nodeId)
@@ -262,6 +263,7 @@ export class MembershipDriver {
   }
 
   get #output(): GossipOutput {
+    const { wording } = this.#cluster.context
     const { peers, port, stop } = this.#setup
     const seeds = new Seeds(this.#setup.seeds)
     const names = new RecentNames(() => this.#now)
@@ -300,13 +302,13 @@ export class MembershipDriver {
           stop(exclusion)
         })
       },
-      superseded: by => stopAtOnce(supersededError(this.#cluster.nodeId, by, this.#setup.folder)),
-      retired: address => stopAtOnce(retiredError(this.#cluster.nodeId, escapeControls(address))),
+      superseded: by => stopAtOnce(supersededError(this.#cluster.nodeId, by, this.#setup.folder, wording)),
+      retired: address => stopAtOnce(retiredError(this.#cluster.nodeId, escapeControls(address), wording)),
       admit: address => peers.answered(address, true),
-      outnumbered: fault => stopAtOnce(otherNameError(this.#cluster.nodeId, fault)),
+      outnumbered: fault => stopAtOnce(otherNameError(this.#cluster.nodeId, fault, wording)),
       inMinority: fault => {
         const decide = (isQuorate: boolean): void => {
-          if (isQuorate && !this.editor.hasMajority) stopAtOnce(otherNameError(this.#cluster.nodeId, fault))
+          if (isQuorate && !this.editor.hasMajority) stopAtOnce(otherNameError(this.#cluster.nodeId, fault, wording))
         }
         // It rejects only if the node is closed.
         this.#setup.isQuorate().then(decide, () => {})

@@ -1,6 +1,7 @@
 // The error of a node that is not in its cluster's node list, or whose disk has been replaced.
 
 import { CsError } from '../../base/cs-errors.js'
+import type { Wording } from '../../base/program-wording.js'
 import { ClusterError, keepErrorNames } from '../../connection/core/errors.js'
 
 /**
@@ -28,33 +29,36 @@ export class NotAMemberError extends ClusterError {
 }
 keepErrorNames({ NotAMemberError })
 
-export function supersededError(nodeId: number, by: number, folder: string | undefined): NotAMemberError {
+export function supersededError(
+  nodeId: number,
+  by: number,
+  folder: string | undefined,
+  wording: Wording,
+): NotAMemberError {
   const message =
     `the disk of this host is superseded: node ${by} reports that another disk has replaced it as node ${nodeId}, ` +
-    `so the state in ${folder} is outdated. To use this host again, move that folder away, and add it ` +
-    'as a new node with joinCluster. Only if all other nodes are lost, start it alone and call forceRecovery'
+    `so the state in ${folder} is outdated. To use this host again, ${wording.setAside}, and ` +
+    `${wording.addAsNewNode}. Only if all other nodes are lost, start it alone and ${wording.forceRecovery}`
   return replacedError(nodeId, message)
 }
 
-export function retiredError(nodeId: number, address: string): NotAMemberError {
-  return replacedError(nodeId, retiredReason(nodeId, address))
+export function retiredError(nodeId: number, address: string, wording: Wording): NotAMemberError {
+  return replacedError(nodeId, retiredReason(nodeId, address, wording))
 }
 
-export function retiredReason(nodeId: number, address: string): string {
+export function retiredReason(nodeId: number, address: string, wording: Wording): string {
   return (
     `the address ${address} is retired for node ${nodeId}, which has moved to another host, and this host lacks the ` +
-    `state of the cluster. If it is to be node ${nodeId} again, stop that node, and call ` +
-    `setNodeAddress(${nodeId}, '${address}') on a member. Otherwise add it as a new node with joinCluster, without an id`
+    `state of the cluster. If it is to be node ${nodeId} again, stop that node, and ` +
+    `${wording.setAddress(nodeId, address)}. Otherwise ${wording.addAsNewNode}`
   )
 }
 
 /** `fault` says which peer has another name. */
-export function otherNameError(nodeId: number, fault: string): NotAMemberError {
+export function otherNameError(nodeId: number, fault: string, wording: Wording): NotAMemberError {
   const message =
     `${fault}, and must not continue without a majority of its own cluster. ` +
-    'Give one of the clusters other addresses or another port. ' +
-    'Give a node the clusterName of its peers only if it is a real member, because it then gets their data. ' +
-    'To rename a cluster, stop all its nodes first'
+    `Give one of the clusters other addresses or another port. ${wording.otherClusterName}`
   return replacedError(nodeId, message, false)
 }
 

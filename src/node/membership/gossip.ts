@@ -2,6 +2,7 @@
 // committed lists, messages of peers, ring changes, and the time. Out: messages, the nodes for the engine, and what to
 // store. It changes no list itself (changes.ts), and knows no sockets, keys or files.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { nodesInWords } from '../../connection/core/members.js'
 import { countVoters, majorityOf } from '../../replication/consensus/voters.js'
 import type { RecordedDirectories } from '../../replication/machine/types.js'
@@ -129,6 +130,7 @@ export interface GossipOptions {
   readonly isAuthenticated: boolean
   /** False if the node keeps its state in memory only. */
   readonly hasFolder: boolean
+  readonly wording?: Wording
   readonly output: GossipOutput
 }
 
@@ -165,7 +167,7 @@ export class ListGossip {
   #doubtsUntil: number | undefined
 
   constructor(options: GossipOptions) {
-    const { nodeId, given, stored, joined, hasFolder, output } = options
+    const { nodeId, given, stored, joined, hasFolder, wording = LIBRARY_WORDING, output } = options
     this.#options = options
     this.#names = new ClusterNames(nodeId, options.clusterName, options.run)
     // rule: stored-list-wins
@@ -178,7 +180,7 @@ export class ListGossip {
     const addresses = new GivenAddresses(nodeId, given.nodes, isStoredNewer ? stored.given : undefined)
     const warn = (message: string): void => output.log('warning', message)
     this.#addresses = addresses
-    this.#retiredHosts = new RetiredHosts({ addresses, hasFolder, resolve: output.resolve, warn })
+    this.#retiredHosts = new RetiredHosts({ addresses, hasFolder, resolve: output.resolve, warn, wording })
   }
 
   get list(): NodeList {

@@ -7,6 +7,8 @@ import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { CsError } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
+import type { Wording } from '../../base/program-wording.js'
+import { refusalCodeOf } from '../../base/wire/released-sentences.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../../connection/core/errors.js'
 import { settledWithin } from '../../connection/core/validation/wait-options.js'
 import { parseIp } from '../../engine/config/ip.js'
@@ -28,6 +30,7 @@ const QUIET_WAIT_MS = 2000
 export interface JoinAttempt
   extends Pick<MessageOfKind<'join'>, 'clusterId' | 'nodeId' | 'name' | 'sharedState' | 'rejoin'> {
   readonly hasState: boolean
+  readonly wording: Wording
   /** The name under which this node has its state, if any. A member with another one is ignored. */
   readonly clusterName?: string | undefined
   readonly members: readonly string[]
@@ -58,11 +61,11 @@ export interface Welcome {
  * Rejects with WaitTimeoutError, whose message has the last reason, if no member admits or refuses the node in time.
  */
 export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
-  const { members, port, waitMs, signal, ringKey } = attempt
+  const { members, port, waitMs, signal, ringKey, wording } = attempt
   const start = performance.now()
   const isLate = (): boolean => performance.now() - start >= waitMs()
   const request = new JoinRequest(attempt)
-  const advice = `check that all nodes run a release with joinCluster, on UDP port ${port}, ${ringKey ? 'with the same key' : 'without encryption'}`
+  const advice = `check that all nodes run a release with ${wording.nameOf('joinCluster')}, on UDP port ${port}, ${ringKey ? 'with the same key' : 'without encryption'}`
   let reason: string | undefined
   // Lookups run beside the requests, so that a slow one delays no other member.
   const names = members.filter(member => parseIp(member) === undefined)
@@ -194,7 +197,10 @@ class JoinRequest {
     if (reply.kind === 'wait') return escapeControls(reply.reason)
     if (reply.kind === 'refused') {
       if (reply.wasRemoved) throw new NotAMemberError(reply.nodeId, true)
-      throw new ClusterError(CsError.ACCESS, `the cluster has refused this node: ${escapeControls(reply.reason)}`)
+      const refusal = `the cluster has refused this node: ${escapeControls(reply.reason)}`
+      const advice =
+        refusalCodeOf(reply.reason) === 'other_cluster' ? `. ${this.#attempt.wording.otherClusterDisk}` : ''
+      throw new ClusterError(CsError.ACCESS, refusal + advice)
     }
     const { nodeId, list } = reply
     if (findNode(list, nodeId) === undefined) return 'the reply is invalid'

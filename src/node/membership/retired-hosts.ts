@@ -4,6 +4,7 @@
 // Example: host 4 has replaced host 3, which is reinstalled with its old settings. Its disk is in no log, so it is not
 // superseded (disks.ts). The members would follow it whenever host 4 is not in their ring, as after their own restart.
 
+import type { Wording } from '../../base/program-wording.js'
 import { type DiskReport, reportIn } from './disks.js'
 import type { GivenAddresses } from './given-addresses.js'
 import type { MessageOfKind } from './messages.js'
@@ -25,6 +26,7 @@ export interface RetiredHostParts {
   /** A node that keeps its state in memory refuses no host: in its cluster, every start is one without a disk. */
   readonly hasFolder: boolean
   readonly resolve: Resolve
+  readonly wording: Wording
   readonly warn: (message: string) => void
 }
 
@@ -73,7 +75,7 @@ export class RetiredHosts {
     if (this.#loggedAt.has(key)) return
     this.#loggedAt.set(key, now)
     const cause = `it lacks the state of the cluster, and the address ${address} is retired for that node`
-    const advice = `Stop that host, or call setNodeAddress(${nodeId}, '${address}') if it is to be node ${nodeId} again`
+    const advice = `Stop that host, or ${this.#parts.wording.setAddress(nodeId, address)} if it is to be node ${nodeId} again`
     this.#parts.warn(`Node ${nodeId} at ${source} is refused: ${cause}. ${advice}.`)
   }
 }

@@ -4,6 +4,7 @@
 
 import { hostname } from 'node:os'
 import { CsError } from '../../base/cs-errors.js'
+import { wordingFor } from '../../base/program-wording.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../../connection/core/errors.js'
 import { ArgumentError, checkBoolean, checkWhole } from '../../connection/core/validation/arguments.js'
 import { STRICT } from '../../connection/core/validation/ignored-input.js'
@@ -105,7 +106,7 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
   return launchNode({ ...start, config }, joined).catch(error => {
     if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
       const id = welcome.nodeId
-      error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
+      error.message += ` (the cluster lists this node as node ${id}: join again, or ${wordingFor(options).removeNode(id)})`
     }
     throw error
   })
@@ -122,6 +123,7 @@ async function admission(
   const mayStartAlone = stored !== undefined && stored.removedAt === undefined
   const waitMs = options.waitMs ?? WAIT_MS
   const encryption = checkEncryption(options.encryption, STRICT)
+  const wording = wordingFor(options)
   let mustWait = false
   try {
     return await requestJoin({
@@ -135,8 +137,9 @@ async function admission(
       name: options.name ?? undefined,
       sharedState: options.sharedState !== false,
       rejoin,
-      ringKey: readRingKey(encryption, 'key'),
-      nextKey: readRingKey(encryption, 'nextKey'),
+      wording,
+      ringKey: readRingKey(encryption, 'key', wording),
+      nextKey: readRingKey(encryption, 'nextKey', wording),
       checkHosts: encryption === undefined && options.encryption !== false ? checkLoopback : undefined,
       waitMs: () => (mayStartAlone && !mustWait ? Math.min(waitMs, RESTART_WAIT_MS) : waitMs),
       mustWait: () => {
@@ -189,21 +192,18 @@ async function hasReplicas({ stateDir, memoryOnly }: JoinClusterOptions, nodeId:
   return awaitFolderAtStart(stateDir, hasStoredState(stateDir, nodeId))
 }
 
-async function findStored({
-  stateDir,
-  memoryOnly,
-  nodeId,
-  address,
-  port,
-}: JoinClusterOptions): Promise<StoredNode | undefined> {
+async function findStored(options: JoinClusterOptions): Promise<StoredNode | undefined> {
+  const { stateDir, memoryOnly, nodeId, address, port } = options
+  const { nameOf } = wordingFor(options)
+  const option = nameOf('stateDir')
   if (!stateDir || memoryOnly === true) return undefined
   let found: readonly StoredNode[]
   try {
     found = await awaitFolderAtStart(stateDir, storedNodes(stateDir, nodeId ?? undefined))
   } catch (error) {
     if (error instanceof ClusterError) throw error
-    const advice = 'create the directory or mount its volume, or pass another stateDir'
-    throw new EngineError(`cannot read stateDir '${stateDir}': ${advice}. ${(error as Error).message}`, {
+    const advice = `create the directory or mount its volume, or pass another ${option}`
+    throw new EngineError(`cannot read ${option} '${stateDir}': ${advice}. ${(error as Error).message}`, {
       cause: error,
     })
   }
@@ -216,8 +216,8 @@ async function findStored({
   const { nodeId: first } = candidates[0]!
   const advice = candidates.every(node => node.nodeId === first)
     ? `move the folders services-*-${first} of other cluster names or ports out of it`
-    : 'pass nodeId, or give each node its own directory'
-  throw new ClusterError(CsError.INVALID_PARAM, `stateDir '${stateDir}' has the state of nodes ${ids}: ${advice}`)
+    : `pass ${nameOf('nodeId')}, or give each node its own ${option}`
+  throw new ClusterError(CsError.INVALID_PARAM, `${option} '${stateDir}' has the state of nodes ${ids}: ${advice}`)
 }
 
 // Chooses the address or host name under which a node of `joinCluster` runs, if its options have none. In: the address

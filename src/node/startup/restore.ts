@@ -2,6 +2,7 @@
 // node will start. Out: its state directory (../backup/restore.ts) with its node list, and the marker of its host.
 
 import { CsError } from '../../base/cs-errors.js'
+import { wordingFor } from '../../base/program-wording.js'
 import { disk } from '../../base/sys/disk.js'
 import { wrongArgument } from '../../connection/core/validation/arguments.js'
 import { checkOptions } from '../../connection/core/validation/options.js'
@@ -69,6 +70,7 @@ export async function restoreOnHost(path: string, options: StartOptions, restore
   let nodes: RestoreInfo['nodes']
   const restored = await restoreNode(path, {
     directory: folder,
+    wording: wordingFor(options),
     nodeId,
     allowedLevel: configuredLevel(configuration),
     visitMaps: (maps, restoredAt) => {

@@ -4,6 +4,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
+import { type Audience, wordingFor } from '../../base/program-wording.js'
 import { availableMemory } from '../../base/sys/available-memory.js'
 import { native } from '../../base/sys/native.js'
 import { isNodeJs } from '../../base/sys/runtime.js'
@@ -149,6 +150,8 @@ export interface StartOptions {
   readonly strict?: boolean
   /** @internal Sets `totem.fast_path: no` on this node only, even if it gets its configuration from the cluster. */
   readonly withoutFastPath?: boolean
+  /** @internal Whose options and commands the advice in messages names. */
+  readonly audience?: Audience
 }
 
 export { ConfigurationError }
@@ -189,6 +192,7 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
     ...setupOf(configuration, options),
     hostReport: hostReportOf(marker, applications),
     servicesFolder: folder,
+    audience: options.audience,
     startsIsolated,
     names: startsIsolated ? nameSetupOf(configuration) : undefined,
   }
@@ -242,10 +246,10 @@ export async function launchNode(options: StartOptions, joined: JoinedList | und
 }
 
 /** Passes the records of the chosen levels to the `log` option, if there is one. */
-export function logOf(options: Pick<StartOptions, 'log' | 'logLevel'>): (record: LogRecord) => void {
+export function logOf(options: Pick<StartOptions, 'log' | 'logLevel' | 'audience'>): (record: LogRecord) => void {
   const rank = levelRank(options.logLevel ?? 'info')
   return record => {
-    const adapted = applicationRecord(record)
+    const adapted = applicationRecord(record, wordingFor(options))
     if (levelRank(adapted.level) <= rank) options.log?.(adapted)
   }
 }
@@ -303,12 +307,13 @@ function stateDirOf(configuration: Configuration, { config, stateDir }: StartOpt
 function withStateDirAdvice(error: unknown, configuration: Configuration, options: StartOptions): unknown {
   const failure = ringIdFailureOf(error)
   if (!(error instanceof EngineError) || failure === undefined) return error
-  const setting = typeof options.stateDir === 'string' ? 'stateDir' : 'the default of stateDir (system.state_dir)'
+  const option = wordingFor(options).nameOf('stateDir')
+  const setting = typeof options.stateDir === 'string' ? option : 'the default of stateDir (system.state_dir)'
   const [fault, remedy] =
     failure.systemCode === 'ENOENT'
       ? ['does not exist', 'create the directory or mount its volume']
       : ['is not a writable directory', 'check its type, permissions and free space']
-  const advice = `${setting} '${stateDirOf(configuration, options)}' ${fault}: ${remedy}, or pass another stateDir`
+  const advice = `${setting} '${stateDirOf(configuration, options)}' ${fault}: ${remedy}, or pass another ${option}`
   // Why the native engine did not run is irrelevant here.
   const { message } = error.cause instanceof EngineError ? error.cause : error
   return new EngineError(`${advice}. ${message}`, { cause: error })
@@ -401,7 +406,7 @@ async function startInline(start: Start): Promise<Cluster> {
 }
 
 async function onRing(
-  { log }: Start,
+  { log, setup }: Start,
   recording: EngineRecording | undefined,
   attach: (listener: EngineListener) => EngineConnection,
 ): Promise<Cluster> {
@@ -421,6 +426,7 @@ async function onRing(
     }
   })
   cluster.context.logger = log
+  cluster.context.wording = wordingFor(setup)
   cluster.context.hasRingThread = connection instanceof WorkerConnection
   cluster.context.nodePauses = connection?.pauses
   healthSourceOf(cluster).monitor = connection?.monitor
@@ -449,6 +455,7 @@ export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   maxQueuedBytes: checkAmount,
   strict: checkBoolean,
   withoutFastPath: checkBoolean,
+  audience: unchecked,
 }
 const START_CHECKS: OptionChecks<StartOptions> = { config: unchecked, ...NODE_CHECKS }
 
@@ -520,6 +527,7 @@ export async function startConfiguration(
   log: (record: LogRecord) => void,
 ): Promise<Configuration> {
   const strictness = strictnessOf(options)
+  const wording = wordingFor(options)
   const encryption = checkEncryption(options.encryption, strictness, typeof options.config === 'string')
   const config = encryption === undefined ? options.config : encryptedDescription(options.config, encryption)
   const described = typeof config !== 'string'
@@ -537,6 +545,7 @@ export async function startConfiguration(
       host: described ? await hostOf(config, warn) : await resolveHost(path, warn),
       environment: process.env,
       withoutWireAdvice: described,
+      wording,
       prefersLiveNames: true,
       // A description never takes the key of this host's daemon by default.
       withoutDefaultEncryption:
@@ -557,7 +566,8 @@ export async function startConfiguration(
     ...inFile(path, misplaced.problems),
     ...(result.ok ? result.configuration.refusals : result.problems),
   ]
-  if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
+  if (!result.ok || problems.length > 0)
+    throw new ConfigurationError(wording.hasConfigKeys ? problems : problems.map(withoutPlace))
   const hasLog = typeof options.log === 'function'
   const encryptionFields = { paths: misplaced.paths, areReported: !hasLog && !strictness.isStrict }
   reportUnknownFields(options, Object.keys(START_CHECKS), strictness, encryptionFields)
@@ -566,7 +576,7 @@ export async function startConfiguration(
   for (const message of [...misplaced.warnings, ...unlogged, ...(weakKey === undefined ? [] : [weakKey])]) {
     alert(options, log, message)
   }
-  return encryption === undefined ? result.configuration : withNextKey(result.configuration, encryption, warn)
+  return encryption === undefined ? result.configuration : withNextKey(result.configuration, encryption, warn, wording)
 }
 
 /** Removes the warnings about unknown keys, which have already been emitted as process warnings. */
@@ -589,6 +599,11 @@ function describedText(config: NodeDescription): string {
     const { problems } = findMisplacedEncryption({ config: { totem: config.totem } }, undefined)
     throw problems.length === 0 ? error : new ConfigurationError(inFile(DESCRIPTION_FILE, problems))
   }
+}
+
+/** A key and a line mean nothing to a user who has never seen the generated configuration. */
+function withoutPlace({ key: _, ...problem }: ConfigProblem): ConfigProblem {
+  return { ...problem, line: 0, column: 0 }
 }
 
 function inFile(file: string, problems: MisplacedEncryption['problems']): ConfigProblem[] {

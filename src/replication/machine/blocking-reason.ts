@@ -1,5 +1,6 @@
 // Explains to an operator why majority replicas cannot commit, and what to do about it.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { BLOCKING_PHRASES } from '../../base/wire/released-sentences.js'
 import { nodesInWords } from '../../connection/core/members.js'
 import type { BlockingReason } from '../consensus/election/input.js'
@@ -35,8 +36,7 @@ interface BlockingAdvice {
   readonly recoveryHint?: string | undefined
   /** For a service in which one of two nodes does not continue alone. */
   readonly loneNodeAdvice?: string | undefined
-  /** Adapts the text to the settings that the program offers. */
-  readonly reword?: ((text: string) => string) | undefined
+  readonly wording?: Wording | undefined
   /** The nodes of the ring. */
   readonly ring: readonly number[]
   /** The advice while the other nodes keep this node out of their ring. */
@@ -82,11 +82,17 @@ export function toBlockingReason(
   const isLone = ring.length === 1 && nodes.length === 1 && !ring.includes(nodes[0]!) && keptOut === undefined
   const reason = stored ? unopened(nodes, stored) : textOf(kind, nodes, advice)
   const text = isLone && loneNodeAdvice !== undefined ? `${reason}. ${loneNodeAdvice}` : reason
-  return { kind, nodes, text: advice.reword?.(text) ?? text }
+  return { kind, nodes, text }
 }
 
 function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: BlockingAdvice): string {
-  const { recoveryHint = 'call forceRecovery()', replicas, isConfigurable, isOutOfSync } = advice
+  const {
+    recoveryHint = 'call forceRecovery()',
+    wording = LIBRARY_WORDING,
+    replicas,
+    isConfigurable,
+    isOutOfSync,
+  } = advice
   // The missing nodes are running, so any advice to start, remove or override them would be wrong.
   if (advice.keptOut !== undefined && (kind === 'quorum' || nodes.some(node => !advice.ring.includes(node))))
     return advice.keptOut
@@ -102,14 +108,15 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       const fact = isOutOfSync
         ? `${list} may have continued alone and have later writes`
         : `more than half of the voters must hold the state, and ${list} ${nodes.length === 1 ? 'does' : 'do'} not`
+      const mayDropVoter = isConfigurable && wording.hasConfigKeys
       const steps = [
         ...(absent.length > 0 ? [startAdvice(absent, advice)] : []),
         ...(present.length > 0
           ? [`check whether the process on ${nodesInWords(present)} is blocked or still receiving it`]
           : []),
-        ...(isConfigurable ? [`or give ${them} shared_state: no`] : []),
+        ...(mayDropVoter ? [`or give ${them} shared_state: no`] : []),
       ]
-      const mayLackServer = isConfigurable && absent.some(node => advice.ring.includes(node))
+      const mayLackServer = mayDropVoter && absent.some(node => advice.ring.includes(node))
       const server = mayLackServer ? ". Beside a daemon, 'corosync-services serve' holds the built-in services" : ''
       return `${fact}: ${steps.join(', ')}${server}`
     }
@@ -125,16 +132,16 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     }
     case 'nodes':
       if (advice.isRestored) {
-        return `a restored backup starts only when all listed nodes run, and ${list} ${nodes.length === 1 ? 'does' : 'do'} not: ${remedy}, or restart the others with a node list without ${them}`
+        return `a restored backup starts only when all listed nodes run, and ${list} ${nodes.length === 1 ? 'does' : 'do'} not: ${remedy}, or restart the others with ${wording.hasConfigKeys ? 'a node list' : '--nodes'} without ${them}`
       }
       if (advice.isDefeated) {
         return `this node's state has lost a merge, and ${list} may have the winner's: ${remedy}${absent.length > 0 ? `; to continue with this state instead, ${recoveryHint}` : ''}`
       }
-      return `no replica here has a state (normal at a first start), and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
+      return `no replica here has a state (normal at a first start), and ${list} may have one: ${remedy}${isConfigurable ? wording.omitNodes(them) : ''}`
     case 'unread':
       return (
-        `${list} ${has} a state directory that ${BLOCKING_PHRASES.unread}: start the coordination server ` +
-        '(corosync-services serve) or the application there with that directory, or see its log for why it cannot ' +
+        `${list} ${has} a state directory that ${BLOCKING_PHRASES.unread}: start ${wording.replicaProcess} ` +
+        'there with that directory, or see its log for why it cannot ' +
         `open it; to give up what is stored there, ${recoveryHint}`
       )
     case 'states':
@@ -142,7 +149,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     case 'diverged':
       return (
         `the committed histories of ${list} differ, and no majority of the voters agrees: start any absent voter; ` +
-        `otherwise make a backup of each node, stop the nodes whose state you do not want, move their directories away, and ${recoveryHint}`
+        `otherwise make a backup of each node, stop the nodes whose state you do not want, ${wording.discard('their directories', 'their hosts')}, and ${recoveryHint}`
       )
     case 'witness':
       return `only a witness knows of the last commands, and ${list} may have had them: ${remedy}`
@@ -153,7 +160,7 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
     case 'replaced':
       return `the directory was damaged on ${list}, and no other replica has the state: restore a backup, or ${recoveryHint}`
     case 'restored':
-      return `a backup was restored, but ${list} still ${has} the state of the old cluster: move the old directories away`
+      return `a backup was restored, but ${list} still ${has} the state of the old cluster: stop each such node, and ${wording.discard('its old directory', 'its host')}`
     case 'quorum':
       if (!advice.hasPrimary) return 'the cluster has no quorum'
       if (advice.outrankedBy?.length) {

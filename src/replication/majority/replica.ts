@@ -2,6 +2,7 @@
 // connects the consensus core (../consensus/core.ts) to the application's state machine (../machine/queue.ts). In:
 // events of a group with safe delivery, and commands. Out: messages to send, and results. It knows no groups or clocks.
 
+import type { Wording } from '../../base/program-wording.js'
 import { SequenceMap } from '../../base/sequence-map.js'
 import { earlyKindOf } from '../../base/wire/cpg-safety-ipc.js'
 import { BLOCKING_PHRASES } from '../../base/wire/released-sentences.js'
@@ -94,8 +95,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly recoveryHint?: string | undefined
   /** Added to the blocking reason while the other of two voters is not in the ring. */
   readonly loneNodeAdvice?: string | undefined
-  /** Adapts the text of a blocking reason to the settings that the program offers. */
-  readonly reword?: ((text: string) => string) | undefined
+  readonly wording?: Wording
   /** Has advice for the operator while the other nodes keep this node out. */
   readonly keptOut?: { readonly advice: string | undefined }
   /** Set for a coordination service. */
@@ -347,7 +347,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const reason = toBlockingReason(blockingReason, {
       recoveryHint,
       loneNodeAdvice: this.#options.loneNodeAdvice,
-      reword: this.#options.reword,
+      wording: this.#options.wording,
       ring: this.#ringNodes,
       diskError: this.#diskFailure?.message,
       keptOut: this.#options.keptOut?.advice,
@@ -1042,7 +1042,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#halted =
       reason === 'outdated' && service === undefined && isVersioned(level)
         ? versionError(machineVersionOf(level), versions?.supported ?? 0)
-        : haltError(reason, directory !== undefined)
+        : haltError(reason, directory !== undefined, this.#options.wording)
   }
 
   violated(error: Error): void {

@@ -27,7 +27,8 @@ import type { NodeVersion, UpgradeState } from '../machine/types.js'
 /** All releases that do not report their version have this one. */
 const UNREPORTED_VERSION = '0.1.0'
 export const UNKNOWN_VERSION = 'unknown'
-const FINALIZE_HINT = 'finalize the upgrade (corosync-services --finalize-upgrade, or cluster.finalizeUpgrade())'
+const FINALIZE_HINT =
+  'finalize the upgrade (corosync-services --finalize-upgrade; in an application, cluster.finalizeUpgrade())'
 const FINALIZE_REPLICA_HINT = 'call finalizeUpgrade() of the replica or of the cluster'
 
 export function upgradeState(core: ConsensusCore): UpgradeState | undefined {

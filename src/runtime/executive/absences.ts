@@ -3,6 +3,7 @@
 // links. Out: one line per node and reason. Hosts that are simply down are not reported.
 
 import type { LogSink } from '../../base/log-types.js'
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { transportInForce } from '../../engine/config/transport-in-force.js'
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'
 import { explainAbsence } from '../observe/explain-joining.js'
@@ -26,6 +27,7 @@ const UNKNOWN_SENDERS_MAX = 16
 
 export interface AbsencesOptions {
   readonly nodeId: number
+  readonly wording?: Wording
   readonly transport: Pick<RingTransport, 'readings' | 'refusals' | 'addressesOf'>
   readonly map: Pick<LiveMap, 'get' | 'getString' | 'keys'>
   readonly members: () => readonly number[]
@@ -154,6 +156,7 @@ export class Absences implements LoopWorker {
       refusals,
       transport: transportInForce(map.getString('totem.transport'), map.getString('runtime.totem.wire')),
       hostAnswers: true,
+      wording: this.#options.wording,
       mtu,
     })
     const told = this.#absent.get(nodeId)?.told
@@ -176,11 +179,9 @@ export class Absences implements LoopWorker {
       if (since === undefined || now - since < ABSENCE_REPORT_MS) continue
       this.#unknownSenders.set(from, undefined)
       const who = nodeId === undefined ? 'A node' : `Node ${nodeId}`
-      this.#options.log(
-        'warning',
-        'TOTEM',
-        `${who} at ${from} sends packets, but is missing from the nodelist of this node: compare the nodelist on both nodes.`,
-      )
+      const { log, wording = LIBRARY_WORDING } = this.#options
+      const fact = `${who} at ${from} sends packets, but is missing from the node list of this node`
+      log('warning', 'TOTEM', `${fact}: compare ${wording.nodeLists} on both nodes.`)
     }
   }
 

@@ -4,6 +4,7 @@
 // exit are in docs/internals/runtime.md.
 
 import { earlier } from '../../base/deadlines.js'
+import { wordingFor } from '../../base/program-wording.js'
 import { isPortableEngine } from '../../base/sys/engine-choice.js'
 import { optimiseSooner, preferQuickCompiler, prepareQuickCompiler } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
@@ -111,7 +112,7 @@ export class Executive {
       inspectionWanted: () => main.tell({ type: 'inspectHost' }),
     })
     this.#reconfiguration = this.#createReconfiguration(setup, map)
-    this.#explanations = this.#createExplanations(setup.nodeId)
+    this.#explanations = this.#createExplanations(setup)
     this.#mtu = new MtuWatch({
       setup,
       transport: this.#loop.transport,
@@ -136,6 +137,7 @@ export class Executive {
     this.#loop.transport.publish(map)
     this.#absences = new Absences({
       nodeId: setup.nodeId,
+      wording: wordingFor(setup),
       transport: this.#loop.transport,
       map,
       members: () => this.#node.ring.members,
@@ -276,9 +278,10 @@ export class Executive {
     })
   }
 
-  #createExplanations(nodeId: number): Explanations {
+  #createExplanations(setup: ExecutiveSetup): Explanations {
     return new Explanations({
-      nodeId,
+      nodeId: setup.nodeId,
+      wording: wordingFor(setup),
       transport: this.#loop.transport,
       ring: () => this.#node.ring,
       log: this.#log.log,

@@ -2,6 +2,7 @@
 // events, and the transport's data on links and rejected datagrams. Does not affect the ring.
 
 import type { LogSink } from '../../base/log-types.js'
+import type { Wording } from '../../base/program-wording.js'
 import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
 import type { TotemEvent } from '../../engine/totem/events.js'
 import type { SingleRing } from '../../engine/totem/single-ring.js'
@@ -33,6 +34,7 @@ const LISTED_MAX = 64
 
 export interface ExplanationsOptions {
   readonly nodeId: number
+  readonly wording?: Wording
   readonly transport: Pick<RingTransport, 'readings' | 'refusals' | 'addressesOf' | 'foreign'>
   readonly ring: () => Pick<SingleRing, 'members' | 'tokenTimeoutMs' | 'tokenRotationMs' | 'stats' | 'isKeptOut'>
   readonly log: LogSink
@@ -173,7 +175,7 @@ export class Explanations {
   #tell(): void {
     while (this.#untold[0]?.ready) {
       const { record } = this.#untold.shift()!
-      const sentence = membershipSentence(record)
+      const sentence = membershipSentence(record, this.#options.wording)
       this.#options.log('notice', 'TOTEM', `Membership explained: ${sentence}. took_ms=${record.tookMs}`)
       this.#options.recorded(record)
     }

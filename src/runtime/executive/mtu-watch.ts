@@ -3,6 +3,7 @@
 // wake-up. In: events of the ring, links. Out: a warning, and a report for corosync-explain. Changes nothing.
 
 import type { LogSink } from '../../base/log-types.js'
+import { wordingFor } from '../../base/program-wording.js'
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'
 import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
 import type { TotemEvent } from '../../engine/totem/events.js'
@@ -49,7 +50,7 @@ const IPV4_UDP_BYTES = 28
 const SECAUTH_EXCESS_BYTES = 17
 
 export interface MtuWatchOptions {
-  readonly setup: Pick<ExecutiveSetup, 'nodeId'> & {
+  readonly setup: Pick<ExecutiveSetup, 'nodeId' | 'audience'> & {
     readonly tuning: Pick<ExecutiveSetup['tuning'], 'transport' | 'family' | 'netMtu'>
   }
   readonly transport: Pick<RingTransport, 'readings' | 'addressesOf'>
@@ -293,7 +294,7 @@ export class MtuWatch implements LoopWorker {
 
   /** Logs one warning when the problem begins, and another when it spreads to further nodes. */
   #warn(now: number): void {
-    const explanation = explainMtu(this.report())
+    const explanation = explainMtu(this.report(), wordingFor(this.#options.setup))
     if (explanation === undefined) return
     for (const [subject, at] of this.#warnedAt) if (now - at >= REPEAT_MS) this.#warnedAt.delete(subject)
     const subjects = this.#paths.length > 0 ? this.#paths.map(({ nodeId }) => nodeId) : ['stall' as const]

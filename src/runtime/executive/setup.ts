@@ -1,6 +1,7 @@
 // The executive's setup: plain values, derived from a configuration, that can be sent to a worker thread. In: the
 // configuration. Out: the parameters of the node and the transport. Makes no decisions itself.
 
+import type { Audience } from '../../base/program-wording.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { createGeneration3 } from '../../base/wire/generation3.js'
 import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
@@ -55,6 +56,7 @@ export interface ExecutiveSetup {
   /** Set for a node that starts isolated. */
   readonly names?: NameSetup | undefined
   readonly logFilter: LogFilterState
+  readonly audience?: Audience | undefined
   /** Daemon only: realtime scheduling and locked memory. The embedded library leaves the thread unchanged. */
   readonly scheduling?: SchedulingConfiguration
   /** Daemon only: serves IPC clients on this host. */

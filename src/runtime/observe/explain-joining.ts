@@ -1,6 +1,7 @@
 // Why a configured node is not a member, as far as this node can tell: the first reason that the evidence supports,
 // from the network up. In: links, rejected datagrams, the nodelist. Out: a sentence and evidence for each missing node.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import type { Departure } from './departure.js'
 import { cutWords, OR_NOT_RUNNING } from './explain-membership.js'
 import { MTU_MIN, type MtuReport } from './explain-mtu.js'
@@ -44,6 +45,7 @@ export interface JoiningFacts {
   /** The MTU findings; undefined if the daemon does not report them. */
   readonly mtu?: MtuReport | undefined
   readonly sickness?: SickReport | undefined
+  readonly wording?: Wording | undefined
 }
 
 export function explainAbsence(facts: JoiningFacts): Explanation {
@@ -62,14 +64,25 @@ export function explainAbsence(facts: JoiningFacts): Explanation {
 }
 
 function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
-  const { nodeId, links, addresses, transport, hostAnswers, departure, refusedBy, cuts, mtu } = facts
+  const {
+    nodeId,
+    links,
+    addresses,
+    transport,
+    hostAnswers,
+    departure,
+    refusedBy,
+    cuts,
+    mtu,
+    wording = LIBRARY_WORDING,
+  } = facts
   if (facts.unresolved !== undefined && !links.some(link => link.connected)) {
     return `has a name that does not resolve, '${facts.unresolved}': its container or host is not running, the name is misspelled, or the name server fails`
   }
-  if (addresses.every(address => address === '')) return 'has no address in the nodelist'
-  const refused = refusalReason(nodeId, own)
+  if (addresses.every(address => address === '')) return 'has no address in the node list'
+  const refused = refusalReason(nodeId, own, false, wording)
   if (refused !== undefined) return refused
-  const tooSmall = mtu === undefined ? undefined : mtuReason(facts, mtu)
+  const tooSmall = mtu === undefined ? undefined : mtuReason(facts, mtu, wording)
   if (tooSmall !== undefined) return tooSmall
   if (departure === 'parted' && cuts !== undefined) return `was lost in a network partition: ${cutWords(cuts)}`
   const sick = facts.sickness && sickAbsence(facts.sickness, nodeId)
@@ -91,7 +104,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
     return 'answers some pings, but no link to it is up: its daemon has just started or stopped, or the network loses packets'
   }
   if (links.some(link => link.pingsHeard > 0)) {
-    return 'sends packets, but receives none from this node: a firewall or route drops them, or that node rejects them: compare the nodelist on both nodes, and see its log'
+    return `sends packets, but receives none from this node: a firewall or route drops them, or that node rejects them: compare ${wording.nodeLists} on both nodes, and see its log`
   }
   if (facts.lostAddresses !== undefined) {
     return `is unreachable, because no active interface of this host has ${facts.lostAddresses.join(' or ')}: check its cable and switch port, restore the address, or restart this node with its new one`
@@ -106,7 +119,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
     return 'cannot join, because the ring keeps retransmitting messages that do not arrive'
   }
   if (hostAnswers && departure === 'unreceived') {
-    return `was lost because its messages did not arrive here, although the token did: compare the MTU of the network with ${mtu?.key ?? 'totem.netmtu'}`
+    return `was lost because its messages did not arrive here, although the token did: compare the MTU of the network with ${wording.nameOf(mtu?.key ?? 'totem.netmtu')}`
   }
   if (hostAnswers) {
     return `sends nothing, but its host answers: its daemon is not running, is frozen or does not list this node, or a firewall blocks ${port}`
@@ -115,10 +128,10 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
 }
 
 /** Explains an absence by the path MTU, unless knet has adapted to the path or the daemon is known to have stopped. */
-function mtuReason({ nodeId, departure }: JoiningFacts, report: MtuReport): string | undefined {
+function mtuReason({ nodeId, departure }: JoiningFacts, report: MtuReport, wording: Wording): string | undefined {
   const sizes = report.paths.filter(path => path.nodeId === nodeId).map(({ mtu }) => mtu)
   const mtu = Math.min(...sizes)
   if (sizes.length === 0 || departure === 'left' || departure === 'ended') return undefined
   if (report.adapts && mtu >= MTU_MIN) return undefined
-  return `is reached by small packets, but not by large ones: the path MTU is ${mtu} bytes; see ${report.key}`
+  return `is reached by small packets, but not by large ones: the path MTU is ${mtu} bytes${wording.hasConfigKeys ? `; see ${report.key}` : ''}`
 }

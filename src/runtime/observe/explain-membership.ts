@@ -1,6 +1,7 @@
 // Explains a membership change: one sentence that says what happened and why, then the evidence. In: a record. Out:
 // text. It covers only what this node can observe; the records of the other nodes may say more.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { ringText } from '../../engine/totem/types.js'
 import {
   type Departure,
@@ -47,7 +48,7 @@ const WORDS: Readonly<
   >
 > = {
   left: ['left cleanly', 'left cleanly'],
-  removed: ['was removed from the nodelist', 'were removed from the nodelist'],
+  removed: ['was removed from the node list', 'were removed from the node list'],
   ended: [
     'stopped without leaving the ring: its host reports that the daemon is no longer running',
     'stopped without leaving the ring: their hosts report that the daemons are no longer running',
@@ -83,7 +84,7 @@ const WORDS: Readonly<
 }
 
 /** Summarizes a membership change for the log, in one sentence without a full stop. */
-export function membershipSentence(record: MembershipRecord): string {
+export function membershipSentence(record: MembershipRecord, wording: Wording = LIBRARY_WORDING): string {
   const { joined, left, before, after, localNodeId } = record
   if (before === undefined) {
     const others = after.members.filter(nodeId => nodeId !== localNodeId)
@@ -95,7 +96,7 @@ export function membershipSentence(record: MembershipRecord): string {
     const how = departureOf(record, nodeId)
     const key =
       how === 'barred'
-        ? barredWords(record, [nodeId])
+        ? barredWords(record, [nodeId], wording)
         : how === 'killed'
           ? `killed by ${killerOf(record, nodeId)}`
           : `${how} ${how === 'ended' && hasDeathNotice(record, nodeId)}`
@@ -103,7 +104,7 @@ export function membershipSentence(record: MembershipRecord): string {
     if (others === undefined) alike.set(key, { how, who: [nodeId] })
     else others.who.push(nodeId)
   }
-  for (const { how, who } of alike.values()) parts.push(departed(record, how, who))
+  for (const { how, who } of alike.values()) parts.push(departed(record, how, who, wording))
   const back = joined.filter(nodeId => left.includes(nodeId))
   const fresh = joined.filter(nodeId => !left.includes(nodeId))
   if (back.length > 0) parts.push(`${nodes(back)} ${back.length === 1 ? 'is' : 'are'} back in the ring`)
@@ -143,7 +144,12 @@ export function cutLines({ brokenWays = [] }: MembershipRecord): string[] {
 }
 
 /** Says why these nodes have left. */
-export function departed(record: MembershipRecord, how: Departure, who: readonly number[]): string {
+export function departed(
+  record: MembershipRecord,
+  how: Departure,
+  who: readonly number[],
+  wording: Wording = LIBRARY_WORDING,
+): string {
   switch (how) {
     case 'killed':
       return `${nodes(who)} ${wereOf(who)} killed by an administrator on node ${killerOf(record, who[0]!)}`
@@ -158,7 +164,7 @@ export function departed(record: MembershipRecord, how: Departure, who: readonly
     case 'ownSlow':
       return `this node lost ${nodes(who)}: it was removed, because it stalled the ring`
     case 'unreceived':
-      return `this node left ${nodes(who)}: it received the token, but not their messages; ${LARGE_PACKETS}`
+      return `this node left ${nodes(who)}: it received the token, but not their messages; ${largePackets(wording)}`
     case 'ownLoss':
     case 'lossy':
       return `${nodes(who)} ${wereOf(who)} lost: ${lossWords(record)}`
@@ -167,7 +173,7 @@ export function departed(record: MembershipRecord, how: Departure, who: readonly
       return `${nodes(who)} ${wereOf(who)} declared failed by node ${by}, but can reach this node: the network between them is cut, ${OR_NOT_RUNNING}`
     }
     case 'barred':
-      return `${nodes(who)} ${barredWords(record, who)}`
+      return `${nodes(who)} ${barredWords(record, who, wording)}`
     case 'ended':
       // rule: refusal-is-a-guess
       if (hasDeathNotice(record, who[0]!)) break
@@ -190,11 +196,13 @@ function wereOf(who: readonly number[]): string {
 }
 
 /** The reason why the packets of these nodes are rejected, which is the same for all of them. */
-function barredWords({ refusals }: MembershipRecord, who: readonly number[]): string {
-  return refusalReason(who[0]!, refusalsOf(who[0]!, refusals), who.length > 1) ?? ''
+function barredWords({ refusals }: MembershipRecord, who: readonly number[], wording: Wording): string {
+  return refusalReason(who[0]!, refusalsOf(who[0]!, refusals), who.length > 1, wording) ?? ''
 }
 
-const LARGE_PACKETS = 'the network drops large packets (compare its MTU with totem.netmtu), or very many packets'
+function largePackets({ nameOf }: Wording): string {
+  return `the network drops large packets (compare its MTU with ${nameOf('totem.netmtu')}), or very many packets`
+}
 
 /** How many packets the network loses, and where. */
 function lossWords(record: MembershipRecord): string {

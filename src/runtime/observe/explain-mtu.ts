@@ -1,6 +1,7 @@
 // Explains a network that carries small packets and silently drops large ones (an MTU black hole). In: the report of
 // the MTU watch. Out: a sentence that names the key to change, and a line for each path.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import type { Explanation } from './explain-quorum.js'
 
 /** The path to one address of a node, on which large packets are dropped. */
@@ -35,8 +36,8 @@ export const MTU_MIN = 576
 const NODES_NAMED = 8
 
 /** Explains an MTU problem; undefined if nothing points to one. */
-export function explainMtu(report: MtuReport): Explanation | undefined {
-  const { paths, key, stall, echoPasses } = report
+export function explainMtu(report: MtuReport, wording: Wording = LIBRARY_WORDING): Explanation | undefined {
+  const { paths, stall, echoPasses } = report
   if (paths.length > 0) {
     const details = paths.map(({ nodeId, address, mtu }) => `path MTU to node ${nodeId} (${address}): ${mtu} bytes`)
     const mtu = Math.min(...paths.map(path => path.mtu))
@@ -44,9 +45,10 @@ export function explainMtu(report: MtuReport): Explanation | undefined {
     const more = ids.length > NODES_NAMED ? ` and ${ids.length - NODES_NAMED} more` : ''
     const who = `${ids.length === 1 ? 'node' : 'nodes'} ${ids.slice(0, NODES_NAMED).join(', ')}${more}`
     const fault = `Small packets reach ${who}, but large ones do not: the path MTU is ${mtu} bytes.`
-    return { summary: `${fault} ${remedy(report)}`, details }
+    return { summary: `${fault} ${remedy(report, wording)}`, details }
   }
   if (stall !== 'lasting' || report.adapts) return undefined
+  const key = wording.nameOf(report.key)
   const cause = echoPasses
     ? `Large ICMP packets pass, so look for a firewall rule, a multicast route or an MTU below ${key} that affects only UDP.`
     : report.isRdma
@@ -58,7 +60,8 @@ export function explainMtu(report: MtuReport): Explanation | undefined {
   }
 }
 
-function remedy({ key, adapts, fits = 0 }: MtuReport): string {
+function remedy({ key, adapts, fits = 0 }: MtuReport, { hasConfigKeys }: Wording): string {
+  if (!hasConfigKeys) return `${adapts && fits >= MTU_MIN ? 'knet now sends smaller packets. ' : ''}Repair the network.`
   if (fits < MTU_MIN) return `No value of ${key} is small enough: repair the network.`
   if (adapts) return `knet now sends smaller packets. Repair the network, or set ${key} to ${fits} on all nodes.`
   const advice = `Repair the network, or set ${key} to ${fits} on all nodes and restart them`

@@ -1,6 +1,7 @@
 // The effective timers of the ring, where each value comes from, and whether they fit the measurements. In: effective
 // values, the values in the file, measurements. Out: a sentence, then lines of detail. Changes nothing.
 
+import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import type { Explanation } from './explain-quorum.js'
 
 export interface TimerFacts {
@@ -32,11 +33,13 @@ export interface TimerFacts {
 }
 
 const DEFAULT = 'default'
+const TOKEN_MS = 3000
+const PER_NODE = 'for each node beyond the second'
 /** The default token_coefficient: ms added for each node beyond the second. */
 const TOKEN_COEFFICIENT = 650
 /** How a timer is derived if the file does not set it. */
 const FORMULAS: Readonly<Record<string, string>> = {
-  token: tokenFormula(3000),
+  token: tokenFormula(TOKEN_MS),
   token_retransmit: 'token / (token_retransmits_before_loss_const + 0.2)',
   hold: 'token_retransmit x 0.8 - 10',
   consensus: 'token x 1.2',
@@ -56,14 +59,15 @@ export const STALL_SHARE = 0.5
 /** The highest recommended token timeout, ms: with a longer one, a dead node would go unnoticed for too long. */
 export const TOKEN_ADVISED_MAX = 30_000
 
-export function explainTimers(facts: TimerFacts): Explanation {
+export function explainTimers(facts: TimerFacts, { hasConfigKeys }: Wording = LIBRARY_WORDING): Explanation {
+  const key = (name: string): string => (hasConfigKeys ? ` (totem.${name})` : '')
   const { effective, rotationMs, latencyMs } = facts
   const token = effective.token ?? 0
   const consensus = effective.consensus ?? 0
   const details: string[] = []
   for (const timer of timersOf(facts)) {
     const { name, effectiveMs } = timer
-    details.push(`${name.padEnd(17)}${String(effectiveMs).padStart(6)} ms  ${originOf(timer, facts)}`)
+    details.push(`${name.padEnd(17)}${String(effectiveMs).padStart(6)} ms  ${originOf(timer, facts, hasConfigKeys)}`)
   }
   details.push(
     rotationMs > 0
@@ -73,26 +77,26 @@ export function explainTimers(facts: TimerFacts): Explanation {
   if (latencyMs > 0) details.push(`the slowest link has a round trip of ${latencyMs.toFixed(2)} ms`)
   if (facts.removesEarly?.deadDaemons) {
     details.push(
-      'a dead daemon does not wait for these timers: it is removed within 0.3 s, unless quorum depends on it (totem.remove_dead_daemons)',
+      `a dead daemon does not wait for these timers: it is removed within 0.3 s, unless quorum depends on it${key('remove_dead_daemons')}`,
     )
   }
   if (facts.removesEarly?.refusingHosts) {
     details.push(
-      `a host whose firewall rejects packets is removed within 0.3 s, but may keep its quorum for ${token + consensus} ms (totem.remove_dead_daemons: yes)`,
+      `a host whose firewall rejects packets is removed within 0.3 s, but may keep its quorum for ${token + consensus} ms${key('remove_dead_daemons: yes')}`,
     )
   }
   if (facts.removesEarly?.silentHosts) {
     details.push(
-      `a silent host is removed within 1.5 s, but may still report quorum for ${token + consensus} ms (totem.remove_silent_hosts)`,
+      `a silent host is removed within 1.5 s, but may still report quorum for ${token + consensus} ms${key('remove_silent_hosts')}`,
     )
   }
-  details.push(...advice(facts))
+  details.push(...advice(facts, hasConfigKeys))
   const summary = `A dead node is detected after ${token} ms, and the others continue after ${token + consensus} ms.`
   return { summary, details }
 }
 
 function tokenFormula(defaultMs: number): string {
-  return `totem.token (${defaultMs}) + totem.token_coefficient (${TOKEN_COEFFICIENT}) for each node beyond the second`
+  return `totem.token (${defaultMs}) + totem.token_coefficient (${TOKEN_COEFFICIENT}) ${PER_NODE}`
 }
 
 function formulasOf({ wire = '' }: TimerFacts): Readonly<Record<string, string>> {
@@ -134,14 +138,15 @@ function timersOf(facts: TimerFacts): Timer[] {
 
 const SET = { file: 'set in the file', 'run time': 'set at run time', map: 'set', derived: '', default: '' } as const
 
-function originOf(timer: Timer, facts: TimerFacts): string {
+function originOf(timer: Timer, facts: TimerFacts, hasConfigKeys: boolean): string {
   const { given, nodes, wire } = facts
   const { name, effectiveMs, source, configuredMs, fileMs } = timer
   let origin = formulasOf(facts)[name] ?? DEFAULT
+  if (name === 'token' && !hasConfigKeys) origin = `${TOKEN_MS} + ${TOKEN_COEFFICIENT} ${PER_NODE}`
   if (configuredMs !== undefined) {
     const coefficient = given.token_coefficient ?? (wire === '1.4' ? 0 : TOKEN_COEFFICIENT)
     const more = name === 'token' ? Math.max(0, nodes - 2) * coefficient : 0
-    origin = SET[source]
+    origin = source === 'file' && !hasConfigKeys ? 'set by corosync-node' : SET[source]
     if (effectiveMs !== configuredMs + more) origin = `${configuredMs} ${origin}, but not in use: see the log`
     else if (more > 0) origin = `${configuredMs} ${origin}, plus token_coefficient for ${nodes} nodes`
   }
@@ -149,22 +154,27 @@ function originOf(timer: Timer, facts: TimerFacts): string {
   return `${origin}; lost at the next reload or restart${fileMs === undefined ? '' : ` (the file had ${fileMs})`}`
 }
 
-function advice({ effective, rotationMs, standstillMs, latencyMs, nodes }: TimerFacts): string[] {
+function advice(
+  { effective, rotationMs, standstillMs, latencyMs, nodes }: TimerFacts,
+  hasConfigKeys: boolean,
+): string[] {
   const token = effective.token ?? 0
   const lines: string[] = []
   if (rotationMs * ROTATIONS_PER_TIMEOUT > token) {
     const better = Math.ceil((rotationMs * ROTATIONS_PER_TIMEOUT) / 100) * 100
-    lines.push(`advice: the token timeout is short for this rotation: totem { token: ${better} }`)
+    lines.push(
+      `advice: the token timeout is short for this rotation${hasConfigKeys ? `: totem { token: ${better} }` : ''}`,
+    )
   }
   if (standstillMs > token * STALL_SHARE) {
     const better = Math.ceil(standstillMs / STALL_SHARE / 100) * 100
-    const orElse = better > TOKEN_ADVISED_MAX ? '' : `, or set totem { token: ${better} }`
+    const orElse = better > TOKEN_ADVISED_MAX || !hasConfigKeys ? '' : `, or set totem { token: ${better} }`
     lines.push(`advice: this host was paused for ${Math.round(standstillMs)} ms; find out why${orElse}`)
   }
   const roundTrip = latencyMs * Math.max(nodes, 1)
   if (roundTrip * ROTATIONS_PER_TIMEOUT > token) {
     lines.push(
-      `advice: with ${nodes} nodes and this latency, one token rotation takes at least ${roundTrip.toFixed(0)} ms; raise totem.token`,
+      `advice: with ${nodes} nodes and this latency, one token rotation takes at least ${roundTrip.toFixed(0)} ms; ${hasConfigKeys ? 'raise totem.token' : 'use a faster network'}`,
     )
   }
   if (lines.length === 0) lines.push('advice: none, the timers fit the measurements')

@@ -132,7 +132,7 @@ export class SickNodes {
           now,
           event.kind,
           () =>
-            `totem.remove_slow_nodes has no effect, because it is not set or not supported on ${nodes(event.nodeIds)}.`,
+            `Slow nodes are not removed, because remove_slow_nodes is not set or not supported on ${nodes(event.nodeIds)}.`,
         )
         break
       case 'readmissionDelayed':

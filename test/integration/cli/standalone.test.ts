@@ -1,13 +1,15 @@
 // corosync-node as a cluster of one. test/interop/standalone.test.ts has clusters of three, and the tools.
 
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
+import { NODE_WORDING } from '../../../src/base/program-wording.js'
 import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/target.js'
-import { OPTION_PHRASES, withOptionNames } from '../../../src/cli/standalone/option-names.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
 import { connectClient } from '../../../src/client/client.js'
 import { retiredReason, supersededError } from '../../../src/node/membership/errors.js'
+import type { HaltReason } from '../../../src/replication/consensus/context.js'
+import { toBlockingReason } from '../../../src/replication/machine/blocking-reason.js'
 import { haltError } from '../../../src/replication/majority/halt-errors.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { eventually, WAIT_MS } from '../../support/processes/eventually.js'
@@ -40,36 +42,49 @@ describe('corosync-node', () => {
       assert.throws(() => parseStandaloneOptions(line.split(' ')), message, line)
   })
 
-  it('has no stale entries in its table for rewording library errors', () => {
-    const root = new URL('../../../../src/', import.meta.url)
-    const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
-    const text = files
-      .filter(file => file.endsWith('.ts') && !file.startsWith('cli'))
-      .map(file => readFileSync(new URL(file, root), 'utf8'))
-      .join()
-    for (const [phrase] of OPTION_PHRASES) assert(text.includes(phrase), phrase)
-    assert.equal(withOptionNames('or call removeNode(4) on a member'), "or run 'corosync-services node remove 4'")
-  })
-
-  it('advises the commands of the guide, even if a message is reworded twice', () => {
+  it('advises the commands of the guide', () => {
+    const halt = (reason: HaltReason) => haltError(reason, true, NODE_WORDING).message
+    const firstStart = { ring: [3], replicas: [3], excluded: [], isConfigurable: true, wording: NODE_WORDING }
     for (const [message, advice] of [
-      [supersededError(3, 1, 'folder').message, /--set-aside', and add it as a new node with '.* node add'/],
-      [retiredReason(3, 'node3'), /node add', which prints its settings$/],
-      [haltError('restored').message, /--force' on every host.* stop this node and run .* --force'$/],
-      [haltError('old cluster').message, /--set-aside --force/],
-      [haltError('other cluster').message, /--set-aside --force/],
-      [haltError('diverged').message, /--set-aside --force/],
-      ['its state directory belongs to another cluster', /--set-aside --force/],
-      ['start or reconnect nodes 1 2, or take them out of the nodelist', /node add' first.* take them out of --nodes$/],
+      [
+        supersededError(3, 1, 'folder', NODE_WORDING).message,
+        /--set-aside', and add it as a new node with '.* node add'/,
+      ],
+      [retiredReason(3, 'node3', NODE_WORDING), /node add', which prints its settings$/],
+      [halt('restored'), /--force' on every host.* stop this node and run .* --force'$/],
+      [halt('old cluster'), /--set-aside --force/],
+      [halt('other cluster'), /--set-aside --force/],
+      [halt('diverged'), /--set-aside --force/],
+      [NODE_WORDING.otherClusterDisk, /--set-aside --force/],
+      [NODE_WORDING.removeNode(4), /^run 'corosync-services node remove 4'$/],
+      [
+        toBlockingReason({ kind: 'nodes', nodes: [1, 2] }, firstStart).text,
+        /node add' first.* take them out of --nodes$/,
+      ],
     ] as const) {
-      const reworded = withOptionNames(message)
-      assert.match(reworded, advice)
-      assert.doesNotMatch(reworded, /\baway\b/)
-      assert.equal(withOptionNames(reworded), reworded)
+      assert.match(message, advice)
+      assert.doesNotMatch(message, /\baway\b/)
     }
   })
 
-  it('rewrites library errors to name its own command-line options', async t => {
+  it('quotes paths and options exactly, even if they have the words of its messages', async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    for (const word of ['nodelist', 'totem.netmtu', "stateDir '"]) {
+      for (const [args, quoted] of [
+        [[`--${word}`, 'a'], `'--${word}'`],
+        [['--restore', `${site.home}/${word}`, '--state-dir', `${site.home}/state`], `${site.home}/${word}`],
+      ] as const) {
+        const node = site.spawn('node', ...args)
+        assert.equal((await node.ended).code, 1)
+        assert.ok(node.stderr.includes(quoted), node.stderr)
+      }
+    }
+    const environment = { variables: { COROSYNC_NODE_QUOTA: '1G' }, warn: assert.fail }
+    assert.throws(() => parseStandaloneOptions(['--status=--quota'], environment), /not '--quota'/)
+  })
+
+  it('names its own command-line options in the errors of the library', async t => {
     const site = new StandaloneSite()
     t.after(() => site.end())
     await site.run('services init s --host 127.0.0.1')
@@ -78,6 +93,18 @@ describe('corosync-node', () => {
     const mixed = await site.run(`${node} 127.0.0.1,::1`, 1)
     assert.match(mixed, /different IP families/)
     assert.doesNotMatch(mixed, /totem|description|ring0_addr/)
+  })
+
+  it('logs its own advice, and the paths as they were given', { skip: unless('loopback network') }, async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    await site.run('services init s --host 127.0.0.1')
+    const ports = `--listen 127.0.0.1:0 --ring-port ${await freePort()} --status ${await freePort()}`
+    const tokenFile = `${site.home}/stateDir 'nodelist' totem.netmtu`
+    const options = `node --secrets-dir s/node ${ports} --node-id 1 --nodes 127.0.0.1,127.0.0.2`
+    const node = site.spawn(options, '--status-token-file', tokenFile)
+    await eventually(() => /node add' first.* take it out of --nodes/.test(node.stderr))
+    assert.ok(node.stderr.includes(`Cannot read --status-token-file ${tokenFile}: `), node.stderr)
   })
 
   it('lists the nodes of a backup that is restored with a different node list', {
@@ -133,7 +160,7 @@ describe('corosync-node', () => {
     assert.match(warnings.at(-1)!, /^COROSYNC_NODE_NO_TOKEN_PACING is ignored, because there is no such option/)
     assert.throws(() => parse({}, '--no-token-pacing'), /--no-token-pacing was removed, and had no effect; omit it/)
     assert.equal(Object(parse({ NO_FAST_PATH: 'yes' })).node.withoutFastPath, true)
-    assert.throws(() => parse({ QUOTA: 'much' }), /COROSYNC_NODE_QUOTA.* must be a size/)
+    assert.throws(() => parse({ QUOTA: 'much' }), /must be a size.*COROSYNC_NODE_QUOTA sets --quota/)
     assert.throws(() => parse({ VERBOSE: 'maybe' }), /COROSYNC_NODE_VERBOSE must be true or false/)
   })
 

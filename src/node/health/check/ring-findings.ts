@@ -28,7 +28,7 @@ export async function ringFindings(session: ExplainSession, view: ClusterView): 
   ]
 }
 
-async function stallFindings({ stats }: ExplainSession, view: ClusterView): Promise<Finding[]> {
+async function stallFindings({ stats, wording }: ExplainSession, view: ClusterView): Promise<Finding[]> {
   const { silent, stallMs, forming, quorum } = view
   const findings: Finding[] = []
   let stall = quorum === undefined ? 'no ring has formed, so quorum is unknown' : undefined
@@ -44,7 +44,7 @@ async function stallFindings({ stats }: ExplainSession, view: ClusterView): Prom
     findings.push({ status: 'critical', kind: 'ring', nodeIds: [], summary: stall, remedy: SEE_MEMBERSHIP })
   }
   const report = await readJsonStat<MtuReport>(stats, EXPLAIN_MTU)
-  const mtu = report && explainMtu(report)
+  const mtu = report && explainMtu(report, wording)
   if (mtu !== undefined) {
     findings.push({ status: 'warning', kind: 'link', nodeIds: [], summary: mtu.summary, remedy: SEE_MEMBERSHIP })
   }
@@ -117,7 +117,7 @@ async function missingNodes({ cmap }: ExplainSession, view: ClusterView): Promis
       missing([nodeId], `${nodesOf(view, [nodeId])} is missing`, `run corosync-explain why-not-joining ${nodeId}`),
     )
     if (unlisted.length === 0) return findings
-    const summary = `${nodesOf(view, unlisted)} ${wordFor(unlisted, 'is', 'are')} in the ring, but not in the nodelist`
+    const summary = `${nodesOf(view, unlisted)} ${wordFor(unlisted, 'is', 'are')} in the ring, but not in the node list`
     const remedy = 'make the nodelists equal, and run corosync-cfgtool -R'
     return [...findings, { status: 'warning', kind: 'settings', nodeIds: unlisted, summary, remedy }]
   }

@@ -38,7 +38,7 @@ export async function explainAbsences(
 ): Promise<Absences> {
   const listed = await session.nodes()
   if (nodeId !== undefined && !listed.some(node => node.nodeId === nodeId)) {
-    throw new ExplainError(CsError.INVALID_PARAM, `${session.prefix}node ${nodeId} is not in the nodelist`)
+    throw new ExplainError(CsError.INVALID_PARAM, `${session.prefix}node ${nodeId} is not in the node list`)
   }
   const missing = listed.filter(
     node => (nodeId === undefined || node.nodeId === nodeId) && !present.includes(node.nodeId),
@@ -47,7 +47,10 @@ export async function explainAbsences(
   const strangers = refusals.filter(
     refusal => refusal.listedAs === undefined && !listed.some(node => node.nodeId === refusal.nodeId),
   )
-  const more = strangers.length === 0 ? [] : [explanationText(explainUnknownSenders(strangers, listed.length > 0))]
+  const more =
+    strangers.length === 0
+      ? []
+      : [explanationText(explainUnknownSenders(strangers, listed.length > 0, session.wording))]
   if (missing.length === 0) {
     if (nodeId !== undefined) return { json: { absent: [] }, text: `Node ${nodeId} is a member.` }
     return { json: { absent: [], strangers }, text: ['Every configured node is a member.', ...more].join('\n') }
@@ -77,6 +80,7 @@ export async function explainAbsences(
       hostAnswers: answers[i] === true,
       mtu,
       sickness,
+      wording: session.wording,
       ...(went && {
         departure: departureOf(went, node.nodeId),
         hasDeathNotice: hasDeathNotice(went, node.nodeId),

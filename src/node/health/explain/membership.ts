@@ -2,6 +2,7 @@
 // and JSON. The sentences come from runtime/observe/.
 
 import { CsError } from '../../../base/cs-errors.js'
+import type { Wording } from '../../../base/program-wording.js'
 import { type AvoidedLink, explainLinks, type MemberLinks } from '../../../runtime/observe/explain-links.js'
 import {
   formingSentence,
@@ -55,7 +56,7 @@ export async function explainMembership(session: ExplainSession, count: number):
   return joinParts(
     ...headlines,
     ...(await explainSickNodes(session)),
-    explainRecords(records.slice(0, count)),
+    explainRecords(records.slice(0, count), session.wording),
     ...trouble,
   )
 }
@@ -74,9 +75,9 @@ async function explainSickNodes(session: ExplainSession): Promise<Explained[]> {
   return [{ json: { sick }, text: sick.map(({ summary }) => summary).join('\n') }]
 }
 
-export async function explainLargePackets({ stats }: ExplainSession): Promise<Explained[]> {
+export async function explainLargePackets({ stats, wording }: ExplainSession): Promise<Explained[]> {
   const report = await readJsonStat<MtuReport>(stats, EXPLAIN_MTU)
-  const explanation = report && explainMtu(report)
+  const explanation = report && explainMtu(report, wording)
   return explanation === undefined ? [] : [explainedPart('mtu', explanation, report)]
 }
 
@@ -127,14 +128,14 @@ async function explainForming({ stats }: ExplainSession): Promise<Explained[]> {
   return [{ json: { forming: { summary, ...ring } }, text }]
 }
 
-export function explainRecords(records: readonly MembershipRecord[]): Explained {
+export function explainRecords(records: readonly MembershipRecord[], wording?: Wording): Explained {
   const texts = records.map(record => {
     const when = new Date(record.time).toLocaleString('sv-SE')
     return explanationText({
-      summary: `${when}  ${sentence(membershipSentence(record))}`,
+      summary: `${when}  ${sentence(membershipSentence(record, wording))}`,
       details: membershipEvidence(record),
     })
   })
-  const json = records.map(record => ({ summary: membershipSentence(record), ...record }))
+  const json = records.map(record => ({ summary: membershipSentence(record, wording), ...record }))
   return { json: { membership: json }, text: texts.join('\n\n') }
 }

@@ -1,6 +1,7 @@
 // Shared by the topics of `corosync-explain`: the service clients of one node, cached reads, and the form of a result.
 // The node may be embedded, our daemon or the C daemon. In: service clients. Out: a session for one explanation.
 
+import { LIBRARY_WORDING, type Wording } from '../../../base/program-wording.js'
 import type { ConfigurationMap } from '../../../connection/core/cmap.js'
 import { ClusterError, keepErrorNames } from '../../../connection/core/errors.js'
 import type { ClusterHandle } from '../../../connection/core/handle.js'
@@ -18,6 +19,7 @@ export interface NodeClients extends Pick<ClusterHandle, 'cmap' | 'stats' | 'cfg
 export interface ExplainSession extends NodeClients {
   /** Precedes error messages, such as the name of a program. */
   readonly prefix: string
+  readonly wording: Wording
   readonly isEmbedded?: boolean
   /** The nodes in the nodelist. */
   readonly nodes: () => Promise<readonly NodelistEntry[]>
@@ -41,13 +43,13 @@ export interface Explained {
 export class ExplainError extends ClusterError {}
 keepErrorNames({ ExplainError })
 
-export function explainSession(clients: NodeClients, prefix = ''): ExplainSession {
+export function explainSession(clients: NodeClients, prefix = '', wording: Wording = LIBRARY_WORDING): ExplainSession {
   const { cmap, stats, cfg, cpg, quorum, votequorum } = clients
   const nodes = once(() => listedNodes(cmap))
   const sickness = once(() => readJsonStat<SickReport>(stats, EXPLAIN_SICK))
   const records = once(() => recordsOf(stats))
-  const renewed = (): ExplainSession => explainSession(clients, prefix)
-  return { cmap, stats, cfg, cpg, quorum, votequorum, prefix, nodes, sickness, records, renewed }
+  const renewed = (): ExplainSession => explainSession(clients, prefix, wording)
+  return { cmap, stats, cfg, cpg, quorum, votequorum, prefix, wording, nodes, sickness, records, renewed }
 }
 
 /** Caches a read, so that data which several topics need is fetched once, on first use. */

@@ -29,9 +29,10 @@ export async function explainTimersInForce(
   const watchdog = await watchdogOf(session, watchdogSeconds)
   const measured = await timerFacts(session)
   const facts: ProposalFacts = { ...measured, ringNodes: Math.max(measured.nodes, await ringNodes(session)), watchdog }
-  const { summary, details } = explainTimers(facts)
+  const { summary, details } = explainTimers(facts, session.wording)
   const proposal = proposeTimers(facts)
-  const explanation = { summary, details: [...details, ...proposalLines(proposal)] }
+  const proposed = session.wording.hasConfigKeys ? proposalLines(proposal) : []
+  const explanation = { summary, details: [...details, ...proposed] }
   return explainedPart('timers', explanation, { ...timerData(facts), watchdog, proposal })
 }
 

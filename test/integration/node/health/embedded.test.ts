@@ -98,7 +98,7 @@ describe('the health endpoint of an embedded node', { concurrency: true }, () =>
     assert.match(await get('/explain/membership?count=x'), /^400 count must be/)
     assert.match(await get('/explain/membership?n=1'), /^400 unknown parameter "n"/)
     assert.equal(await get('/explain/quorum?count=1'), "400 count applies only to the topic 'membership'\n")
-    assert.equal(await get('/explain/why-not-joining?nodeId=9'), '400 node 9 is not in the nodelist\n')
+    assert.equal(await get('/explain/why-not-joining?nodeId=9'), '400 node 9 is not in the node list\n')
     await assert.rejects(cluster.health.explain('weather' as never), /topic must be/)
     await assert.rejects(cluster.health.metrics({ format: 'xml' as never }), /format must be/)
     const results = await Promise.allSettled(Array.from({ length: 9 }, () => cluster.health.explain('timers')))

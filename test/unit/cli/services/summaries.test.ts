@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { LIBRARY_WORDING, NODE_WORDING, type Wording } from '../../../../src/base/program-wording.js'
 import { REPLICATED_SERVICES } from '../../../../src/base/service-traits.js'
 import { finalizeCommand } from '../../../../src/cli/services/upgrade.js'
-import { withOptionNames } from '../../../../src/cli/standalone/option-names.js'
 import { ServiceLog } from '../../../../src/cli/standalone/service-log.js'
 import { joinServerReasons } from '../../../../src/client/server-reasons.js'
 import { servicesInWords } from '../../../../src/coordination/service/service-status.js'
@@ -30,11 +30,11 @@ describe('a cause that several services share', () => {
     )
     for (const service of REPLICATED_SERVICES) log.write('warning', `The replicas 'corosync-ts ${service}' wait: why.`)
     log.write('error', "The replica 'corosync-ts amf' cannot write.")
-    log.write('notice', 'Something else.')
+    log.write('notice', "Something else in /a/'corosync-ts maps'.")
     assert.deepEqual(lines, [
       'warning: The replicas of events, locks, maps, queues, sa locks wait: why.',
       'error: The replica of amf cannot write.',
-      'notice: Something else.',
+      "notice: Something else in /a/'corosync-ts maps'.",
     ])
   })
 })
@@ -60,15 +60,15 @@ describe('the advice of corosync-node', () => {
     const slow = { effective, given: {}, file: {}, nodes: 3, rotationMs: 200, latencyMs: 100, standstillMs: 900 }
     const paths = [{ nodeId: 2, address: 'b', mtu: 1200 }]
     const mtuReports = [{ fits: 1100 }, { fits: 1100, adapts: true }, { fits: 100 }, { paths: [], stall: 'lasting' }]
-    for (const explanation of [
-      explainTimers(slow),
-      ...mtuReports.map(more => explainMtu({ key: 'totem.knet_mtu', adapts: false, paths, ...more } as never)!),
-    ]) {
-      const text = [explanation.summary, ...explanation.details].join('\n')
-      assert.match(text, /totem/)
-      assert.doesNotMatch(withOptionNames(text), /totem/)
-      assert.equal(withOptionNames(withOptionNames(text)), withOptionNames(text))
-    }
+    const texts = (wording: Wording) =>
+      [
+        explainTimers({ ...slow, removesEarly: { deadDaemons: true, silentHosts: true } }, wording),
+        ...mtuReports.map(
+          more => explainMtu({ key: 'totem.knet_mtu', adapts: false, paths, ...more } as never, wording)!,
+        ),
+      ].map(({ summary, details }) => [summary, ...details].join('\n'))
+    for (const text of texts(LIBRARY_WORDING)) assert.match(text, /totem/)
+    for (const text of texts(NODE_WORDING)) assert.doesNotMatch(text, /totem/)
   })
 })
 

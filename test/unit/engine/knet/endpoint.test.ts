@@ -444,7 +444,7 @@ describe('knet diagnostics for packets with mismatched encryption', () => {
     for (const nodeId of [1, 2]) {
       assert.deepEqual(warnings(net, nodeId), [
         `${nodeId} warning KNET Digest does not match: packets from 10.0.0.3 are not encrypted, but those of this node are. ` +
-          'To join an unencrypted ring, set "secauth: off" on this node; otherwise encrypt on that one.',
+          'Encrypt on that node, as corosync-node always does. A daemon joins an unencrypted ring with "secauth: off".',
       ])
       assert.deepEqual(refusals(net, nodeId), [['unsealed', '10.0.0.3', 3]])
     }

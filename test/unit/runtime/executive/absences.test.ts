@@ -65,7 +65,7 @@ describe('the warning about a node that fails to join the ring', () => {
     const fixture = new Fixture()
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
     assert.deepEqual(fixture.pass(LATER), [
-      'warning TOTEM Node 9 at 10.0.0.9 sends packets, but is missing from the nodelist of this node: compare the nodelist on both nodes.',
+      'warning TOTEM Node 9 at 10.0.0.9 sends packets, but is missing from the node list of this node: compare the nodelist on both nodes.',
     ])
     assert.deepEqual(fixture.pass(LATER), [])
   })
@@ -84,7 +84,7 @@ describe('the warning about a node that fails to join the ring', () => {
     fixture.members = [1, 2]
     fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
     const [line = '', ...more] = fixture.pass(LATER)
-    assert.match(line, /Node 3 \(n3\) identifies as node 7, which is not in the nodelist of this node/)
+    assert.match(line, /Node 3 \(n3\) identifies as node 7, which is not in the node list of this node/)
     assert.deepEqual(more, [])
   })
 

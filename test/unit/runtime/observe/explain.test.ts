@@ -272,7 +272,7 @@ describe('the diagnosis of a node that fails to join the ring', () => {
     [
       'reports a source address that is not in the nodelist',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.9', nodeId: 3, count: 9, last: 0 }] },
-      /an address that is not in the nodelist/,
+      /an address that is not in the node list/,
     ],
     [
       'reports that the node uses the id of another node',
@@ -296,7 +296,7 @@ describe('the diagnosis of a node that fails to join the ring', () => {
     [
       'reports that the node is missing from the local nodelist',
       refused('unknown node'),
-      /is missing from the nodelist of this node/,
+      /is missing from the node list of this node/,
     ],
     [
       'reports an encryption key mismatch for a node that is listed by host name',

@@ -112,7 +112,7 @@ describe('the diagnosis of a node that has dropped out of the ring', () => {
     assert.equal(membershipSentence(fixture.lose(ended)), 'node 3 was killed by an administrator on node 2')
     assert.equal(departureOf(fixture.lose(ended), 3), 'ended')
     fixture.journal.ordered(fixture.now, { kind: 'removed', nodeId: 3 })
-    assert.equal(membershipSentence(fixture.lose(ended)), 'node 3 was removed from the nodelist')
+    assert.equal(membershipSentence(fixture.lose(ended)), 'node 3 was removed from the node list')
     fixture.journal.ordered(fixture.now, { kind: 'removed', nodeId: 3 })
     fixture.after(61_000)
     assert.equal(departureOf(fixture.lose(ended), 3), 'ended')

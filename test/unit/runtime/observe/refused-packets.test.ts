@@ -8,7 +8,7 @@ const refusal = (cause: RefusalCause, from: string): Refusal => ({ cause, from, 
 describe('the diagnosis of rejected packets from unknown senders', () => {
   it('states that the senders are not in the nodelist, if the cluster has a nodelist', () => {
     const { summary, details } = explainUnknownSenders([refusal('key', '10.0.0.2')], true)
-    assert.match(summary, /not in the nodelist/)
+    assert.match(summary, /not in the node list/)
     assert.deepEqual(details, ['rejected 3 packets with another key, or damaged in transit, from 10.0.0.2'])
   })
 
