@@ -75,3 +75,9 @@ describe('flight recorder messages that earlier releases wrote', () => {
     assert.equal(released.flightCodeOf('Corosync Cluster Engine exiting normally'), 'clean_exit')
   })
 })
+
+describe('the refusal that a joining node gets from an earlier release', () => {
+  it('is recognised if it concerns the state of another cluster', () => {
+    assert.equal(released.refusalCodeOf('its state directory belongs to another cluster'), 'other_cluster')
+  })
+})
