@@ -129,7 +129,8 @@ export class StoredApplications {
 
   async #record(name: string, path: string): Promise<void> {
     const { nodeFolder } = this.#disk
-    if (nodeFolder === undefined) return
+    // A new file would hide that other directories are unknown.
+    if (nodeFolder === undefined || this.#isDamaged) return
     const others: Location[] = []
     let hasOtherState = false
     for (const location of this.#locations.filter(each => each.path !== path)) {

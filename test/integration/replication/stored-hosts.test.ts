@@ -161,7 +161,6 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
       record.locations[0].mount = directory
       writeFileSync(file, JSON.stringify(record))
     },
-    'is in a damaged record': ({ file }) => writeFileSync(file, '{"vers'),
   }
   for (const [condition, cause] of Object.entries(UNKNOWN)) {
     it(`counts a directory that ${condition} as unknown, until its replica finds it empty`, async () => {
@@ -176,6 +175,18 @@ describe('a host that stores a state of an application', { skip: unless('loopbac
       assert.notEqual(JSON.parse(readFileSync(site.file, 'utf8')).locations[0].mount, site.directory)
     })
   }
+
+  it('counts every directory as unknown while its record is damaged, even after another replica has opened', async () => {
+    const site = await withOwnDirectories()
+    rmSync(site.directory, { recursive: true })
+    writeFileSync(site.file, '{"vers')
+    const { first, replica } = await startEmptyMajority(site)
+    await open(first, 'other', { directory: `${site.directory}-other` })
+    assert.equal(readFileSync(site.file, 'utf8'), '{"vers')
+    assert.deepEqual([replica.state, replica.blockingReason?.nodes], ['waiting', [1]])
+    await site.openOwn(first)
+    await replica.active()
+  })
 
   it('opens a directory that it cannot record only if that already has a state', async () => {
     const site = await withOwnDirectories()
