@@ -1,9 +1,9 @@
 // What both commands that restore a backup ask and say about credentials. In: `--revoke` or `--keep-credentials`, and
 // the result of the restore. Out: the operator's decision, and the list of valid credentials.
 
+import { tableLines } from '../base/table.js'
 import type { RestoreInfo } from '../node/startup/restore.js'
 import type { CredentialDecision } from '../node/startup/restored-credentials.js'
-import { tableLines } from './services/admin-command.js'
 import type { OptionValues } from './services/options.js'
 import { Failure } from './tool.js'
 

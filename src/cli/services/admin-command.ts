@@ -1,6 +1,6 @@
 // What the commands of two words, such as `job show`, have in common: their definition, and their output.
 
-import { escapeControls, printableJson } from '../../base/printable.js'
+import { printableJson } from '../../base/printable.js'
 import type { ClientSettings } from '../../client/settings.js'
 import type { Terminal } from '../tool.js'
 import type { ShellArguments, ShellSyntax } from './shell-arguments.js'
@@ -39,15 +39,4 @@ export type AdminCommands = Readonly<Record<string, AdminCommand | LocalCommand>
 
 export function adminOutput(schema: string, fields: object, lines: readonly string[]): AdminOutput {
   return { lines, json: printableJson({ schema: `corosync-services-${schema}/1`, ...fields }, 2) }
-}
-
-export function tableLines(rows: readonly (readonly string[])[]): readonly string[] {
-  const cells = rows.map(row => row.map(escapeControls))
-  const widths = cells[0]!.map((_, column) => cells.reduce((width, row) => Math.max(width, row[column]!.length), 0))
-  return cells.map(row =>
-    row
-      .map((cell, column) => (column === row.length - 1 ? cell : cell.padEnd(widths[column]!)))
-      .join('  ')
-      .trimEnd(),
-  )
 }

@@ -1,5 +1,6 @@
 // The commands `job ...` of corosync-services. In: parsed arguments. Out: calls on one server, and their results.
 
+import { tableLines } from '../../base/table.js'
 import { readText } from '../../base/wire/text.js'
 import type { CallClient } from '../../connection/call-protocol/client.js'
 import { checkWord } from '../../connection/core/validation/arguments.js'
@@ -10,7 +11,7 @@ import type { JobDetails, QueueInfo } from '../../coordination/queues/store.js'
 import { withDates } from '../../coordination/server-connection/server-caller.js'
 import { counted } from '../../failover/manager/explanations/words.js'
 import { wholeNumber } from '../getopt.js'
-import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
+import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { changeOn, withServer } from './admin-connection.js'
 import { requesterText } from './lines.js'
 import { ShellOutcome, servicesFailure } from './options.js'

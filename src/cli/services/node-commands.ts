@@ -1,10 +1,11 @@
 // The commands `node ...` of corosync-services, and the listing. In: parsed arguments. Out: calls on one server, and
 // their results. node-changes.ts has the commands that change the list.
 
+import { tableLines } from '../../base/table.js'
 import { servicesInWords } from '../../coordination/service/service-status.js'
 import type { ListedNode } from '../../node/access/node-listing.js'
 import { keyFileFingerprint } from '../../node/membership/key-files.js'
-import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
+import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { nodeStatusOf, withServer } from './admin-connection.js'
 import {
   addNodeCommand,

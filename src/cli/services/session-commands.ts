@@ -1,10 +1,11 @@
 // The commands `session ...` of corosync-services. In: parsed arguments. Out: calls on one server, and their results.
 
 import { CsError } from '../../base/cs-errors.js'
+import { tableLines } from '../../base/table.js'
 import { completeResult } from '../../coordination/calls/protocol.js'
 import { LEASE_MARGIN_MS } from '../../coordination/leases/lease.js'
 import type { Holdings, ListedSession, SessionListing } from '../../node/operations/sessions.js'
-import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput, tableLines } from './admin-command.js'
+import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
 import { changeOn, withServer } from './admin-connection.js'
 import { ShellOutcome } from './options.js'
 import { NOT_FOUND_STATUS } from './shell-data.js'

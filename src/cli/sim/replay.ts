@@ -2,6 +2,7 @@
 // result. The exit status is 1 if a property was violated.
 
 import { readFileSync } from 'node:fs'
+import { durationText } from '../../base/duration.js'
 import { packageFile } from '../../base/sys/package-files.js'
 import { describeRate } from '../../sim/clock.js'
 import { describeFault, type Trigger } from '../../sim/faults.js'
@@ -153,5 +154,5 @@ function pageScript(): string {
     const source = readFileSync(packageFile(`dist/src/sim/timeline/page/${name}.js`), 'utf8')
     return source.replace(/^import [^;]*? from '[^']*';?$/gm, '').replace(/^export (?=\w)/gm, '')
   })
-  return `(() => {\n'use strict'\n${modules.join('\n')}\n})()\n`
+  return `(() => {\n'use strict'\nconst durationText = ${durationText}\n${modules.join('\n')}\n})()\n`
 }

@@ -3,6 +3,7 @@
 // are used only if no replica has a clock (downtime.ts). In: stamps in the log, commands. Out: stamped commands, and
 // those of ../state-machine/control-commands.ts.
 
+import { durationText } from '../../base/duration.js'
 import { ResultUnknownError } from '../../connection/core/errors.js'
 import { includesMember } from '../../connection/core/members.js'
 import type { Timer, Timers } from '../../connection/core/timers.js'
@@ -263,13 +264,14 @@ export class TimeKeeper implements MachineObserver {
     const downtime = isTooLong && time.micros > 0 ? 0 : agreed
     const isDoubtful = downtime === undefined || measured.some(each => Math.abs(each - downtime) > WARNING_MICROS)
     if (isDoubtful && time.micros > 0) {
-      const seconds = (micros: number): string => `${Math.round(micros / 1e6)} s`
-      const list = [...poll.readings].map(([nodeId, reading]) => `node ${nodeId}: ${seconds(reading - time.micros)}`)
+      const list = [...poll.readings].map(
+        ([nodeId, reading]) => `node ${nodeId}: ${durationText((reading - time.micros) / 1000)}`,
+      )
       const isBack = measured.every(each => each < -WARNING_MICROS)
       const fault = isTooLong ? 'are too far ahead' : isBack ? 'have gone back' : 'disagree'
       const cause = downtime === undefined ? 'no second wall clock confirms a longer time' : `the wall clocks ${fault}`
       this.#warn(
-        `The replicas '${this.#driver.name}' count ${seconds(downtime ?? 0)} since their last command, and deadlines ` +
+        `The replicas '${this.#driver.name}' count ${durationText((downtime ?? 0) / 1000)} since their last command, and deadlines ` +
           `may be late: ${cause}${list.length > 0 ? ` (${list.join(', ')})` : ''}.`,
       )
     }

@@ -2,6 +2,7 @@
 // config 12). Texts and levels only; the caller formats and writes the log lines.
 
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
+import { tableLines } from '../../base/table.js'
 import { findStoredKey } from './keys.js'
 import type { MapValue } from './map.js'
 import { problemLines } from './problem-lines.js'
@@ -22,6 +23,9 @@ import type {
   Place,
   StartRefusal,
 } from './types.js'
+
+/** One long path or list must not push the origins of all other values off the screen. */
+const COLUMN_WIDTH_MAX = 44
 
 /** A line of output. With a level, it is formatted as a log line of subsystem MAIN; otherwise it is printed as is. */
 export interface ReportLine {
@@ -112,13 +116,8 @@ export function effectiveTable(configuration: Configuration): string {
   ]
   const unknown = unknownKeys(configuration)
   const tail = unknown.length === 0 ? [] : ['', 'Unknown keys (stored in cmap, without effect):', ...unknown]
-  return [...head, ...aligned(rows), ...tail].map(line => `${line}\n`).join('')
-}
-
-function aligned(rows: readonly (readonly [string, string, string])[]): string[] {
-  const width = (column: 0 | 1) => Math.min(44, Math.max(...rows.map(row => row[column].length)))
-  const [keys, values] = [width(0), width(1)]
-  return rows.map(([key, value, origin]) => `  ${key.padEnd(keys)}  ${value.padEnd(values)}  ${origin}`)
+  const table = tableLines(rows, COLUMN_WIDTH_MAX).map(line => `  ${line}`)
+  return [...head, ...table, ...tail].map(line => `${line}\n`).join('')
 }
 
 function originText(origin: EffectiveValue['origin']): string {

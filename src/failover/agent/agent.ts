@@ -2,6 +2,7 @@
 // all when other nodes may take over. In: a cluster, the node's name in the model. Out: order results, errors.
 
 import { isDeepStrictEqual } from 'node:util'
+import { durationText } from '../../base/duration.js'
 import type { LogLevel } from '../../base/log-types.js'
 import { ClosedError, ClusterError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
@@ -14,7 +15,6 @@ import { probeIdOf } from '../manager/copies/probe-rounds.js'
 import type { EarlyReport } from '../manager/copies/records.js'
 import { FAILED_CLEANUP } from '../manager/copies/run-state.js'
 import { waitOf } from '../manager/early-release.js'
-import { seconds } from '../manager/explanations/words.js'
 import { backoffMs, lacksFencingChoice, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager } from '../manager/manager.js'
 import { type Catalog, type CatalogUnit, nodeDnOf } from '../manager/model/catalog.js'
@@ -281,7 +281,7 @@ export class AmfAgent {
     let isLogged = false
     while (this.#hasJoined && !this.manager.hasEnded(this.#service.self)) {
       if (this.#components.hasFailure && !isLogged) {
-        const limit = seconds(AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog))
+        const limit = durationText(AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog))
         this.warn(`shutdown is delayed by a failed cleanup, for at most ${limit}`)
         isLogged = true
       }

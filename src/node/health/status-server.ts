@@ -7,6 +7,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https'
 import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
+import { durationText } from '../../base/duration.js'
 import type { LogSink } from '../../base/log-types.js'
 import { printableJson } from '../../base/printable.js'
 import type { Wording } from '../../base/program-wording.js'
@@ -311,9 +312,9 @@ function answerJson(response: ServerResponse, data: object): void {
   response.writeHead(200, { 'content-type': 'application/json' }).end(`${printableJson(data, 2)}\n`)
 }
 
-/** Serves the page conf/NAME.html. */
+/** Serves the page conf/NAME.html, whose script may call `durationText`. */
 function answerPage(response: ServerResponse, name: string): void {
-  const text = pageText(name)
+  const text = pageText(name).replace('<script>', `<script>const durationText = ${durationText};`)
   response.writeHead(200, {
     'content-type': 'text/html; charset=utf-8',
     'content-security-policy':

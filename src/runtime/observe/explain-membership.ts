@@ -1,6 +1,7 @@
 // Explains a membership change: one sentence that says what happened and why, then the evidence. In: a record. Out:
 // text. It covers only what this node can observe; the records of the other nodes may say more.
 
+import { durationText } from '../../base/duration.js'
 import { LIBRARY_WORDING, type Wording } from '../../base/program-wording.js'
 import { ringText } from '../../engine/totem/types.js'
 import {
@@ -17,7 +18,7 @@ import {
 } from './departure.js'
 import type { FormingRing, Ground, LinkFacts, MembershipRecord } from './membership-record.js'
 import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
-import { elapsedText, nodes } from './words.js'
+import { nodes } from './words.js'
 
 /** From this share of lost pings, in thousandths, a link is reported. */
 export const LOSS_WORTH_TELLING = 50
@@ -160,7 +161,7 @@ export function departed(
       return `${nodes(who)} was lost: node ${double?.listedAs} (${double?.from}) uses the same nodeid, and every node needs its own`
     }
     case 'pause':
-      return `this node was paused for ${elapsedText(record.standstillMs)} and lost ${nodes(who)}`
+      return `this node was paused for ${durationText(record.standstillMs)} and lost ${nodes(who)}`
     case 'ownSlow':
       return `this node lost ${nodes(who)}: it was removed, because it stalled the ring`
     case 'unreceived':
@@ -214,7 +215,7 @@ function lossWords(record: MembershipRecord): string {
 /** Describes a ring that has not formed yet, without a full stop. */
 export function formingSentence({ members, lastingMs, state, attempts }: FormingRing): string {
   const tries = `${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}`
-  const what = `a new ring has been forming for ${elapsedText(lastingMs)} (${tries}); the last one had ${nodes(members)}`
+  const what = `a new ring has been forming for ${durationText(lastingMs)} (${tries}); the last one had ${nodes(members)}`
   if (state !== 'recovery') return what
   return `${what}: its members agree, but some still lack messages of the last ring`
 }
@@ -224,7 +225,7 @@ export function noChange(record: MembershipRecord): string {
   const stalling = record.grounds.flatMap(ground => (ground.kind === 'stallsRing' && ground.nodes) || [])
   const outside = [...new Set(stalling)].filter(nodeId => !record.after.members.includes(nodeId))
   if (outside.length > 0) return `${nodes(outside)} stalled the ring while joining, and ${wereOf(outside)} not admitted`
-  if (pausedTooLong(record)) return `this node was paused for ${elapsedText(record.standstillMs)}`
+  if (pausedTooLong(record)) return `this node was paused for ${durationText(record.standstillMs)}`
   if (lossOf(record).nodes.length > 0) return lossWords(record)
   // Use the first recorded cause that names no nodes, because the texts of the others are incomplete without node
   // names.
@@ -238,12 +239,12 @@ export function membershipEvidence(record: MembershipRecord): string[] {
   const { after, before, tookMs, token, standstillMs, earlierStandstillMs, retransmitsAsked, grounds } = record
   const lines = [
     `members ${after.members.join(' ')}${before === undefined ? '' : `, before ${before.members.join(' ')}`}`,
-    `no ring for ${elapsedText(tookMs)}, until ring ${ringText(after)} was formed`,
+    `no ring for ${durationText(tookMs)}, until ring ${ringText(after)} was formed`,
     `the last token arrived ${token.ageMs} ms before the change began; the token timeout was ${token.timeoutMs} ms`,
   ]
-  if (standstillMs > 0) lines.push(`this node was paused for ${elapsedText(standstillMs)} when the change began`)
+  if (standstillMs > 0) lines.push(`this node was paused for ${durationText(standstillMs)} when the change began`)
   if (earlierStandstillMs > 0) {
-    lines.push(`this node had been paused for up to ${elapsedText(earlierStandstillMs)} in the minute before`)
+    lines.push(`this node had been paused for up to ${durationText(earlierStandstillMs)} in the minute before`)
   }
   if (retransmitsAsked > 0) lines.push(`${retransmitsAsked} retransmissions were requested in the minute before`)
   // Judge a link only if the membership change lasted long enough for several pings.

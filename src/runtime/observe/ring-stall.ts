@@ -1,7 +1,7 @@
 // A ring whose token has stopped, but has not timed out yet. With a long token timeout, membership and quorum look
 // normal for all that time. In: the token's age and the hold time. Out: whether the ring is stalled, and a sentence.
 
-import { elapsedText } from './words.js'
+import { durationText } from '../../base/duration.js'
 
 export const TOKEN_AGE_KEY = 'stats.srp.time_since_token_last_received'
 export const TOKEN_HOLD_KEY = 'runtime.config.totem.hold'
@@ -14,5 +14,5 @@ export function ringStallMs(tokenAgeMs: number, holdMs: number): number | undefi
 }
 
 export function ringStallText(stallMs: number): string {
-  return `the ring is stalled: no token has arrived for ${elapsedText(stallMs)}`
+  return `the ring is stalled: no token has arrived for ${durationText(stallMs)}`
 }

@@ -2,6 +2,7 @@
 // changes. Out: rate-limited log lines, and a report. It has no timer and does not affect the ring. A sick node sees
 // trouble with all its peers, so a peer is named only by a node that is in contact with the others.
 
+import { durationText } from '../../base/duration.js'
 import type { LogSink } from '../../base/log-types.js'
 import type { TotemEvent } from '../../engine/totem/events.js'
 import { type Departure, departureOf, hasDeathNotice, restartedNodes } from './departure.js'
@@ -16,7 +17,7 @@ import {
   sicknessSentence,
 } from './sickness.js'
 import { TokenLosses } from './token-losses.js'
-import { elapsedText, nodes, sentence } from './words.js'
+import { nodes, sentence } from './words.js'
 
 /** The same line is logged at most once in this time. */
 export const LOG_INTERVAL_MS = 60_000
@@ -118,7 +119,7 @@ export class SickNodes {
         this.#removedAsSlow.set(event.nodeId, event.nodeId, now + SLOW_OVERDUE_MS)
         const cut = event.cutFrom.length === 0 ? '' : `: it has no connection to ${nodes(event.cutFrom)}`
         const cause = event.dropsMessages ? ': its network passes the token but drops messages; check the MTU' : cut
-        const text = `node ${event.nodeId} was removed, because it stalled the ring for ${elapsedText(event.stallMs)}${cause}`
+        const text = `node ${event.nodeId} was removed, because it stalled the ring for ${durationText(event.stallMs)}${cause}`
         log('warning', 'TOTEM', `${sentence(text)} node=${event.nodeId} stall_ms=${event.stallMs}`)
         break
       }
@@ -142,7 +143,7 @@ export class SickNodes {
         this.#keepOut(now, { nodeId, cause: 'unknown', waitMs: event.waitMs }, `by=${event.by}`)
         break
       case 'readmitted':
-        log('notice', 'TOTEM', `Node ${event.nodeId} was readmitted after ${elapsedText(event.absentMs)}.`)
+        log('notice', 'TOTEM', `Node ${event.nodeId} was readmitted after ${durationText(event.absentMs)}.`)
         break
     }
   }

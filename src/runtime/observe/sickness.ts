@@ -1,8 +1,9 @@
 // What is known about sick nodes, as plain data and as sentences. sick-nodes.ts writes it; the log, the metrics and
 // `corosync-explain` read it. Clients read it as JSON, so fields may be added, but never change their meaning.
 
+import { durationText } from '../../base/duration.js'
 import type { FailureCause } from '../../engine/totem/events.js'
-import { elapsedText, nodes } from './words.js'
+import { nodes } from './words.js'
 
 export const SICK_REASONS = ['packet_loss', 'unresponsive', 'flapping', 'crash_loop'] as const
 export type SickReason = (typeof SICK_REASONS)[number]
@@ -57,7 +58,7 @@ const CAUSES: Readonly<Record<Exclude<KeptOutNode['cause'], 'crash_loop'>, strin
 /** Describes a sickness, without a full stop. */
 export function sicknessSentence(sickness: Sickness, localNodeId: number): string {
   const { stallMs } = sickness
-  return `${symptom(sickness, localNodeId)}${stallMs < 1 ? '' : `; this has stalled the ring for ${elapsedText(stallMs)}`}`
+  return `${symptom(sickness, localNodeId)}${stallMs < 1 ? '' : `; this has stalled the ring for ${durationText(stallMs)}`}`
 }
 
 function symptom({ nodeId, from, reason, count, loss = 0, isGuess }: Sickness, localNodeId: number): string {
@@ -112,7 +113,7 @@ export function missedReloadWarning({ keptOut, removedAsSlow = [], localNodeId }
 
 function keptOutWords({ cause, waitMs, isGuess }: KeptOutNode): string {
   const why = cause === 'crash_loop' ? `it ${crashLoop(isGuess)}` : CAUSES[cause]
-  return `is kept out until it has answered steadily for ${elapsedText(waitMs)}, because ${why}`
+  return `is kept out until it has answered steadily for ${durationText(waitMs)}, because ${why}`
 }
 
 /** A failing network can lose the leave message of a clean stop, and a firewall can refuse packets. */

@@ -1,6 +1,7 @@
 // Finds the reason why a service unit is blocked: its node, a lock, a failure, or a component that does not start. In:
 // the context. Out: the cause as text, and the suggested action.
 
+import { durationText } from '../../../base/duration.js'
 import type { ManagerContext } from '../context.js'
 import { isAmbiguous } from '../copies/run-state.js'
 import { mayReleaseEarly } from '../early-release.js'
@@ -25,7 +26,7 @@ import { triedUnitOf } from '../model/program-trials.js'
 import { isRetried, mayRestart } from '../retries.js'
 import type { AdminState, AmfEvent } from '../state.js'
 import { readinessOf, unitsWith } from './overview.js'
-import { counted, seconds } from './words.js'
+import { counted } from './words.js'
 
 export interface UnitBlocker {
   /** A clause that begins with its subject: `unit a is locked`. */
@@ -137,7 +138,7 @@ export class Blockers {
     const unitMs = isEarly && unit !== undefined ? state.unitWaits?.[unit.dn] : undefined
     if (unitMs !== undefined && this.#context.hasEnded(unit!)) return 'the components of this unit have stopped'
     const subject = unitMs === undefined ? 'its components' : `the components of ${this.words(unit!.dn)}`
-    return `${subject} stop within ${seconds(unitMs ?? nodeMs)} of the loss`
+    return `${subject} stop within ${durationText(unitMs ?? nodeMs)} of the loss`
   }
 
   #awaitsConfirmation(nodeDn: string): boolean {
@@ -177,9 +178,9 @@ export class Blockers {
     if (fencer !== undefined) return `. Node id ${fencer.nodeId} is fencing it`
     if (this.#context.catalog.nodes.get(nodeDn)!.fence === undefined) return '. It has no fence agent'
     const wait = this.#context.state.timers.get(straysTimer(nodeDn))
-    if (wait !== undefined) return `. With a copy, it is fenced after ${seconds(wait.ms)} without an agent`
+    if (wait !== undefined) return `. With a copy, it is fenced after ${durationText(wait.ms)} without an agent`
     const delay = mayBeSplit(this.#context)
-      ? `, by a standby after ${seconds(configuredDelayMs(this.#context.state.model))}`
+      ? `, by a standby after ${durationText(configuredDelayMs(this.#context.state.model))}`
       : ''
     return needsFence(this.#context, nodeDn) ? `. It will be fenced${delay}` : ''
   }
@@ -253,7 +254,7 @@ export class Blockers {
     const retry =
       retryAfterMs === undefined
         ? 'Once the cause is fixed'
-        : `It is enabled again after ${seconds(retryAfterMs)}, or now with`
+        : `It is enabled again after ${durationText(retryAfterMs)}, or now with`
     const dead = having('instantiation_failed')
     if (dead !== undefined) {
       const { atOnce, delayed } = dead.component.attempts
@@ -330,7 +331,9 @@ export class Blockers {
     const words = this.words(component.dn)
     if (isDelayed) {
       const { delayMs } = component.component.attempts
-      return { cause: `${words} waits ${seconds(delayMs)} before its next attempt to start${this.#errorOf(component)}` }
+      return {
+        cause: `${words} waits ${durationText(delayMs)} before its next attempt to start${this.#errorOf(component)}`,
+      }
     }
     if (order === undefined && presence !== 'instantiated' && !this.#context.hasProxy(component)) {
       const { proxyInstance } = component.component

@@ -1,10 +1,10 @@
 // Formats the availability history as one sentence per event, including the duration of each outage. In: the manager's
 // state. Out: the events with their text.
 
+import { durationText } from '../../../base/duration.js'
 import { Catalog } from '../model/catalog.js'
 import { AmfNames } from '../model/names.js'
 import type { AmfEvent, AmfState } from '../state.js'
-import { seconds } from './words.js'
 
 export interface AmfEventLine {
   readonly event: AmfEvent
@@ -38,7 +38,7 @@ export function amfEventLines(state: AmfState): readonly AmfEventLine[] {
     if (what === 'active' && interrupted.has(instance!)) {
       const since = interrupted.get(instance!)
       if (since !== undefined && at !== undefined && at >= since)
-        text += `, after an outage of ${seconds(at - since)} from its detection`
+        text += `, after an outage of ${durationText(at - since)} from its detection`
       interrupted.delete(instance!)
     }
     return { event, text: `${text[0]!.toUpperCase()}${text.slice(1)}`, isBad: BAD.includes(what) }

@@ -1,6 +1,7 @@
 // Explains an entity's state, what it is waiting for, and what an administrator can do. In: the manager's state, a
 // distinguished name. Out: human-readable lines, with the summary first, derived from the state alone.
 
+import { durationText } from '../../../base/duration.js'
 import type { RedundancyModel } from '../../../engine/config/amf/model.js'
 import { ManagerContext } from '../context.js'
 import { fenceTestLines } from '../fence-tests.js'
@@ -23,7 +24,7 @@ import { Blockers, type UnitBlocker } from './blockers.js'
 import { unitsWith, wantedAssignments } from './overview.js'
 import { copyLines, unstoppableCopyLines } from './run-state-lines.js'
 import { takeoverLines } from './takeover-time.js'
-import { counted, seconds } from './words.js'
+import { counted } from './words.js'
 
 const REDUNDANCY: Readonly<Record<RedundancyModel, string>> = {
   '2n': 'one unit is active and another is its standby',
@@ -200,7 +201,7 @@ class Explainer {
 
   #startLine(): string {
     const { startupTimeoutMs } = this.#context.state.model
-    return `Work is assigned when all units are running, or at the latest ${seconds(startupTimeoutMs)} after the first start.`
+    return `Work is assigned when all units are running, or at the latest ${durationText(startupTimeoutMs)} after the first start.`
   }
 
   #instance(instance: CatalogInstance): readonly string[] {
@@ -365,7 +366,7 @@ function* maintenanceLines(context: ManagerContext, blockers: Blockers, name: st
       const failure = state.nodes.get(node)!.fenceFailure
       if (failure !== undefined) yield `Fencing of ${words} has failed, and is retried: ${failure.reason}`
       else if (mode.phase === 'ending' && catalog.nodes.get(node)!.fence !== undefined) {
-        yield `${words} is fenced when the probe has waited ${seconds(PROBE_WAIT_MS)} for its agent.`
+        yield `${words} is fenced when the probe has waited ${durationText(PROBE_WAIT_MS)} for its agent.`
       }
       yield `Start corosync on ${words}. If you are sure that it runs nothing: ${blockers.command('confirm-down', node)}`
     }

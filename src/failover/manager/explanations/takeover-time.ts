@@ -1,6 +1,7 @@
 // Explains how long a takeover from a lost node waits, and which setting shortens each part. In: the manager's state,
 // a node or a service instance. Out: lines for `explain`. The times are those that the node's agent has reported.
 
+import { durationText } from '../../../base/duration.js'
 import type { ManagerContext } from '../context.js'
 import { mayReleaseEarly, waitOf, withDependents } from '../early-release.js'
 import { lacksFencingChoice, mayBeSplit, quorumRuleOf, trustsGuard } from '../fencing.js'
@@ -9,7 +10,6 @@ import type { CatalogUnit } from '../model/catalog.js'
 import type { TakeoverParts } from '../state.js'
 import { cleanupTimeOf, FOLLOWER_LEASE_MIN_MS, unitCleanupTimeOf } from '../times.js'
 import { unitsWith } from './overview.js'
-import { seconds } from './words.js'
 
 const NOTICE_LINE = 'If only its daemon or agent dies, a takeover starts as soon as all its components have stopped.'
 
@@ -53,19 +53,19 @@ function linesOfNode(context: ManagerContext, dn: string, units: readonly Catalo
   const margin = `as a safety margin${hasAddress ? ', in which the kernel removes its addresses at the latest' : ''}`
   const totalMs = endsWithinMs + (follows ? takeover.ringChangeMs + takeover.deviceMs : 0)
   return [
-    `${start} within ${seconds(totalMs)}${fence === undefined ? '' : ', or as soon as it is fenced'}:`,
+    `${start} within ${durationText(totalMs)}${fence === undefined ? '' : ', or as soon as it is fenced'}:`,
     ...(follows ? detection : []),
     ...leaseParts(takeover, follows),
     ...(hasWatchdog
       ? [part(takeover.stopMs, 'for its watchdog, twice the timeout', 'watchdog_timeout')]
       : stopParts(awaited, stopMs)),
-    `  ${seconds(Math.max(endsWithinMs - takeover.leaseMs - stopMs, 0))} ${margin}`,
+    `  ${durationText(Math.max(endsWithinMs - takeover.leaseMs - stopMs, 0))} ${margin}`,
     ...(isEarly && node.stopHash !== undefined ? [NOTICE_LINE] : []),
   ]
 }
 
 function part(ms: number, purpose: string, setting: string): string {
-  return `  ${seconds(ms)} ${purpose} (to shorten it, lower ${setting})`
+  return `  ${durationText(ms)} ${purpose} (to shorten it, lower ${setting})`
 }
 
 function devicePart({ deviceMs }: TakeoverParts, words: string): readonly string[] {
@@ -74,8 +74,9 @@ function devicePart({ deviceMs }: TakeoverParts, words: string): readonly string
 
 function leaseParts(takeover: TakeoverParts, follows = false): readonly string[] {
   const { leaseMs, deviceMs, ringChangeMs } = takeover
-  if (follows && leaseMs === FOLLOWER_LEASE_MIN_MS) return [`  ${seconds(leaseMs)} for its lease, which is the minimum`]
-  const purpose = `for its lease, which outlasts ${seconds(ringChangeMs)} of token and consensus timeouts`
+  if (follows && leaseMs === FOLLOWER_LEASE_MIN_MS)
+    return [`  ${durationText(leaseMs)} for its lease, which is the minimum`]
+  const purpose = `for its lease, which outlasts ${durationText(ringChangeMs)} of token and consensus timeouts`
   const ring = part(leaseMs - deviceMs, purpose, 'totem.token or totem.token_coefficient')
   return [ring, ...devicePart(takeover, 'more of its lease')]
 }

@@ -1,12 +1,13 @@
 // Assembles the page and handles input: pointer, wheel and keys move the time window and the selection.
 
+import { durationText } from '../../../base/duration.js'
 import { Chart, firstAfter } from './chart.js'
 import type { TimelineData } from './data.js'
 import { html, svg } from './elements.js'
 import { type Description, type Item, Model } from './model.js'
 import { Overview, Tip } from './overview.js'
 import { Details, Story } from './panel.js'
-import { durationText, momentText, Scale } from './scale.js'
+import { momentText, Scale } from './scale.js'
 import { SYMBOLS } from './symbols.js'
 
 /** A pointer movement below this distance counts as a click. */

@@ -1,8 +1,9 @@
 // Presents the timeline data as selectable items, with their order, relations and descriptions. Must not depend on
 // screen positions.
 
+import { durationText } from '../../../base/duration.js'
 import type { FaultSpan, Mark, Phase, TimelineData } from './data.js'
-import { durationText, momentText } from './scale.js'
+import { momentText } from './scale.js'
 
 export interface Item {
   readonly id: string

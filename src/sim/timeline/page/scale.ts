@@ -83,9 +83,3 @@ function niceStep(least: number): number {
 export function momentText(ms: number): string {
   return `${(ms / 1000).toFixed(6).replace(/(\.\d{3}.*?)0+$/, '$1')} s`
 }
-
-export function durationText(ms: number): string {
-  if (ms >= 1000) return `${(ms / 1000).toFixed(2)} s`
-  if (ms >= 10) return `${ms.toFixed(1)} ms`
-  return ms >= 0.1 ? `${ms.toFixed(2)} ms` : `${(ms * 1000).toFixed(0)} µs`
-}

@@ -175,7 +175,7 @@ describe('the wait that an agent announces for a unit', () => {
     side.submit(1, { do: 'alive', ...FACTS, endsWithinMs: times.endsWithinMs, unitWaits: times.unitWaits!, takeover })
     assert.match(
       side.explain('safSi=web,safApp=web'),
-      /within 11.5 s:\n.*lease.*\n {2}0.6 s as a safety margin\nIf only/,
+      /within 11.5 s:\n.*lease.*\n {2}552 ms as a safety margin\nIf only/,
     )
     assert.match(side.explain('safSi=db,safApp=db'), /within 71.5 s:\n.*\n {2}60 s to stop component db/)
   })

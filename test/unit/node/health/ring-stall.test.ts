@@ -23,7 +23,7 @@ describe('a Totem token that does not arrive', () => {
   it('makes a quorate node unready', () => {
     assert.deepEqual(whyUnready(standingOf(SNAPSHOT), []), [])
     assert.deepEqual(whyUnready(standingOf({ ...SNAPSHOT, stallMs: 15_000 }), []), [
-      'the ring is stalled: no token has arrived for 15.0 s',
+      'the ring is stalled: no token has arrived for 15 s',
     ])
   })
 })

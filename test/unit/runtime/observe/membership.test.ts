@@ -217,7 +217,7 @@ describe('the diagnosis of a node that has dropped out of the ring', () => {
     const fixture = new Fixture()
     fixture.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
     const record = fixture.lose({ connected: false, down: 'no-answer' })
-    assert.equal(membershipSentence(record), 'this node was paused for 4.0 s and lost node 3')
+    assert.equal(membershipSentence(record), 'this node was paused for 4 s and lost node 3')
   })
 
   it('does not blame a pause of the local node that ended long before', () => {
@@ -227,7 +227,7 @@ describe('the diagnosis of a node that has dropped out of the ring', () => {
     fixture.after(5000)
     const record = fixture.lose({ connected: false, down: 'unreachable' })
     assert.equal(departureOf(record, 3), 'ended')
-    assert.match(membershipEvidence(record).join('\n'), /had been paused for up to 4\.0 s/)
+    assert.match(membershipEvidence(record).join('\n'), /had been paused for up to 4 s/)
   })
 })
 
@@ -253,7 +253,7 @@ describe('a ring that fails to form', () => {
     fixture.after(900, { kind: 'gatherEntered', reason: 'tokenLostInRecovery' })
     assert.match(
       formingSentence(fixture.journal.forming(fixture.now + 100)!),
-      /^a new ring has been forming for 1\.0 s \(2 attempts\); the last one had nodes 1, 2, 3$/,
+      /^a new ring has been forming for 1 s \(2 attempts\); the last one had nodes 1, 2, 3$/,
     )
     fixture.after(0, { kind: 'recoveryEntered', ring: { nodeId: 1, seq: 20 }, window: 0 })
     assert.match(formingSentence(fixture.journal.forming(fixture.now)!), /lack messages of the last ring/)

@@ -119,7 +119,7 @@ describe('the report of unhealthy nodes', () => {
     sick.take(now, { kind: 'readmissionDelayed', nodeId: 3, cause: 'timeout', failures: 1, restarts, waitMs: 2000 })
 
   it('explains that a node is absent because of a crash loop, even between two of its restarts', () => {
-    assert.match(sickAbsence(sick.report(now), 3)!, /^is kept out .* 2.0 s, because it is in a crash loop/)
+    assert.match(sickAbsence(sick.report(now), 3)!, /^is kept out .* 2 s, because it is in a crash loop/)
     assert.match(sickAbsence(sick.report(now + 300_000), 3)!, /^is in a crash loop/)
     assert.equal(sickAbsence(sick.report(now), 2), undefined)
   })

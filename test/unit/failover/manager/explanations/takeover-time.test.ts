@@ -26,7 +26,7 @@ describe('the explanation of the takeover time', () => {
       'If node n1 is lost, a takeover starts within 31.5 s:',
       '  10.9 s for its lease, which outlasts 8 s of token and consensus timeouts (to shorten it, lower totem.token or totem.token_coefficient)',
       '  20 s to stop component a of unit s-n1 (to shorten it, lower stop_timeout)',
-      '  0.6 s as a safety margin',
+      '  552 ms as a safety margin',
     ])
   })
 
