@@ -11,8 +11,9 @@ export function textFileText(bytes: Uint8Array): string {
   return isUtf8 ? readText(bytes, 0, bytes.length).replace(/^\ufeff/, '') : text
 }
 
-/** Blanks that are neither space nor tab. */
-const ODD_BLANK = /[\f\v\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]/g
+/** Blanks that are neither space nor tab. The C daemon takes the byte 0xA0 as one too (spec: config 2.1). */
+const ODD_BLANK =
+  /[\f\v\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]|(?<![\udc80-\udc9f\udca1-\udcff])\udca0(?![\udc80-\udc9f\udca1-\udcff])/g
 /** Matches invisible, zero-width characters. */
 const NO_WIDTH = /[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g
 const ODD_LINE_END = /\r\r+\n|[\u0085\u2028\u2029]/g
@@ -22,6 +23,7 @@ const ODD = [ODD_BLANK, NO_WIDTH, ODD_LINE_END, END_OF_FILE, /\r$/]
 
 const NAMES: ReadonlyMap<string, string> = new Map([
   ['\u00a0', 'a no-break space'],
+  ['\udca0', 'a no-break space'],
   ['\u200b', 'a zero-width space'],
   ['\ufeff', 'a byte-order mark'],
   ['\u00ad', 'a soft hyphen'],
@@ -41,7 +43,8 @@ export function nameOfOddBlank(text: string): string | undefined {
   const at = Math.min(...ODD.map(each => text.search(each)).filter(found => found >= 0))
   const character = text[at]
   if (character === undefined) return undefined
-  const number = `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`
+  const code = character.charCodeAt(0) & (character === '\udca0' ? 0xff : 0xffff)
+  const number = `U+${code.toString(16).toUpperCase().padStart(4, '0')}`
   const name = NAMES.get(character)
   return name === undefined ? number : `${name} (${number})`
 }

@@ -59,6 +59,7 @@ const SAVED: Readonly<Record<string, (text: string) => Uint8Array>> = {
   'CRLF line endings': text => plain(text.replaceAll('\n', '\r\n')),
   'line endings that were converted to CRLF twice': text => plain(text.replaceAll('\n', '\r\r\n')),
   'no-break spaces': text => plain(text.replaceAll(' ', NO_BREAK)),
+  'no-break spaces in Latin-1 encoding': text => Buffer.from(text.replaceAll(' ', NO_BREAK), 'latin1'),
   'a comment in Latin-1 encoding': text => Buffer.from(text, 'latin1'),
   'no-break spaces after the colons': text => plain(text.replaceAll(': ', `:${NO_BREAK}`)),
   'zero-width spaces': text => plain(text.replaceAll(': ', ':\u200b ')),
