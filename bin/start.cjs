@@ -15,7 +15,7 @@ const MODULES = join(ROOT, 'dist', 'src')
 /** The length of the hash at the end of a chunk. */
 const MARK_LENGTH = 16
 /** After its start, a program reads no code cache, because the disk may hang. */
-const CACHE_MS = 3000
+const CACHE_SECONDS = 3
 /** Shells and container runtimes report death by signal N as this status plus N. */
 const SIGNAL_STATUS = 128
 
@@ -24,7 +24,7 @@ const NODE_NEEDED = 'corosync-ts needs Node.js 20.19, or 22.3 or newer'
 
 const PARAMETERS = ['exports', 'require', '__filename']
 
-const cacheEnd = existsSync(CACHE) ? Date.now() + CACHE_MS : 0
+const cacheEnd = existsSync(CACHE) ? process.uptime() + CACHE_SECONDS : 0
 /** The exports of chunks, their placeholders until they are loaded, and their source maps, by file name. */
 const loaded = new Map()
 const namespaces = new Map()
@@ -143,7 +143,7 @@ function readAhead(chunk) {
 function load(chunk) {
   if (!loaded.has(chunk)) {
     const text = texts.get(chunk)
-    const code = Date.now() < cacheEnd ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined
+    const code = process.uptime() < cacheEnd ? compiledCode(`${CACHE}${sep}${chunk}.code`, text) : undefined
     // A script needs a copy of the text, but only its cache can have the code of all functions.
     const run = code
       ? scriptOf(chunk, text, code).runInThisContext()

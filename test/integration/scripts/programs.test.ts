@@ -113,7 +113,7 @@ describe('the command-line programs', () => {
        require('./start.cjs')(['main'], ({ both: [first, second] }) => {
          fs.rmSync(${JSON.stringify(chunks)}, { recursive: true })
          hasStarted = true
-         Date.now = () => Infinity
+         process.uptime = () => Infinity
          console.log('started')
          console.log([first.a, first.b, second.a].join())
        })`,

@@ -163,7 +163,7 @@ ver: 1
     const daemon = run(corosync, ['-f', '-c', configuration()])
     assert.equal((await daemon.ended).code, 21)
     assert.match(daemon.stderr, /error {3}\[MAIN {2}\] Unable to store new ring id in .*ringid_7/)
-    assert.match(daemon.stderr, /Corosync Cluster Engine exiting with status 21 at daemon\.js:\d+\.\n$/)
+    assert.match(daemon.stderr, /Corosync Cluster Engine exiting with status 21 at daemon\.ts:\d+\.\n$/)
   })
 
   it('exits with 1 after several attempts when its port is in use', async () => {
