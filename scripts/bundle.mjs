@@ -65,7 +65,7 @@ const COMMONJS = {
 const inlineFiles = {
   name: 'inline files',
   load: {
-    filter: { id: /\b(health.pages|lease-thread-text)\.ts$/ },
+    filter: { id: /\b(status-page.pages|lease-thread-text)\.ts$/ },
     async handler(path) {
       if (basename(path) === 'pages.ts') {
         const files = readdirSync(join(root, 'conf')).filter(file => file.endsWith('.html'))

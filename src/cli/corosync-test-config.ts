@@ -24,7 +24,7 @@ import {
 import { SYSTEM_HOST } from '../failover/agent/host/system-host.js'
 import { loadAmfModel } from '../failover/agent/model-source.js'
 import { lookUpMonitorNames } from '../failover/agent/monitor-names.js'
-import { whyCredentialsInvalid } from '../node/health/credentials.js'
+import { whyCredentialsInvalid } from '../node/status-page/credentials.js'
 import { hasRule } from '../replication/consensus/feature-rules.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { compressionWarnings } from '../runtime/executive/host-compression.js'

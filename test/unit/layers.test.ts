@@ -65,6 +65,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                                 connection/supervision failover`,
   'node/health':               `engine/config engine/services runtime/observe runtime/executive connection/core
                                 connection/daemon-ipc replication coordination`,
+  'node/status-page':          'engine/config runtime/observe connection/core node/health',
   'node/membership':           `engine/config runtime/executive connection/codecs connection/core connection/embedded
                                 replication coordination`,
   'node/backup':               `engine/services connection/codecs connection/core replication coordination failover
@@ -72,7 +73,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'node/operations':           `engine/services runtime/observe connection/core connection/call-protocol coordination
                                 replication failover saforum node/backup`,
   'node/cluster':              `engine/config connection/core connection/embedded coordination node/health replication
-                                node/membership connection/evs failover node/operations`,
+                                node/membership connection/evs failover node/operations node/status-page`,
   'node/access':               `engine/services connection/core connection/call-protocol coordination node/health
                                 node/membership node/operations node/cluster`,
   'node/startup':              `engine/config runtime/log runtime/recorder runtime/executive connection/core
@@ -85,10 +86,12 @@ const ALLOWED: Readonly<Record<string, string>> = {
                                 engine/node runtime/ipc runtime/recorder runtime/observe runtime/executive
                                 connection/core connection/codecs replication node/membership testing`,
   'daemon':                    `engine/config engine/services runtime/log runtime/ipc runtime/recorder runtime/observe
-                                runtime/executive connection/daemon-ipc coordination node/health replication failover`,
+                                runtime/executive connection/daemon-ipc coordination node/health replication failover
+                                node/status-page`,
   'cli':                       `engine/totem engine/config engine/services runtime/log runtime/recorder
                                 runtime/observe runtime/executive connection/core connection/daemon-ipc coordination
-                                node/health failover connection/call-protocol replication client node/membership
+                                node/health node/status-page failover connection/call-protocol replication client
+                                node/membership
                                 node/operations node/cluster node/access node/startup sim daemon`,
 }
 
@@ -117,13 +120,13 @@ const COORDINATION_LAYERS: Readonly<Record<string, string>> = {
                         fencing/process-roles leases/lease server-connection/server-frames
                         service/service-backend service/store-access sessions/protocol state-machine/background
                         state-machine/violation-log upgrade/server-level`,
-  'replica':           `leases/ quota/ storage/ upgrade/ voters/ backup/backup-pause fencing/grant-keeper
+  'replica':           `leases/ quota/ storage/ upgrade/ voters/ snapshots/backup-pause fencing/grant-keeper
                         service/command-batches service/local-replica service/served-clients
                         service/service-status sessions/session-expiry sessions/session-terms time/downtime
                         time/time-keeper time/wall-clocks`,
   'server-connection': 'server-connection/',
   'client-copy':       'client-copy/',
-  'lifecycle':         `backup/ claims/ fencing/ service/ sessions/session-list upgrade/finalize
+  'lifecycle':         `claims/ fencing/ service/ snapshots/ sessions/session-list upgrade/finalize
                         voters/force-quorum`,
   'maps':              'maps/',
   'queues':            'queues/',
@@ -169,7 +172,7 @@ const REPLAYS_OLD_LEVELS = [
   /^(coordination|saforum)\/\w+\/state$/,
   /^failover\/manager\//,
   // Backups
-  /^(node\/backup\/|coordination\/backup\/saved-histories$|replication\/majority\/restored$)/,
+  /^(node\/backup\/|coordination\/snapshots\/saved-histories$|replication\/majority\/restored$)/,
   // Consensus, which also runs the logs of `replicate()` at level 1
   /^replication\/(consensus\/|majority\/(quorum-follower|upgrade-status)$)/,
 ]

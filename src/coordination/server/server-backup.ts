@@ -1,20 +1,20 @@
 // Both ends of a backup through the coordination server, which holds the replicas of its host. In: the names of the
-// services, on a connection of its own. Out: one frame for each snapshot (../backup/backup-snapshots.ts), then a
+// services, on a connection of its own. Out: one frame for each snapshot (../snapshots/backup-snapshots.ts), then a
 // last frame. Neither end holds a whole frame in memory.
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { ConnectionLostError } from '../../connection/core/errors.js'
+import { decodeFrame, encodeFrame } from '../server-connection/server-frames.js'
+import type { AnyServiceReplica } from '../service/service-replica.js'
 import {
   closeSnapshots,
   pacedChunks,
   type ServiceSnapshot,
   type SnapshotSink,
   snapshotServices,
-} from '../backup/backup-snapshots.js'
-import { DIVERGED_QUERY, snapshotDiverged } from '../backup/diverged-snapshots.js'
-import { decodeFrame, encodeFrame } from '../server-connection/server-frames.js'
-import type { AnyServiceReplica } from '../service/service-replica.js'
+} from '../snapshots/backup-snapshots.js'
+import { DIVERGED_QUERY, snapshotDiverged } from '../snapshots/diverged-snapshots.js'
 
 /** A client that reads nothing for this long is disconnected, because its views retain old data. */
 const UNREAD_MS = 60_000

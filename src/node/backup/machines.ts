@@ -3,10 +3,10 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type SnapshotView, STEP_BYTES } from '../../connection/codecs/snapshot-view.js'
-import { splitHistories } from '../../coordination/backup/saved-histories.js'
 import { LockTable } from '../../coordination/locks/state.js'
 import { MapTable } from '../../coordination/maps/state.js'
 import { QueueTable } from '../../coordination/queues/state.js'
+import { splitHistories } from '../../coordination/snapshots/saved-histories.js'
 import { ConnectedMachine } from '../../coordination/state-machine/connections.js'
 import type { OwnedMachine } from '../../coordination/state-machine/owned-machine.js'
 import { AmfManager } from '../../failover/manager/manager.js'

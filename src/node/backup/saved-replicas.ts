@@ -15,7 +15,7 @@ import {
   U32,
 } from '../../connection/codecs/codecs.js'
 import { viewOf } from '../../connection/codecs/snapshot-view.js'
-import type { ServiceSnapshot } from '../../coordination/backup/backup-snapshots.js'
+import type { ServiceSnapshot } from '../../coordination/snapshots/backup-snapshots.js'
 import { ENTRY_LEAST_BYTES, readEntry, writeEntry } from '../../replication/consensus/log.js'
 import { REPLICA_ID_BYTES, readReplicaId, writeReplicaId } from '../../replication/consensus/replica-id.js'
 import type { LogExcerpt, ReplicaBackup } from '../../replication/majority/restored.js'

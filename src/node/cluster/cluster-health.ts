@@ -39,7 +39,7 @@ export async function startHealth(
   cluster.once('end', handOverAtSignal(signalled))
   const { monitor } = source
   if (statusListen === undefined || monitor === undefined) return
-  const { StatusServer } = await import('../health/status-server.js')
+  const { StatusServer } = await import('../status-page/status-server.js')
   if (source.endReason !== undefined) return
   const { context } = cluster
   const log: LogSink = (level, _subsystem, message) =>

@@ -8,17 +8,17 @@ import type { CallSession, CallTable } from '../../connection/call-protocol/sess
 import { ClusterError } from '../../connection/core/errors.js'
 import type { Timer, Timers } from '../../connection/core/timers.js'
 import { checkBoolean } from '../../connection/core/validation/arguments.js'
+import { defineCall } from '../../coordination/calls/define.js'
+import { REPLY_PART_BYTES } from '../../coordination/calls/long-results.js'
+import { ConnectionShare } from '../../coordination/calls/share.js'
 import {
   closeSnapshots,
   pacedChunks,
   type ServiceSnapshot,
   type SnapshotOrigin,
   snapshotServices,
-} from '../../coordination/backup/backup-snapshots.js'
-import { snapshotDiverged } from '../../coordination/backup/diverged-snapshots.js'
-import { defineCall } from '../../coordination/calls/define.js'
-import { REPLY_PART_BYTES } from '../../coordination/calls/long-results.js'
-import { ConnectionShare } from '../../coordination/calls/share.js'
+} from '../../coordination/snapshots/backup-snapshots.js'
+import { snapshotDiverged } from '../../coordination/snapshots/diverged-snapshots.js'
 import { clock } from '../../coordination/time/clock.js'
 import type { UncoveredReplica } from '../../replication/uncovered.js'
 import { type BackupInfo, writeBackupFile } from '../backup/file.js'

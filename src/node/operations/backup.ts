@@ -7,17 +7,17 @@ import { ClusterError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import { checkBoolean } from '../../connection/core/validation/arguments.js'
 import { checkOptions } from '../../connection/core/validation/options.js'
+import { snapshotsFromServer } from '../../coordination/server/server-backup.js'
+import { askServerStatus } from '../../coordination/server-connection/server-requests.js'
+import { type AnyServiceReplica, loadedReplicas } from '../../coordination/service/service-replica.js'
 import {
   closeSnapshots,
   pacedChunks,
   type ServiceSnapshot,
   type SnapshotSink,
   snapshotServices,
-} from '../../coordination/backup/backup-snapshots.js'
-import { snapshotDiverged } from '../../coordination/backup/diverged-snapshots.js'
-import { snapshotsFromServer } from '../../coordination/server/server-backup.js'
-import { askServerStatus } from '../../coordination/server-connection/server-requests.js'
-import { type AnyServiceReplica, loadedReplicas } from '../../coordination/service/service-replica.js'
+} from '../../coordination/snapshots/backup-snapshots.js'
+import { snapshotDiverged } from '../../coordination/snapshots/diverged-snapshots.js'
 import { clock } from '../../coordination/time/clock.js'
 import { isServiceConfigured } from '../../coordination/voters/service-voters.js'
 import { readHostReports } from '../../replication/stored-hosts.js'

@@ -1,7 +1,7 @@
 // Backups with each state in one piece, for tests that make or inspect them.
 
-import type { SnapshotOrigin } from '../../../src/coordination/backup/backup-snapshots.js'
-import { splitHistories } from '../../../src/coordination/backup/saved-histories.js'
+import type { SnapshotOrigin } from '../../../src/coordination/snapshots/backup-snapshots.js'
+import { splitHistories } from '../../../src/coordination/snapshots/saved-histories.js'
 import { type BackupOrigin, counterFloor } from '../../../src/node/backup/counter-floors.js'
 import * as file from '../../../src/node/backup/file.js'
 import { emptyMachine } from '../../../src/node/backup/machines.js'

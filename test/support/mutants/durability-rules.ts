@@ -492,10 +492,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'undecodable jobs': [['an undecodable job stays in its queue', skip('undecodable-job-leaves-queue')]],
   }),
-  ...caughtIn('unit/coordination/backup/backup-pause', {
+  ...caughtIn('unit/coordination/snapshots/backup-pause', {
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
-  ...caughtIn('isolated/coordination/backup/backup-snapshots', {
+  ...caughtIn('isolated/coordination/snapshots/backup-snapshots', {
     'are taken again if the services may': [['a late marker is accepted', force('late-marker-repeats-backup', false)]],
     'are taken again if another node uses': [
       ['a first write during a backup is missed', force('unused-service-stays-unused', true)],

@@ -1,7 +1,7 @@
 // The daemon's status server on loopback, for a node that is made up.
 
 import { daemonHealth } from '../../../src/daemon/status.js'
-import { StatusServer, type StatusServerOptions } from '../../../src/node/health/status-server.js'
+import { StatusServer, type StatusServerOptions } from '../../../src/node/status-page/status-server.js'
 import { NodeMonitor } from '../../../src/runtime/observe/node-monitor.js'
 import type { NodeSnapshot } from '../../../src/runtime/observe/snapshot.js'
 

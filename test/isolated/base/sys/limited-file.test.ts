@@ -13,7 +13,7 @@ import { readRingKey } from '../../../../src/connection/embedded/ring-keys.js'
 import { textOf } from '../../../../src/engine/config/amf/check-host.js'
 import { amfFilePath, loadConfiguration } from '../../../../src/engine/config/index.js'
 import { loadAmfModel } from '../../../../src/failover/agent/model-source.js'
-import { loadStatusCredentials } from '../../../../src/node/health/credentials.js'
+import { loadStatusCredentials } from '../../../../src/node/status-page/credentials.js'
 import { HOST_FILES } from '../../../../src/runtime/executive/host.js'
 import { fakeHost } from '../../../support/engine/config-host.js'
 

@@ -19,7 +19,10 @@ import { Fresh } from '../../runtime/observe/fresh.js'
 import { REPLICA_PREFIX } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { withRepairCommands } from '../../runtime/observe/repair-commands.js'
-import type { Health, HealthCheck } from './api.js'
+import type { Health, HealthCheck } from '../health/api.js'
+import { admitRequest, nodeReply, singleFlight } from '../health/request-limits.js'
+import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from '../health/routes.js'
+import { hasMajority, standingOf } from '../health/standing.js'
 import {
   credentialsRefusal,
   loadStatusCredentials,
@@ -28,9 +31,6 @@ import {
 } from './credentials.js'
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
 import { pageText } from './pages.js'
-import { admitRequest, nodeReply, singleFlight } from './request-limits.js'
-import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
-import { hasMajority, standingOf } from './standing.js'
 
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
 export const STATUS_CONNECTIONS_MAX = 256

@@ -8,7 +8,7 @@ import { readLimitedFile, readLimitedFileSync } from '../../base/sys/limited-fil
 import { decodeText } from '../../base/wire/decode-text.js'
 import { parseServerIdentity } from '../../connection/core/validation/pem.js'
 import type { StatusListen } from '../../engine/config/status.js'
-import type { HttpReply } from './routes.js'
+import type { HttpReply } from '../health/routes.js'
 
 /** Requests are not rate-limited, so the token must be too long to guess. */
 export const TOKEN_LENGTH_MIN = 16

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { bytesOf, viewOf } from '../../../../src/connection/codecs/snapshot-view.js'
 import { NoQuorumError, ResultUnknownError } from '../../../../src/connection/core/errors.js'
-import { BACKUP_PAUSE_MAX_MS } from '../../../../src/coordination/backup/backup-pause.js'
-import { snapshotServices } from '../../../../src/coordination/backup/backup-snapshots.js'
 import type { AnyServiceReplica } from '../../../../src/coordination/service/service-replica.js'
+import { BACKUP_PAUSE_MAX_MS } from '../../../../src/coordination/snapshots/backup-pause.js'
+import { snapshotServices } from '../../../../src/coordination/snapshots/backup-snapshots.js'
 
 function fakeReplica(index: number) {
   const algorithm = {

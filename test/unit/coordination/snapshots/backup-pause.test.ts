@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { viewOf } from '../../../../src/connection/codecs/snapshot-view.js'
-import { backupMarker, withBackupPause } from '../../../../src/coordination/backup/backup-pause.js'
+import { backupMarker, withBackupPause } from '../../../../src/coordination/snapshots/backup-pause.js'
 
 const PAUSE_MS = 30
 const COMMAND = new Uint8Array(backupMarker(0).length)

@@ -7,7 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
-import { TOKEN_LENGTH_MAX, TOKEN_LENGTH_MIN, whyCredentialsInvalid } from '../../../../src/node/health/credentials.js'
+import {
+  TOKEN_LENGTH_MAX,
+  TOKEN_LENGTH_MIN,
+  whyCredentialsInvalid,
+} from '../../../../src/node/status-page/credentials.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 import { serveStatus } from '../../../support/tools/status-server.js'
