@@ -189,7 +189,7 @@ function exitOnUnhandledSignals() {
 }
 
 /** Loads modules of src/, and calls `run` with their exports. */
-module.exports = (names, run) => {
+function start(names, run) {
   if (!process.getBuiltinModule) {
     console.error(`${basename(process.argv[1])}: ${NODE_NEEDED}, not ${process.version} (${process.execPath})`)
     process.exit(1)
@@ -211,4 +211,4 @@ module.exports = (names, run) => {
   }
 }
 
-Object.assign(module.exports, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf })
+module.exports = Object.assign(start, { CACHE, CHUNKS, NODE_NEEDED, chunkOf, compiledCode, markOf, scriptOf })

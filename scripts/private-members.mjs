@@ -66,7 +66,7 @@ export function withPlainMembers(text) {
   new Visitor({
     ClassDeclaration: convert,
     ClassExpression: convert,
-    BinaryExpression: node => node.left.type === 'PrivateIdentifier' && refuse(node),
+    BinaryExpression: node => String(node.left.type) === 'PrivateIdentifier' && refuse(node),
     MemberExpression({ property, optional }) {
       if (property.type === 'PrivateIdentifier' && property.start < classEnd)
         edits.push([property.start - (optional ? 0 : 1), property.end, `["#${property.name}"]`])

@@ -97,13 +97,13 @@ async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): 
   }
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => stop.abort())
   stopped.then(() => setTimeout(exitIfStarting, LATE_START_MS).unref())
-  optimiseSooner()
   setHostSettings(options.shared)
   cluster = await launchStandalone(options, log, stop.signal).catch(error => {
     if (error === stop.signal.reason) return undefined
     throw error
   })
   if (cluster === undefined) return
+  optimiseSooner()
   prepareQuickCompiler('services')
   tuneForMemory(memoryOf(cluster).bytes, cluster.engine !== 'dgram')
   let failure: Error | undefined

@@ -20,7 +20,7 @@ const FIXED_PATHS = [
   /^\/etc\/(passwd|group|hosts|systemd\/system\/corosync-node\.service|machine-id|debian_version|libqb\/.*|dbus-1\/.*|\$\{\w+\})$/,
   /^\/var\/(run(\/corosync-ipc|\/corosync\.pid)?|lib\/corosync-node)$/,
   /^\/usr\/(local\/)?s?bin(\/(env|getent|id|setpriv|systemd-run|test|\$\{\w+\}))?$/,
-  /^\/usr\/(lib\/ocf|share\/(fence|dbus-1)\/.*)$/,
+  /^\/usr\/(lib\/ocf(\/.*)?|share\/(fence|dbus-1)\/.*)$/,
   // An application's own files, in the examples of doc comments.
   /^\/(etc|var\/lib)\/myapp\b|^\/var\/backups\/cluster\.backup$/,
 ]

@@ -87,7 +87,6 @@ export async function serve(
   cluster.context.serverSocket = undefined
   memoryOf(cluster).set(options.memoryBytes ?? availableMemory())
   spaceOf(cluster).quotaBytes = options.quotaBytes
-  optimiseSooner()
   tuneForMemory(memoryOf(cluster).bytes, true)
   batchMulticasts()
   const stopped = new AbortController()
@@ -128,6 +127,7 @@ export async function serve(
   try {
     await unlessAborted(late.signal, holdServices(cluster))
     terminal.out(`serves programs at ${path}`)
+    optimiseSooner()
     preferQuickCompiler('services')
     // A server that cannot use its default folder also runs in memory, and does not mark the host.
     notifySystemd(folder === undefined || !storageOf(cluster).marksHost, log)
