@@ -7,7 +7,7 @@ import { parseSync, Visitor } from 'rolldown/utils'
 
 /** Properties show in logs and in JSON, so applications must not get objects of these modules. */
 export const INTERNAL_MODULES = [
-  /^base\/(fifo|sequence-map|short-lived-map|sys\/(datagrams|epoll)|wire\/generation)/,
+  /^base\/(fifo|sys\/(datagrams|epoll)|wire\/generation)/,
   /^engine\/(knet|node|pg|rrp|services|sync|totem)\//,
   /^runtime\/(crypto|executive|ipc|net|observe)\//,
   /^connection\/(codecs\/|core\/time-slices|embedded\/(mailbox|memory-member))/,

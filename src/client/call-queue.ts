@@ -2,7 +2,6 @@
 // to send. A write keeps its sequence number when it is repeated, so that the cluster applies it once.
 
 import { Fifo } from '../base/fifo.js'
-import { ShortLivedMap } from '../base/short-lived-map.js'
 import { abortedWriteError, onAbort } from '../connection/core/abortable.js'
 import { WAITING_COMMANDS_MAX } from '../connection/core/command-limit.js'
 import { QueueFullError } from '../connection/core/errors.js'
@@ -47,7 +46,7 @@ export interface QueuedCall {
 
 export class CallQueue {
   /** In the order of the calls. */
-  readonly #pending = new ShortLivedMap<QueuedCall, QueuedCall>()
+  readonly #pending = new Map<QueuedCall, QueuedCall>()
   /** These two also have calls that were settled out of order. */
   readonly #unsent = new Fifo<QueuedCall>()
   readonly #writes = new Fifo<QueuedCall>()

@@ -2,7 +2,6 @@
 // Out: the same calls, repeated until they have a result; heartbeats; and the end of a connection whose server is
 // frozen or has no majority. The session is opened for the first write. Must not know what the calls mean.
 
-import { ShortLivedMap } from '../base/short-lived-map.js'
 import type { CallClient } from '../connection/call-protocol/client.js'
 import {
   ClosedError,
@@ -92,7 +91,7 @@ interface Connection {
   confirmedBytes: number
   keepAliveDueAt: number
   readonly window: SendWindow
-  readonly tickets: ShortLivedMap<number, ClientTicket>
+  readonly tickets: Map<number, ClientTicket>
 }
 
 interface HeartbeatReply {
@@ -106,7 +105,7 @@ interface HeartbeatReply {
 export class ServiceSession {
   readonly lease: SessionLease
   /** The requests for locks or jobs, as the last server that confirmed the session has reported them. */
-  tickets = new ShortLivedMap<number, ClientTicket>()
+  tickets = new Map<number, ClientTicket>()
   readonly #options: ServiceSessionOptions
   readonly #listener: ServiceSessionListener
   readonly #calls = new CallQueue()
@@ -237,7 +236,7 @@ export class ServiceSession {
       keepAliveDueAt: 0,
     }
     const window = new SendWindow(this.#options.timers)
-    this.#connection = { client, window, state: 'joining', reason: undefined, ...flags, tickets: new ShortLivedMap() }
+    this.#connection = { client, window, state: 'joining', reason: undefined, ...flags, tickets: new Map() }
     this.#calls.rewind()
     // The first call decides whether a session is needed.
     queueMicrotask(() => this.#continue())
@@ -434,8 +433,8 @@ export class ServiceSession {
     this.#session = undefined
     this.lease.hasSession = false
     this.#options.sharedChanged?.()
-    this.tickets.takeAll()
-    this.#connection?.tickets.takeAll()
+    this.tickets.clear()
+    this.#connection?.tickets.clear()
     const error = new ResultUnknownError('unknown', 'the session has expired')
     this.#calls.reject(call => (mayBeApplied(call) ? error : undefined))
     if (!this.#isEnding) this.#listener.expired()

@@ -3,7 +3,6 @@
 
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
-import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { ClosedError, ClusterError, ConnectionLostError, callError } from '../core/errors.js'
 import { REQUEST_BYTES_MAX } from '../core/node-memory.js'
 import { FrameReader } from './frame-reader.js'
@@ -81,7 +80,7 @@ export class CallClient {
   readonly #isLocal: boolean
   readonly #frames = new FrameReader(REPLY_BYTES_MAX)
   /** Id 0 stands for the greeting. */
-  readonly #pending = new ShortLivedMap<number, PendingCall>()
+  readonly #pending = new Map<number, PendingCall>()
   #lastId = 0
   #requestBytesMax = REQUEST_BYTES_MAX
   #end: Error | undefined
@@ -174,7 +173,9 @@ export class CallClient {
   close(error: Error = new ClosedError(`the connection to ${this.name}`)): void {
     this.#end ??= error
     this.socket.destroy()
-    for (const { reject } of this.#pending.takeAll()) reject(this.#end)
+    const calls = [...this.#pending.values()]
+    this.#pending.clear()
+    for (const { reject } of calls) reject(this.#end)
   }
 
   #take(chunk: Uint8Array): void {

@@ -4,7 +4,6 @@
 import type { Socket } from 'node:net'
 import { BORROWED_BYTES_MIN, borrowBytes, isBorrowed, returnBytes } from '../../base/borrowed-bytes.js'
 import { CsError } from '../../base/cs-errors.js'
-import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
 import { ClosedError, ClusterError, withCondition } from '../core/errors.js'
 import type { NodeMemory } from '../core/node-memory.js'
@@ -101,7 +100,7 @@ export class CallDispatcher {
   readonly #options: DispatcherOptions
   readonly #socket: Socket
   readonly #session: CallSession
-  readonly #running = new ShortLivedMap<number, Call>()
+  readonly #running = new Map<number, Call>()
   #requestBytes = 0
   /** The part of one unread reply that no budget counts, so that a value from a time with more memory is readable. */
   #exemptBytes = 0
@@ -324,7 +323,9 @@ export class CallDispatcher {
     clearInterval(this.#probe)
     this.#options.replies?.closed(this.#socket)
     const error = new ClosedError('the connection')
-    for (const call of this.#running.takeAll()) call.abort(error)
+    const calls = [...this.#running.values()]
+    this.#running.clear()
+    for (const call of calls) call.abort(error)
     this.#session.close()
   }
 }

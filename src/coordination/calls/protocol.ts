@@ -1,7 +1,6 @@
 // What the coordination server and its clients both know of the calls (spec: coordination-calls): limits, the form of
 // events, and results that travel in parts.
 
-import type { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallMessage } from '../../connection/call-protocol/messages.js'
 import type { Owner } from '../claims/tickets.js'
 import type { StateIdentity } from '../service/service-backend.js'
@@ -39,7 +38,7 @@ export type TicketChanges = {
 
 /** For a client: updates its tickets, and then calls `onChange` for each one. */
 export function applyTicketChanges(
-  tickets: ShortLivedMap<number, ClientTicket>,
+  tickets: Map<number, ClientTicket>,
   { changed, removed }: TicketChanges,
   onChange: (number: number) => void,
 ): void {

@@ -2,7 +2,6 @@
 // writes. In: calls, changes of tickets, the replica's status. Out: requests and releases. The replicated state is
 // the authority: after every interruption, each claim is looked up in it again.
 
-import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { ERROR_SENTENCES } from '../../base/wire/released-sentences.js'
 import {
   ClusterError,
@@ -33,7 +32,7 @@ const WAIT_MAX_MS = 2 ** 31 - 1
 export abstract class Claims<Request extends ClaimRequest, Held> implements StateListener {
   /** The service, whose changes of status this object must receive. */
   abstract readonly access: ServiceView
-  readonly #claims = new ShortLivedMap<number, Claim<Request, Held>>()
+  readonly #claims = new Map<number, Claim<Request, Held>>()
   /** Claims that are no longer wanted, and may still be in the replicated state. */
   readonly #abandoned = new Set<number>()
   #flushing: Promise<void> | undefined

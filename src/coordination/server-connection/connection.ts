@@ -1,7 +1,6 @@
 // A client's connection to one service of the coordination server, without a copy of the state (spec:
 // coordination-calls 8). In: writes. Out: their results, the replica's status, and the tickets of this client.
 
-import { ShortLivedMap } from '../../base/short-lived-map.js'
 import { CallClient } from '../../connection/call-protocol/client.js'
 import { SeenPositions } from '../../connection/call-protocol/positions.js'
 import { WAITING_COMMANDS_MAX } from '../../connection/core/command-limit.js'
@@ -62,7 +61,7 @@ const SEEN_POSITIONS = new FeatureKey<SeenPositions>()
 export class ThinConnection {
   readonly server: ServerCaller
   /** This client's requests for locks or jobs, as the replicated state has them. */
-  readonly tickets = new ShortLivedMap<number, ClientTicket>()
+  readonly tickets = new Map<number, ClientTicket>()
   state: ReplicaState = 'joining'
   identity: StateIdentity | undefined
   /** Called when one of `tickets` was added, changed or removed. */

@@ -3,7 +3,6 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
-import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallClient } from '../../connection/call-protocol/client.js'
 import type { CallMessage } from '../../connection/call-protocol/messages.js'
 import { ClusterError, ConnectionLostError, conditionOf } from '../../connection/core/errors.js'
@@ -30,7 +29,7 @@ export class ServerCaller {
   onEvents: () => void = () => {}
   readonly #timers: Timers
   readonly #watchdog: ServerWatchdog | undefined
-  readonly #pending = new ShortLivedMap<PendingCall, PendingCall>()
+  readonly #pending = new Map<PendingCall, PendingCall>()
   readonly #unsent = new Fifo<PendingCall>()
   #inFlight = 0
   #hasConnected = false
@@ -142,7 +141,9 @@ export class ServerCaller {
   }
 
   #rejectAll(ofCommands: Error, ofReads: Error): void {
-    for (const { isCommand, reject } of this.#pending.takeAll()) reject(isCommand ? ofCommands : ofReads)
+    const calls = [...this.#pending.values()]
+    this.#pending.clear()
+    for (const { isCommand, reject } of calls) reject(isCommand ? ofCommands : ofReads)
   }
 }
 

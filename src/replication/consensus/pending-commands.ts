@@ -3,8 +3,6 @@
 // the group is void. For example, node 2 asks for a lock and is partitioned, and its locks are released. When it
 // returns, the old request would otherwise acquire the lock.
 
-import { SequenceMap } from '../../base/sequence-map.js'
-
 export interface PendingCommand {
   readonly number: number
   /** The command's bytes; undefined for a sync. */
@@ -22,7 +20,7 @@ export class PendingCommands {
   #last = 0
   /** The commands up to this number are in the log or in flight; later ones are not. */
   #sent = 0
-  readonly #commands = new SequenceMap<Pending>()
+  readonly #commands = new Map<number, Pending>()
   /**
    * Commands sent before this replica was removed from the group. They are rejected once the new term's log is
    * committed.
@@ -44,7 +42,7 @@ export class PendingCommands {
   }
 
   add(data: Uint8Array): number {
-    this.#commands.add(++this.#last, { data, isSent: false, departures: undefined })
+    this.#commands.set(++this.#last, { data, isSent: false, departures: undefined })
     return this.#last
   }
 
@@ -52,7 +50,7 @@ export class PendingCommands {
   addSync(): number {
     if (this.#lastSync <= this.#sent || !this.#commands.has(this.#lastSync)) {
       this.#lastSync = ++this.#last
-      this.#commands.add(this.#last, { data: undefined, isSent: false, departures: undefined })
+      this.#commands.set(this.#last, { data: undefined, isSent: false, departures: undefined })
     }
     return this.#lastSync
   }
@@ -95,7 +93,7 @@ export class PendingCommands {
     this.#sent = last
     const lost: number[] = []
     const outdated: number[] = []
-    for (const [number, command] of this.#commands.entries()) {
+    for (const [number, command] of [...this.#commands]) {
       if (number <= last && !tail.has(number)) lost.push(number)
       else if (number > last && /* rule: void-after-departure */ (command.departures ?? departures) !== departures) {
         outdated.push(number)

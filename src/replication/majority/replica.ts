@@ -3,7 +3,6 @@
 // events of a group with safe delivery, and commands. Out: messages to send, and results. It knows no groups or clocks.
 
 import type { Wording } from '../../base/program-wording.js'
-import { SequenceMap } from '../../base/sequence-map.js'
 import { earlyKindOf } from '../../base/wire/cpg-safety-ipc.js'
 import { BLOCKING_PHRASES } from '../../base/wire/released-sentences.js'
 import { FailedSnapshot, type SnapshotView } from '../../connection/codecs/snapshot-view.js'
@@ -130,7 +129,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #machine: MachineQueue<Result>
   readonly #trial: SnapshotTrial | undefined
 
-  readonly #submissions = new SequenceMap<Submission<Result>>()
+  readonly #submissions = new Map<number, Submission<Result>>()
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
   readonly #barriers: ReadBarriers
   readonly #others: OtherMembers
@@ -590,7 +589,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const storesNoData = service !== undefined && machine.isBookkeeping?.(data)
     const numbers = splitCommand(data, partBytes, storesNoData).map(part => this.#core.submit(part))
     const last = numbers.at(-1)!
-    this.#submissions.add(last, { first: numbers[0]!, last, resolve, reject, placed })
+    this.#submissions.set(last, { first: numbers[0]!, last, resolve, reject, placed })
     if (withdrawal !== undefined) withdrawal.withdraw = () => this.#giveUp(numbers[0]!, last)
     this.#options.output.wake()
   }
@@ -657,7 +656,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   #failCalls(reason: string): void {
-    for (const [, { first, last, reject }] of this.#submissions.entries()) {
+    for (const { first, last, reject } of [...this.#submissions.values()]) {
       reject(this.#giveUp(first, last) ? this.#noQuorum(reason) : unknownWithoutQuorum(reason))
     }
     this.#rejectSyncs(this.#noQuorum(reason))
@@ -722,7 +721,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#quorumFollower?.close()
     this.#core.close()
     this.#machine.close(error)
-    for (const [, { reject }] of this.#submissions.entries()) reject(error)
+    for (const { reject } of [...this.#submissions.values()]) reject(error)
     this.#submissions.clear()
     this.#rejectSyncs(error)
     this.#voters.giveUp(error)
