@@ -6,7 +6,7 @@ import type { LogComparison } from './comparison.js'
 import type { PrimaryLineage } from './election/primary-lineage.js'
 import type { SilentHolders } from './election/silent-holders.js'
 import type { ReplicaGroup } from './group.js'
-import type { Journal, ReplicaStorage, StoredState } from './journal.js'
+import type { Journal, Replayed, ReplicaStorage, StoredState } from './journal.js'
 import type { Kernel } from './kernel/kernel.js'
 import type { ReplacementLoss } from './kernel/losses.js'
 import type { CommittedEntry } from './log.js'
@@ -29,8 +29,11 @@ export interface StateReceiver {
   push(chunk: Uint8Array): void
   /** The bytes that wait for the decoder. */
   queuedBytes?(): number
-  /** Like `ConsensusOutput.restore`, after the last bytes. */
-  install(index: number): void
+  /**
+   * Like `ConsensusOutput.restore`, after the last bytes. `tailUpTo` returns the entries of the replaced log, after its
+   * commit index and up to that length, that the snapshot includes; or undefined if that is unknown.
+   */
+  install(index: number, tailUpTo?: (length: number) => readonly Replayed[] | undefined): void
   /** Drops the snapshot, unless it was installed. */
   close(): void
 }

@@ -103,6 +103,8 @@ export interface ReplicaStorage {
   markDisputed?(isDisputed: boolean): void
   /** Keeps the stored log for the operator when the next image replaces it. */
   keepReplaced?(reason: KeepReason): void
+  /** Returns a `keepReplaced` for the log that is stored now. It works until the next image has got its state. */
+  deferKeep?(): (reason: KeepReason) => void
   /**
    * Starts an image of the log at this length; later entries follow it. Pass the image to the returned function. With a
    * new `log` number, the image replaces all earlier data, but only once it is stored. With the same number, the

@@ -70,6 +70,8 @@ export class MachineQueue<Result> {
   #loader: StateLoader | undefined
   /** True if queued work has an effect outside the state machine, so that a received state cannot replace it. */
   #isStoredNeeded = false
+  /** Set if the stored state is loaded only for `replayBeforeInstall`. */
+  #abandonReplay: (() => void) | undefined
   /** The last feature level that was queued, and the last one that the state machine has got. */
   #level: number | undefined
   #appliedLevel = BASE_LEVEL
@@ -172,7 +174,8 @@ export class MachineQueue<Result> {
       this.#stored !== undefined &&
       this.#workBytes + ENTRY_COST_BYTES * this.#work.length > backlogLimitOf(this.#stored.byteLength)
     ) {
-      this.#owner.failed(new StateLoadError('the disk cannot keep up with the commands'))
+      if (this.#abandonReplay !== undefined) this.#abandonReplay()
+      else this.#owner.failed(new StateLoadError('the disk cannot keep up with the commands'))
     }
     // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {
@@ -252,6 +255,31 @@ export class MachineQueue<Result> {
       this.#work.push(() => this.#restores--)
     }
     return { push: chunk => decoder.push(chunk), queuedBytes: () => decoder.queuedBytes, install, close }
+  }
+
+  /**
+   * Completes the state that a received one is about to replace: loads it if it is still on disk, and applies the tail.
+   * Gives up if too many commands queue meanwhile, because the replica would otherwise fail at every start.
+   */
+  replayBeforeInstall(tail: readonly Replayed[], done: (isReplayed: boolean) => void): void {
+    const bytesOf = (work: Work | undefined): number =>
+      typeof work === 'object' && 'entry' in work ? work.entry.data.length : 0
+    for (const each of tail) {
+      this.#work.push(each)
+      this.#workBytes += bytesOf(each)
+    }
+    const count = this.#work.length
+    let isReplayed = true
+    if (this.isLoading && !this.#isStoredNeeded) {
+      this.#abandonReplay = (): void => {
+        isReplayed = false
+        this.#closeLoader()
+        this.#stored = undefined
+        for (let i = 0; i < count; i++) this.#workBytes -= bytesOf(this.#work.shift())
+      }
+    }
+    this.inOrder(() => done(isReplayed))
+    if (this.#level !== undefined) this.#work.push(this.#level)
   }
 
   #skipStored(): void {

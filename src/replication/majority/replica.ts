@@ -31,7 +31,7 @@ import { recoveryRefusal } from '../consensus/election/recovery-refusal.js'
 import { BASE_LEVEL, isUpgrade, isVersioned, machineVersionOf } from '../consensus/feature-rules.js'
 import type { HandoverState } from '../consensus/handover.js'
 import { InvariantError } from '../consensus/invariant.js'
-import type { ReplicaStorage, StoredEntry, StoredState } from '../consensus/journal.js'
+import type { KeepReason, ReplicaStorage, StoredState } from '../consensus/journal.js'
 import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import { lacksPosition, positionOf } from '../consensus/positions.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
@@ -103,6 +103,8 @@ export interface MajorityReplicaOptions<Result> {
   readonly storingNodes?: ConsensusOptions['storingNodes']
 }
 
+type Comparison = ReturnType<NonNullable<ReplicaOutput['compareReplaced']>> | undefined
+
 interface Submission<Result> extends CommandCallbacks<Result> {
   /** The entry numbers of the command's first and last parts. The last one identifies the command. */
   readonly first: number
@@ -155,7 +157,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #timer: 'reportTimer' | 'commitTimer' = 'reportTimer'
   #hasRing = false
   #isDisputed = false
-  /** The log index of the last stored command of this node. The commit index on disk may lag behind it. */
+  /** The log index of this node's last stored command beyond the commit index on disk, or 0. */
   readonly #lastStoredOwn: number
   readonly #wasKilled: boolean
   #isStepping = false
@@ -255,11 +257,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     options.machine.expectOutcomes?.(found?.saved.outcomes)
     // rule: dispute-outlasts-restart
     this.#isDisputed = found?.saved.isDisputed ?? false
-    const isOwn = ({ entry }: StoredEntry): boolean =>
-      entry.kind === EntryKind.COMMAND && entry.from.nodeId === self.nodeId
-    this.#lastStoredOwn = found?.saved.entries.findLast(isOwn)?.index ?? 0
     this.#wasKilled = found?.saved.committed === 0
     if (found !== undefined) this.#core.resume(found.saved)
+    // The tail may come from the image, which stands for all entries of a large directory.
+    const { committed, tail } = this.#core.kernel.log
+    const last = tail.findLastIndex(({ kind, from }) => kind === EntryKind.COMMAND && from.nodeId === self.nodeId)
+    this.#lastStoredOwn = last < 0 ? 0 : committed + last + 1
     if (!this.isBlank) this.#logFound()
   }
 
@@ -987,24 +990,37 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { directory, output } = this.#options
     const { log, isOutvoted } = this.#core.kernel
     const { isLoading, isIdle, queued } = this.#machine
+    const stored = this.#lastStoredOwn - log.committed
+    // The record of a state that is not loaded ends at its image, which any number of commands may follow.
     // rule: killed-replica-may-have-acknowledged
-    const tail = isLoading && this.#wasKilled ? Number.POSITIVE_INFINITY : this.#lastStoredOwn - log.committed
+    const tail = isLoading && (this.#wasKilled || stored > 0) ? Number.POSITIVE_INFINITY : stored
     const unapplied = Math.max(0, tail) + (isIdle || isLoading ? 0 : queued + 1)
-    const install: StateReceiver['install'] = index => {
+    const install: StateReceiver['install'] = (index, tailUpTo) => {
+      const keep = directory?.deferKeep?.()
       // The difference of an outvoted replica is already reported.
-      const found = isOutvoted ? undefined : output.compareReplaced?.(log.stateId.join('.'), unapplied)
-      // A large image may never be loaded, and its outcomes are not those of this snapshot.
-      // rule: transfer-drops-stored-outcomes
-      this.#options.machine.expectOutcomes?.(undefined)
+      const compare = (unknown: number): Comparison =>
+        isOutvoted ? undefined : output.compareReplaced?.(log.stateId.join('.'), unknown)
+      const found = compare(unapplied)
+      // A command that threw on the others is either lost or an ordinary rejection. Only its outcome here can tell.
+      const needsReplay = /* rule: unknown-outcomes-are-replayed */ found === 'unknown' && unapplied > 0
+      const entries = needsReplay && !this.#isDisputed ? tailUpTo?.(this.#lastStoredOwn) : undefined
+      if (entries === undefined) this.#stateReplaced(found, keep)
+      else this.#machine.replayBeforeInstall(entries, isDone => this.#stateReplaced(isDone ? compare(0) : found, keep))
       receiver.install(index)
-      if (this.#isDisputed || /* rule: replaced-state-is-compared */ found === 'different') {
-        // rule: disputed-state-is-kept
-        directory?.keepReplaced?.('disputed')
-        this.isDisputed = false
-        output.disputedStateReplaced?.()
-      } else if (/* rule: uncompared-state-is-kept */ found === 'unknown') directory?.keepReplaced?.('uncompared')
     }
     return { ...receiver, install }
+  }
+
+  #stateReplaced(found: Comparison, keep: ((reason: KeepReason) => void) | undefined): void {
+    // A large image may never be loaded, and its outcomes are not those of this snapshot.
+    // rule: transfer-drops-stored-outcomes
+    this.#options.machine.expectOutcomes?.(undefined)
+    if (this.#isDisputed || /* rule: replaced-state-is-compared */ found === 'different') {
+      // rule: disputed-state-is-kept
+      keep?.('disputed')
+      this.isDisputed = false
+      this.#options.output.disputedStateReplaced?.()
+    } else if (/* rule: uncompared-state-is-kept */ found === 'unknown') keep?.('uncompared')
   }
 
   load(state: StoredState): void {

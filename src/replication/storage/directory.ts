@@ -413,8 +413,13 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   keepReplaced(reason: KeepReason): void {
-    // If the log was compared, only some outcomes of `apply` are unknown. An ordinary kill can cause that.
-    this.#kept.request(reason, this.#lastNumber, reason === 'uncompared' && this.#isCompared)
+    this.deferKeep()(reason)
+  }
+
+  deferKeep(): (reason: KeepReason) => void {
+    const [lastNumber, isCompared] = [this.#lastNumber, this.#isCompared]
+    // If the log was compared, only some outcomes of `apply` are unknown. A long absence can cause that.
+    return reason => this.#kept.request(reason, lastNumber, reason === 'uncompared' && isCompared)
   }
 
   /** Leaves room for the log to grow until the next image, and for an image of twice the size. */

@@ -33,7 +33,8 @@ const NO_SPACE = 'the volume is short of space'
 export interface KeptFilesOptions {
   readonly name: string
   readonly space?: VolumeFiles | undefined
-  readonly log?: (level: 'error' | 'warning' | 'notice', message: string) => void
+  /** An alert must be seen even by an application that has no logger. */
+  readonly log?: (level: 'error' | 'warning' | 'notice', message: string, isAlert?: boolean) => void
 }
 
 interface PendingSet {
@@ -143,7 +144,7 @@ export class KeptFiles {
     this.#sets = [...this.#sets, number]
     const path = `${files.path}/${keptSet(number)}`
     const advice = 'To export them, see "A state was replaced" in docs/how-to/repair.md.'
-    this.#options.log?.('warning', `${this.#subject} Its files are kept as ${path}-*. ${advice}`)
+    this.#options.log?.('warning', `${this.#subject} Its files are kept as ${path}-*. ${advice}`, true)
   }
 
   get #subject(): string {
@@ -152,7 +153,7 @@ export class KeptFiles {
   }
 
   async #giveUp(number: number, cause: string): Promise<undefined> {
-    this.#options.log?.('error', `${this.#subject} It cannot be kept in ${this.#files.path}, because ${cause}.`)
+    this.#options.log?.('error', `${this.#subject} It cannot be kept in ${this.#files.path}, because ${cause}.`, true)
     await this.#remove(number)
     return undefined
   }
@@ -202,7 +203,7 @@ export class KeptFiles {
   async #drop(number: number, cause: string): Promise<void> {
     this.#sets = this.#sets.filter(each => each !== number)
     const path = `${this.#files.path}/${keptSet(number)}`
-    this.#options.log?.('warning', `The replaced state ${path}-* is deleted, because ${cause}.`)
+    this.#options.log?.('warning', `The replaced state ${path}-* is deleted, because ${cause}.`, true)
     await this.#remove(number)
   }
 

@@ -107,7 +107,8 @@ async function openDirectory(
   const { ReplicaDirectory } = await loadDirectory()
   const isCancelled = (): boolean => cluster.context.departure.isClosed
   const self = newDirectoryId(cluster.nodeId)
-  const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
+  const log: DirectoryOptions['log'] = (level, message, isAlert) =>
+    isAlert ? cluster.context.alert(level, message) : cluster.context.log(level, message)
   return withFiles(files, () => {
     const space = onVolume?.(files)
     return ReplicaDirectory.open(space ?? files, {

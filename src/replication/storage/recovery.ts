@@ -20,7 +20,7 @@ import {
   REPLACING_FILE,
 } from './file-names.js'
 import { isNearlyFull, type StorageFiles, writeFile } from './files.js'
-import { KeptFiles } from './kept-files.js'
+import { KeptFiles, type KeptFilesOptions } from './kept-files.js'
 import { persistLog, type ResumableLog, resumableLog } from './log-file.js'
 import { migrate } from './migration.js'
 import { decodeCopies, latestCopy, MirroredRecord } from './mirrored-record.js'
@@ -54,7 +54,7 @@ export interface RecoveryOptions {
   readonly inlineBytes?: number | undefined
   /** The files, if they share their volume with those of other services. */
   readonly space?: VolumeFiles | undefined
-  readonly log?: (level: 'error' | 'warning' | 'notice', message: string) => void
+  readonly log?: NonNullable<KeptFilesOptions['log']>
 }
 
 export interface Recovered extends FoundFiles {

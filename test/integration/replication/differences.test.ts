@@ -7,6 +7,7 @@ import { type ReplicaOptions, replicate, type StateMachine, witness } from '../.
 import { snapshotReplicas } from '../../../src/node/operations/backup-replicas.js'
 import { THROWN_MAX } from '../../../src/replication/application/outcomes.js'
 import { RECENT_BYTES_MAX } from '../../../src/replication/consensus/transfer/recent-entries.js'
+import { MAX_BACKLOG_BYTES } from '../../../src/replication/consensus/transfer/transfer.js'
 import { REPORT_INTERVAL_MS, SNAPSHOT_WAIT_MS } from '../../../src/replication/outcome-comparison.js'
 import { applicationReplicas } from '../../../src/replication/registry.js'
 import { applicationDiskOf } from '../../../src/replication/storage/default-folder.js'
@@ -385,29 +386,70 @@ describe('a replica that returns uncompared, and needs a snapshot', () => {
     await site.openAll({ 2: THROWS, 3: THROWS })
     await site.submit(2, 'a'.repeat(400_000))
     await leave(site, 'close')
-    const files = Object.getPrototypeOf(applicationDiskOf(site.test.node(1)).filesAt(DIRECTORY))
-    const { openReader } = files
-    let reads = 0
-    t.mock.method(files, 'openReader', async function (this: unknown, name: string) {
-      if (/^state-\d+$/.test(name) && ++reads === 2) await site.test.sleep(2000)
-      return openReader.call(this, name)
-    })
+    delayLoading(t, site)
     await comeBack(site, 'close')
     assert.deepEqual([site.app(1).restores, site.losses, await keptOn(site, 1)], [1, [1], ['kept-1-manifest']])
   })
 
-  it('keeps its files if a kill has erased the outcome of its last command', async t => {
+  /** Node 1 is killed as soon as it has the outcome of this command, and then needs a snapshot. */
+  async function killAfter(t: TestContext, site: Site, command: string): Promise<void> {
+    // Unlike a killed process, a node of the test cluster still records its commit index. 0 stands for none.
+    const { committed } = ReplicaDirectory.prototype
+    const unrecorded = t.mock.method(ReplicaDirectory.prototype, 'committed', function (this: ReplicaDirectory) {
+      committed.call(this, 0)
+    })
+    const kill = () => site.test.kill(1)
+    await site.test.advanceUntil(site.app(1).replica.submit(command).then(kill, kill))
+    unrecorded.mock.restore()
+    await outrun(site)
+  }
+
+  /** The state on disk is read at the start, and again whenever it is loaded. */
+  function delayLoading(t: TestContext, site: Site, ms = 2000): void {
+    const files = Object.getPrototypeOf(applicationDiskOf(site.test.node(1)).filesAt(DIRECTORY))
+    const { openReader } = files
+    let reads = 0
+    t.mock.method(files, 'openReader', async function (this: { path: string }, name: string) {
+      if (this.path.endsWith(DIRECTORY) && /^state-\d+$/.test(name) && ++reads > 1) await site.test.sleep(ms)
+      return openReader.call(this, name)
+    })
+  }
+
+  for (const [kind, code] of [...KINDS, ['asynchronous', { isAsync: true }], ['large', {}]] as const) {
+    for (const command of ['odd', 'no']) {
+      const result = command === 'odd' ? 'finds the loss' : 'raises no alarm for a rejection'
+      it(`replays its last command after a kill, and ${result} (${kind})`, async t => {
+        const site = await siteOf(t, 3, code)
+        await site.openAll({ 2: THROWS, 3: THROWS })
+        if (kind === 'large') await site.submit(2, 'a'.repeat(400_000))
+        await killAfter(t, site, command)
+        // They compare with the records that they have stored.
+        for (const nodeId of [2, 3]) await site.reopen(nodeId)
+        await site.test.restart(1)
+        if (kind === 'large') delayLoading(t, site)
+        await comeBack(site, 'close')
+        const marks = (await site.files(1)).filter(name => /^kept-.-(manifest|expendable)/.test(name))
+        assert.deepEqual([site.losses, marks], command === 'odd' ? [[1], ['kept-1-manifest']] : [[], []])
+      })
+    }
+  }
+
+  it('gives up that replay, and keeps its files, if too many commands queue behind it', async t => {
     const site = await siteOf(t, 3)
     await site.openAll({ 2: THROWS, 3: THROWS })
-    // Unlike a killed process, a node of the test cluster still records its commit index.
-    t.mock.method(ReplicaDirectory.prototype, 'committed', () => {})
-    const acknowledged = site.app(1).replica.submit('odd')
-    await site.test.advanceUntil(acknowledged.then(() => site.test.kill(1)))
-    await outrun(site)
-    await comeBack(site, 'kill')
-    assert.deepEqual([site.losses, await keptOn(site, 1)], [[], ['kept-1-manifest']])
-    assert.deepEqual(site.loggers(/could not be verified/), [1])
-    assert.ok((await site.files(1)).includes('kept-1-expendable'))
+    await site.submit(2, 'a'.repeat(400_000))
+    await killAfter(t, site, 'odd')
+    await site.test.restart(1)
+    delayLoading(t, site, 25_000)
+    await site.open(1)
+    await site.test.advance(3000)
+    for (let bytes = 0; bytes < MAX_BACKLOG_BYTES + (1 << 20); bytes += 1 << 19)
+      await site.submit(2, 'no'.repeat(1 << 18))
+    await site.test.advance(25_000)
+    assert.deepEqual(
+      [site.app(1).list, site.losses, await keptOn(site, 1)],
+      [site.app(2).list, [], ['kept-1-manifest']],
+    )
   })
 
   it('keeps its files if no record of the others goes back far enough', async t => {
@@ -418,8 +460,11 @@ describe('a replica that returns uncompared, and needs a snapshot', () => {
       await site.test.advanceUntil(
         Promise.allSettled(Array.from({ length: 2048 }, () => site.app(2).replica.submit('no'))),
       )
+    const alert = t.mock.method(site.test.node(1).context, 'alert')
     await comeBack(site, 'close')
     assert.deepEqual([site.losses, await keptOn(site, 1)], [[], ['kept-1-manifest']])
+    // An application without a logger sees only alerts.
+    assert.match(alert.mock.calls.map(call => call.arguments[1]).join(), /could not be verified/)
   })
 
   it('gets the report of a donor that needs no further answers', async t => {

@@ -21,10 +21,11 @@ export const DIFFERENCE_MUTATIONS: readonly TestedMutation[] = [
       ['the files of a disputed state are deleted', skip('disputed-state-is-kept')],
     ],
     'reports its lost command': [['a state is replaced uncompared', force('replaced-state-is-compared', false)]],
-    'if a kill has erased the outcome': [
+    'replays its last command after a kill': [
       ['only replayed commands count', set('killed-replica-may-have-acknowledged', '0')],
-      ['an unknown state counts as equal', force('uncompared-state-is-kept', false)],
+      ['an unknown outcome stays unknown', force('unknown-outcomes-are-replayed', false)],
     ],
+    'if no record of the others': [['an unknown state counts as equal', force('uncompared-state-is-kept', false)]],
     'gets the report of a donor': [['a snapshot overtakes its report', force('report-precedes-snapshot', true)]],
     'has failed verify': [
       ['verify marks no dispute', force('verify-marks-dispute', false)],

@@ -14,7 +14,7 @@
 import type { ConsensusOptions, ConsensusOutput, StateReceiver } from '../context.js'
 import { isUpgrade, supportsLevel, V0_1_LEVEL } from '../feature-rules.js'
 import { InvariantError } from '../invariant.js'
-import type { Journal, LogBound, SavedReplica } from '../journal.js'
+import type { Journal, LogBound, Replayed, SavedReplica } from '../journal.js'
 import {
   type CommittedEntry,
   EntryKind,
@@ -486,7 +486,7 @@ export class Kernel {
     if (hasState) log.skipCommitted(own.committed)
     else if (keepsState(self)) {
       output.levelChanged?.(log.features.levelOf(log.committed))
-      state.install(log.committed)
+      state.install(log.committed, length => (isSameState ? commitSharedTail(own, log, length) : undefined))
     }
     this.#assert(!isSameState || log.committed >= own.committed, 'a transfer lowers the commit index')
     this.#journal.detach(log)
@@ -551,4 +551,17 @@ export class Kernel {
     if (output.assertionFailed === undefined) throw new InvariantError(violation)
     output.assertionFailed(violation)
   }
+}
+
+/** Commits the entries of a replaced log, up to `length`, that its successor of the same state id has committed. */
+function commitSharedTail(own: ReplicaLog, successor: ReplicaLog, length: number): readonly Replayed[] | undefined {
+  const { terms, committed } = successor
+  if (terms.termAt(own.committed + 1) === undefined) return undefined
+  const level = own.features.levelOf(own.committed)
+  const shared = own.terms.commonLength(own.point.length, terms, committed, true)
+  const entries = own.commit(Math.min(length, shared, committed))
+  return [
+    level,
+    ...entries.flatMap(each => (own.features.risesAt(each.index) ? [own.features.levelOf(each.index), each] : each)),
+  ]
 }
