@@ -94,6 +94,7 @@ export class ReplicaDriver<Result> implements Leaver {
   readonly #changes: ReplicaChanges
   #failure: Error | undefined
   #wasActive = false
+  #hasCounted = false
   #ringNodes: readonly number[] = []
   /** True if the last ring has added nodes, and lost none. */
   #hasRingGrown = false
@@ -218,6 +219,28 @@ export class ReplicaDriver<Result> implements Leaver {
   /** Resolves when the state is `active`, and rejects if the replica closes first. */
   active(): Promise<void> {
     return this.#changes.active(() => this.closeError())
+  }
+
+  /**
+   * Like `active`, but a voter on disk first waits once until its directory counts. Suppose that 2 and 3 commit while 1
+   * writes its first snapshot. If 3 is stopped because all are active, 1 has no vote, and 2 has no majority.
+   */
+  async counted(): Promise<void> {
+    for (let waitMs = FLUSH_POLL_MS; ; waitMs = Math.min(waitMs + 1, 1000)) {
+      await this.active()
+      this.#hasCounted ||= this.#counts
+      if (this.#hasCounted) return
+      // A stored report changes neither the state nor the members, so nothing announces it.
+      await new Promise<void>(resolve => {
+        this.timers.after(waitMs, resolve).unref()
+        this.#changes.next().then(resolve)
+      })
+    }
+  }
+
+  get #counts(): boolean {
+    const { isReady, directories } = this.status
+    return directories === undefined || (isReady && this.algorithm.control!.logProgress.committed >= directories.index)
   }
 
   get groupNames(): readonly string[] {
@@ -420,7 +443,12 @@ class ReplicaChanges {
   async active(endError: () => Error): Promise<void> {
     while (this.#core.state !== 'active') {
       if (this.#core.state === 'closed') throw endError()
-      await new Promise<void>(resolve => this.#waiting.push(resolve))
+      await this.next()
     }
+  }
+
+  /** Resolves at the next change of the algorithm. */
+  next(): Promise<void> {
+    return new Promise(resolve => this.#waiting.push(resolve))
   }
 }

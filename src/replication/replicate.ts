@@ -266,7 +266,10 @@ export class Replica<Result> {
     return this.#driver.algorithm.voters ?? []
   }
 
-  /** Resolves when this replica holds the state and applies commands. Rejects if it closes first. */
+  /**
+   * Resolves when this replica holds the state and applies commands. With `fsync`, a voter has then also stored the
+   * state, and its vote counts. Rejects if the replica closes first.
+   */
   active(): Promise<void> {
     return this.#drivers.active()
   }

@@ -117,7 +117,7 @@ export class RestartingDriver<Result> {
       }
       const driver = this.current
       try {
-        return await driver.active()
+        return await driver.counted()
       } catch (error) {
         if (!this.#restarter?.isRestarting) throw this.#end ?? error
       }

@@ -10,7 +10,7 @@ export interface ReplicaObstacle {
   /**
    * The reason for blocking.
    * - `voters`: too few voters are present and hold the state.
-   * - `memory`: the voters are present, but have restarted without the state.
+   * - `memory`: the voters are present, but have restarted without the state, or have not finished joining.
    * - `disk`: the voters have not written the state to disk.
    * - `nodes`: no replica has a state, and a missing node may have one.
    * - `unread`: these nodes have a directory that has not been read, and that may have the latest state.
@@ -120,11 +120,14 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       const server = mayLackServer ? ". Beside a daemon, 'corosync-services serve' holds the built-in services" : ''
       return `${fact}: ${steps.join(', ')}${server}`
     }
-    case 'memory':
+    case 'memory': {
+      // The other replicas cannot tell these cases apart.
+      const withoutVote = 'restarted without the state or had not finished joining'
       if (absent.length === 0) {
-        return `${list} restarted without the state, and may have had commands that no other replica has: if the state is still on a disk, restart ${them} with that directory; otherwise, ${remedy}`
+        return `${list} ${withoutVote}, and may have had commands that no other replica has: if the state is still on a disk, restart ${them} with that directory; otherwise, ${remedy}`
       }
-      return `${present.length > 0 ? `${nodesInWords(present)} restarted without the state, and ` : ''}acknowledged writes may exist only on ${nodesInWords(absent)}: ${remedy}`
+      return `${present.length > 0 ? `${nodesInWords(present)} ${withoutVote}, and ` : ''}acknowledged writes may exist only on ${nodesInWords(absent)}: ${remedy}`
+    }
     case 'disk': {
       const cause = advice.diskError === undefined ? '' : ` (on this node: ${advice.diskError})`
       const fact = `${list} ${has} not completed the disk writes that a majority needs${cause}`

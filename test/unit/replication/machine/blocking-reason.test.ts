@@ -21,7 +21,8 @@ describe('the reported reason why commits are blocked', () => {
     )
     assert.equal(
       text,
-      'node 3 restarted without the state, and acknowledged writes may exist only on nodes 1 2: ' +
+      'node 3 restarted without the state or had not finished joining, ' +
+        'and acknowledged writes may exist only on nodes 1 2: ' +
         'start or reconnect node 1 and check that the process with the replica is running on node 2',
     )
   })
