@@ -344,7 +344,14 @@ describe('a donor', () => {
       all[1].machine.snapshot = others === 'hangs' ? () => never : slow
       const { machine, replica } = await open(3, 'empty')
       if (others === 'is closed') await open(2, 'empty')
-      await test.advanceUntil(replica.active(), { limitMs: attempts * SLOW_MS + (attempts - 1) * 30_000 + 5000 })
+      const [restored, done] = gate()
+      machine.restore = (bytes, meta) => {
+        List.prototype.restore.call(machine, bytes, meta)
+        done()
+      }
+      // With two empty directories nothing can be committed, so `active()` does not resolve.
+      const transferred = others === 'is closed' ? restored : replica.active()
+      await test.advanceUntil(transferred, { limitMs: attempts * SLOW_MS + (attempts - 1) * 30_000 + 5000 })
       assert.deepEqual(machine.items, ['a'])
     })
   }
