@@ -32,6 +32,8 @@ export interface StoredState {
   /** The feature level and size of the snapshot. */
   readonly level: number
   readonly byteLength: number
+  /** True if commands follow the snapshot. */
+  readonly hasCommands: boolean
   /** Reads from the start: the chunks of the snapshot, then the entries. */
   read(): AsyncGenerator<Uint8Array | readonly Replayed[], void>
 }

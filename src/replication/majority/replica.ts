@@ -159,7 +159,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #isDisputed = false
   /** The log index of this node's last stored command beyond the commit index on disk, or 0. */
   readonly #lastStoredOwn: number
-  readonly #wasKilled: boolean
+  /** True if the stored record of outcomes may lack commands, because they follow the snapshot of a large directory. */
+  readonly #hasUnrecorded: boolean
   #isStepping = false
   #isReviewDeferred = false
   /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
@@ -257,7 +258,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     options.machine.expectOutcomes?.(found?.saved.outcomes)
     // rule: dispute-outlasts-restart
     this.#isDisputed = found?.saved.isDisputed ?? false
-    this.#wasKilled = found?.saved.committed === 0
+    this.#hasUnrecorded = found?.saved.deferred?.state.hasCommands === true
     if (found !== undefined) this.#core.resume(found.saved)
     // The tail may come from the image, which stands for all entries of a large directory.
     const { committed, tail } = this.#core.kernel.log
@@ -993,7 +994,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const stored = this.#lastStoredOwn - log.committed
     // The record of a state that is not loaded ends at its image, which any number of commands may follow.
     // rule: killed-replica-may-have-acknowledged
-    const tail = isLoading && (this.#wasKilled || stored > 0) ? Number.POSITIVE_INFINITY : stored
+    const tail = isLoading && (this.#hasUnrecorded || stored > 0) ? Number.POSITIVE_INFINITY : stored
     const unapplied = Math.max(0, tail) + (isIdle || isLoading ? 0 : queued + 1)
     const install: StateReceiver['install'] = (index, tailUpTo) => {
       const keep = directory?.deferKeep?.()

@@ -4,7 +4,7 @@
 
 import { FEATURE_LEVEL, featureLevelOf, supportsLevel } from '../consensus/feature-rules.js'
 import type { Replayed, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
-import type { ReplicaLog } from '../consensus/log.js'
+import { EntryKind, type ReplicaLog } from '../consensus/log.js'
 import { decodeHistory, encodeHistory } from '../consensus/stored-history.js'
 import { RecentEntries } from '../consensus/transfer/recent-entries.js'
 import { ENTRY_COST_BYTES } from '../consensus/transfer/transfer.js'
@@ -25,6 +25,7 @@ export class SavedLog {
   readonly #recent = new RecentEntries()
   readonly #entries: StoredEntry[] = []
   #bytes: number
+  #hasCommands = false
   #folded: ReplicaLog | undefined
 
   constructor(image: StateStart & ReplicaImage, inlineBytes: number) {
@@ -38,6 +39,7 @@ export class SavedLog {
   add(batch: readonly StoredEntry[]): void {
     for (const stored of batch) {
       this.#entries.push(stored)
+      this.#hasCommands ||= stored.entry.kind === EntryKind.COMMAND
       this.#bytes += ENTRY_COST_BYTES + stored.entry.data.length
     }
     if (this.#bytes <= this.#inlineBytes) return
@@ -68,7 +70,12 @@ export class SavedLog {
       image: { history: encodeHistory(this.#folded), state: new Uint8Array() },
       entries: [],
       deferred: {
-        state: { level: first.features.levelOf(first.committed), byteLength: stateBytes, read },
+        state: {
+          level: first.features.levelOf(first.committed),
+          byteLength: stateBytes,
+          hasCommands: this.#hasCommands,
+          read,
+        },
         recent: this.#recent,
         checksums: this.#folded.checksums,
       },

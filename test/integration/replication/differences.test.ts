@@ -391,6 +391,20 @@ describe('a replica that returns uncompared, and needs a snapshot', () => {
     assert.deepEqual([site.app(1).restores, site.losses, await keptOn(site, 1)], [1, [1], ['kept-1-manifest']])
   })
 
+  it('replays a large directory that has closed without its last snapshot, and finds the loss', async t => {
+    const site = await siteOf(t, 3)
+    let hasFailed = false
+    const snapshot = () => (hasFailed ? assert.fail('no snapshot') : JSON.stringify(site.app(1)?.list ?? []))
+    await site.openAll({ 1: { machine: { snapshot } }, 2: THROWS, 3: THROWS })
+    await site.submit(2, 'a'.repeat(400_000))
+    await site.settle()
+    hasFailed = true
+    await leave(site, 'close')
+    delayLoading(t, site)
+    await comeBack(site, 'close')
+    assert.deepEqual([site.losses, await keptOn(site, 1)], [[1], ['kept-1-manifest']])
+  })
+
   /** Node 1 is killed as soon as it has the outcome of this command, and then needs a snapshot. */
   async function killAfter(t: TestContext, site: Site, command: string): Promise<void> {
     // Unlike a killed process, a node of the test cluster still records its commit index. 0 stands for none.
