@@ -39,18 +39,36 @@ export interface HandoverOptions {
 export function* handOver(replica: MajorityControl, options: HandoverOptions): HandoverSteps {
   const deadline = options.now() + options.timeoutMs
   // Read pending events first: they may show that the other replicas with the state have left.
-  if (!replica.hasDeparted || replica.handover === 'last') yield* waitFor(options.startProbe(), options, deadline)
+  if (!replica.hasDeparted || replica.handover === 'last') yield* waitForRing(replica, options, deadline)
   yield* waitForReceivers(replica, options, deadline)
   if (options.awaitsCommits) yield* waitForCommits(replica, options, deadline)
   const { handover } = replica
   replica.depart()
-  yield* waitFor(() => replica.hasDeparted, options, deadline)
+  const hasDeparted = (): boolean => replica.hasDeparted
+  yield* waitFor(hasDeparted, options, deadline, ROTATION_MS)
+  if (!hasDeparted() && isAtRisk(replica)) {
+    yield* waitForRing(replica, options, deadline)
+    yield* waitFor(hasDeparted, options, deadline, ROTATION_MS)
+  }
   return handover === 'busy' ? 'timed out' : handover
 }
 
-function* waitFor(isDone: () => boolean, { now }: HandoverOptions, deadline: number): HandoverSteps<void> {
-  const until = Math.min(deadline, now() + ROTATION_MS)
+function* waitFor(isDone: () => boolean, { now }: HandoverOptions, deadline: number, ms: number): HandoverSteps<void> {
+  const until = Math.min(deadline, now() + ms)
   while (!isDone() && now() < until) yield 1
+}
+
+/**
+ * True if an unannounced departure may block the others. For example, 3 has restarted without its state, and 1 closes
+ * while a new ring takes 4 s to form. Unless 1 waits for that ring, 2 cannot know that it has all commands of 1.
+ */
+function isAtRisk({ status }: MajorityControl): boolean {
+  // rule: departure-outlasts-ring-change
+  return !status.isDurable || status.missingVoters.length > 0
+}
+
+function waitForRing(replica: MajorityControl, options: HandoverOptions, deadline: number): HandoverSteps<void> {
+  return waitFor(options.startProbe(), options, deadline, isAtRisk(replica) ? options.timeoutMs : ROTATION_MS)
 }
 
 /**
@@ -63,7 +81,7 @@ function* waitForCommits(replica: MajorityControl, options: HandoverOptions, dea
   // This also requests the reports that followers may put off.
   if (!isDone()) replica.nodesReaching(length)
   // rule: close-waits-for-commits
-  yield* waitFor(isDone, options, Math.min(deadline, options.now() + COMMIT_MS))
+  yield* waitFor(isDone, options, deadline, COMMIT_MS)
 }
 
 function* waitForReceivers(replica: MajorityControl, options: HandoverOptions, deadline: number): HandoverSteps<void> {

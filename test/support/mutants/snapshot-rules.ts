@@ -13,6 +13,9 @@ export const SNAPSHOT_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('unit/replication/handover', {
     'departs when its log is committed': [['the last commands stay in the log', skip('close-waits-for-commits')]],
+    'announces the departure on that ring': [
+      ['a replica closes unannounced', set('departure-outlasts-ring-change', 'false')],
+    ],
   }),
   ...caughtIn('integration/replication/snapshots', {
     'leaves no command to replay': [['a close stores no snapshot', set('close-stores-snapshot', 'false')]],

@@ -27,3 +27,40 @@ describe('a handover before a last snapshot', () => {
     assert.deepEqual([0, 30, Number.POSITIVE_INFINITY].map(departureMs), [0, 30, 500])
   })
 })
+
+/** Returns when a handover ends, if the ring carries no message from `fromMs` until `untilMs`. A probe takes 10 ms. */
+function endMs(status: object, fromMs: number, untilMs: number): number {
+  let now = 0
+  const send = () => {
+    const arrivalMs = now >= fromMs ? Math.max(now, untilMs) + 10 : now + 10
+    return () => now >= arrivalMs
+  }
+  let isAnnounced = () => false
+  const replica = {
+    handover: 'done',
+    get hasDeparted() {
+      return isAnnounced()
+    },
+    status,
+    depart: () => (isAnnounced = send()),
+  } as unknown as MajorityControl
+  for (const ms of handOver(replica, { now: () => now, timeoutMs: 8000, absentMs: 0, startProbe: send })) now += ms
+  return now
+}
+
+describe('a handover while a new ring forms', () => {
+  it('announces the departure on that ring, if the state is in memory or a voter lacks it', () => {
+    for (const status of [
+      { isDurable: false, missingVoters: [] },
+      { isDurable: true, missingVoters: [3] },
+    ]) {
+      assert.equal(endMs(status, 0, 4400), 4420)
+      assert.equal(endMs(status, 5, 4400), 4410)
+      assert.equal(endMs(status, 0, Number.POSITIVE_INFINITY), 8000)
+    }
+  })
+
+  it('ends after 4 s if every voter has the state on disk', () => {
+    assert.equal(endMs({ isDurable: true, missingVoters: [] }, 0, 4400), 4000)
+  })
+})
