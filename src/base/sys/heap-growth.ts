@@ -10,26 +10,58 @@ import { isNodeJs } from './runtime.js'
 export const BUSY_COLLECTIONS = 8
 export const BUSY_WINDOW_MS = 1000
 
-export const FRUGAL_FLAGS = ['--heap-growing-percent=30', '--semi-space-growth-factor=1']
-const DEFAULT_FLAGS = ['--heap-growing-percent=0', '--semi-space-growth-factor=2']
+/**
+ * V8 counts new buffers against the limit of the old generation, which is only 8 MB away in a small heap. Large values
+ * then spend half of the CPU in full collections. Two of those within BUSY_WINDOW_MS move the limit this far away.
+ */
+export const BUFFER_ROOM_BYTES = 64 << 20
+/** That room makes full collections rare, so it lasts until there has been none for this long. */
+export const BUFFER_ROOM_MS = 5000
+const FRUGAL_PERCENT = 30
+/** V8 chooses the growth itself. */
+const DEFAULT_PERCENT = 0
+
+export const FRUGAL_FLAGS = flagsOf(FRUGAL_PERCENT, false)
+
+function flagsOf(oldPercent: number, growsYoung: boolean): readonly string[] {
+  return [`--heap-growing-percent=${oldPercent}`, `--semi-space-growth-factor=${growsYoung ? 2 : 1}`]
+}
 
 export class HeapGrowth {
   readonly #setFlags: (flags: readonly string[]) => void
-  /** The times of the latest collections. */
+  #flags = FRUGAL_FLAGS
+  /** The times of the latest minor collections. */
   readonly #times: number[] = []
   #isBusy = false
+  #fullAtMs = Number.NEGATIVE_INFINITY
+  /** The growth that gives buffers their room; undefined while they need none. */
+  #roomPercent: number | undefined
 
   constructor(setFlags: (flags: readonly string[]) => void) {
     this.#setFlags = setFlags
     setFlags(FRUGAL_FLAGS)
   }
 
-  collected(atMs: number): void {
+  collectedYoung(atMs: number): void {
     const times = this.#times
     if (times.push(atMs) > BUSY_COLLECTIONS) times.shift()
-    const isBusy = times.length === BUSY_COLLECTIONS && atMs - times[0]! <= BUSY_WINDOW_MS
-    if (isBusy !== this.#isBusy) this.#setFlags(isBusy ? DEFAULT_FLAGS : FRUGAL_FLAGS)
-    this.#isBusy = isBusy
+    this.#isBusy = times.length === BUSY_COLLECTIONS && atMs - times[0]! <= BUSY_WINDOW_MS
+    if (atMs - this.#fullAtMs > BUFFER_ROOM_MS) this.#roomPercent = undefined
+    this.#update()
+  }
+
+  collectedAll(atMs: number, heapBytes: number): void {
+    const isFrequent = atMs - this.#fullAtMs <= (this.#roomPercent === undefined ? BUSY_WINDOW_MS : BUFFER_ROOM_MS)
+    const percent = Math.round((100 * BUFFER_ROOM_BYTES) / heapBytes)
+    this.#roomPercent = isFrequent && percent > FRUGAL_PERCENT ? percent : undefined
+    this.#fullAtMs = atMs
+    this.#update()
+  }
+
+  #update(): void {
+    const flags = flagsOf(this.#roomPercent ?? (this.#isBusy ? DEFAULT_PERCENT : FRUGAL_PERCENT), this.#isBusy)
+    if (flags.some((flag, i) => flag !== this.#flags[i])) this.#setFlags(flags)
+    this.#flags = flags
   }
 
   isBusyAt(atMs: number): boolean {
@@ -41,11 +73,14 @@ export class HeapGrowth {
 export function growHeapOnlyUnderLoad(onQuiet: () => void = () => {}): void {
   if (!isNodeJs()) return
   const { constants, PerformanceObserver } = process.getBuiltinModule('node:perf_hooks')
+  const { getHeapStatistics } = process.getBuiltinModule('node:v8')
   const growth = new HeapGrowth(setV8Flags)
   new PerformanceObserver(list => {
     for (const entry of list.getEntries()) {
       const { kind } = (entry as typeof entry & { readonly detail: { readonly kind: number } }).detail
-      if (kind === constants.NODE_PERFORMANCE_GC_MINOR) growth.collected(entry.startTime)
+      if (kind === constants.NODE_PERFORMANCE_GC_MINOR) growth.collectedYoung(entry.startTime)
+      else if (kind === constants.NODE_PERFORMANCE_GC_MAJOR)
+        growth.collectedAll(entry.startTime, getHeapStatistics().used_heap_size)
     }
     if (!growth.isBusyAt(performance.now())) onQuiet()
   }).observe({ type: 'gc' })

@@ -2,17 +2,24 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BUSY_COLLECTIONS, BUSY_WINDOW_MS, FRUGAL_FLAGS, HeapGrowth } from '../../../../src/base/sys/heap-growth.js'
+import {
+  BUFFER_ROOM_BYTES,
+  BUFFER_ROOM_MS,
+  BUSY_COLLECTIONS,
+  BUSY_WINDOW_MS,
+  FRUGAL_FLAGS,
+  HeapGrowth,
+} from '../../../../src/base/sys/heap-growth.js'
 
 describe('the heap growth policy', () => {
-  it('lets the V8 heap grow only while minor garbage collections are frequent', () => {
+  it('lets the V8 heap grow while minor garbage collections are frequent', () => {
     const areFrugal: boolean[] = []
-    const growth = new HeapGrowth(flags => areFrugal.push(flags === FRUGAL_FLAGS))
+    const growth = new HeapGrowth(flags => areFrugal.push(flags.join() === FRUGAL_FLAGS.join()))
     let now = 0
     const collect = (count: number, intervalMs: number) => {
       for (let i = 0; i < count; i++) {
         now += intervalMs
-        growth.collected(now)
+        growth.collectedYoung(now)
       }
     }
     collect(BUSY_COLLECTIONS - 1, 1)
@@ -24,5 +31,30 @@ describe('the heap growth policy', () => {
     assert.deepEqual([growth.isBusyAt(now + BUSY_WINDOW_MS), growth.isBusyAt(now + BUSY_WINDOW_MS + 1)], [true, false])
     collect(1, BUSY_WINDOW_MS)
     assert.deepEqual(areFrugal, [true, false, true])
+  })
+
+  function observed() {
+    const percents: number[] = []
+    return { percents, growth: new HeapGrowth(([old]) => percents.push(Number(old!.split('=')[1]))) }
+  }
+
+  it('gives buffers a fixed room while full collections are frequent', () => {
+    const { percents, growth } = observed()
+    growth.collectedAll(0, BUFFER_ROOM_BYTES / 2)
+    growth.collectedAll(BUSY_WINDOW_MS + 1, BUFFER_ROOM_BYTES / 2)
+    assert.deepEqual(percents, [30])
+    const start = 2 * BUSY_WINDOW_MS + 1
+    growth.collectedAll(start, BUFFER_ROOM_BYTES / 2)
+    growth.collectedAll(start + BUFFER_ROOM_MS, BUFFER_ROOM_BYTES)
+    growth.collectedYoung(start + 2 * BUFFER_ROOM_MS)
+    assert.deepEqual(percents, [30, 200, 100])
+    growth.collectedYoung(start + 2 * BUFFER_ROOM_MS + 1)
+    assert.deepEqual(percents, [30, 200, 100, 30])
+  })
+
+  it('leaves the limit of a large heap alone, because it already has that room', () => {
+    const { percents, growth } = observed()
+    for (let atMs = 0; atMs < 3; atMs++) growth.collectedAll(atMs, 4 * BUFFER_ROOM_BYTES)
+    assert.deepEqual(percents, [30])
   })
 })
