@@ -78,7 +78,7 @@ export function sameFingerprint(a: Fingerprint, b: Fingerprint): boolean {
 
 function mix(hash: number, word: number, factor: number): number {
   const h = Math.imul(hash ^ word, factor)
-  return (h ^ (h >>> 15)) >>> 0
+  return h ^ (h >>> 15)
 }
 
 export function addToFingerprint(fingerprint: Fingerprint, words: readonly number[]): Fingerprint {
@@ -87,19 +87,20 @@ export function addToFingerprint(fingerprint: Fingerprint, words: readonly numbe
     first = mix(first, word, 0x9e3779b1)
     second = mix(second, word ^ (first >>> 7), 0x85ebca77)
   }
-  return [first, second]
+  return [first >>> 0, second >>> 0]
 }
 
 /** A checksum that detects accidental differences. It does not protect against forgery. */
 export function checksumOfBytes(bytes: Uint8Array): number {
   const { length } = bytes
-  let hash = length
+  // With an unsigned hash, V8 converts to a double and back for each word, which takes twice as long.
+  let hash = length | 0
   let at = 0
   for (; at + 4 <= length; at += 4) {
     hash = mix(hash, bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24), 0x9e3779b1)
   }
   for (; at < length; at++) hash = mix(hash, bytes[at]!, 0x9e3779b1)
-  return hash
+  return hash >>> 0
 }
 
 export interface LogPoint {
