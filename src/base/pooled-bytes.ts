@@ -55,10 +55,16 @@ export function bytesWithHeadroom(length: number): Uint8Array {
   return new Uint8Array(new HeadroomBuffer(HEADROOM_BYTES + length), HEADROOM_BYTES)
 }
 
+/** True if `withHeader` needs no copy. */
+export function hasHeadroom(headerBytes: number, body: Uint8Array): body is Uint8Array<HeadroomBuffer> {
+  const buffer = body.length > COPIED_BYTES_MAX ? body.buffer : undefined
+  return buffer instanceof HeadroomBuffer && body.byteOffset === buffer.headroomBytes && headerBytes <= body.byteOffset
+}
+
 /** Returns `headerBytes` zeros, followed by `body`. The first caller gets the body's headroom, and others a copy. */
 export function withHeader(headerBytes: number, body: Uint8Array): Uint8Array {
-  const buffer = body.length > COPIED_BYTES_MAX ? body.buffer : undefined
-  if (buffer instanceof HeadroomBuffer && body.byteOffset === buffer.headroomBytes && headerBytes <= body.byteOffset) {
+  if (hasHeadroom(headerBytes, body)) {
+    const { buffer } = body
     buffer.headroomBytes -= headerBytes
     return new Uint8Array(buffer, buffer.headroomBytes, headerBytes + body.length)
   }

@@ -2,7 +2,7 @@
 // past the end of its input, or finds an invalid number, returns zeros from then on and reports it through `isWhole`,
 // so a decoder needs only one check, after its last field.
 
-import { bytesWithHeadroom, pooledBytes, truncated, withHeader } from '../../base/pooled-bytes.js'
+import { bytesWithHeadroom, hasHeadroom, pooledBytes, truncated, withHeader } from '../../base/pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()
@@ -65,6 +65,12 @@ export class FieldWriter {
 
   /** Writes bytes without a length prefix, for the end of a message. */
   raw(bytes: Uint8Array): void {
+    if (this.#isSingleUse && hasHeadroom(this.#length, bytes)) {
+      // The result has no room left, so any further field moves it to another buffer.
+      this.#bytes = this.finishWith(bytes)
+      this.#length = this.#bytes.length
+      return
+    }
     const at = this.#grow(bytes.length)
     this.#bytes.set(bytes, at)
   }

@@ -1,7 +1,7 @@
 // The layout of a log entry of a coordination service: [time stamp] [quota] body. Each part starts with a u32, which is
 // either a tag or the connection number of a client. Bytes to objects and back; connections.ts applies them.
 
-import { withHeader } from '../../base/pooled-bytes.js'
+import { hasHeadroom, withHeader } from '../../base/pooled-bytes.js'
 import { encodeWith, listOf, VIEW } from '../../connection/codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../../connection/codecs/fields.js'
 import { hasRule } from '../../replication/consensus/feature-rules.js'
@@ -16,6 +16,8 @@ import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 export const FIRST_CONNECTION = 2 ** 31
 const Tag = { DIRECT: 0, GATE: 1, STAMP: 2, CONTROL: 3, BATCH: 4, EPOCH_STAMP: 5, QUOTA: 6, SESSIONS: 7 } as const
 const BATCH = listOf(VIEW)
+/** The tag, the count, and the length of the first command. */
+const BATCH_HEADER_BYTES = 12
 
 /** A stamp, and the epoch of the service time to which its reading belongs. */
 export type EpochStamp = TimeStamp & { readonly epoch: number }
@@ -83,7 +85,10 @@ export function directCommand(command: Uint8Array): Uint8Array {
 
 /** Commands of the replica, or of sessions. The result is a list with the result or the `BatchFailure` of each. */
 export function batchCommand(commands: readonly Uint8Array[], isOfSessions = false): Uint8Array {
-  const fields = FieldWriter.singleUse(commands.reduce((sum, { length }) => sum + 4 + length, 8))
+  const bytes = commands.reduce((sum, { length }) => sum + 4 + length, 8)
+  const fields = FieldWriter.singleUse(
+    commands.length === 1 && hasHeadroom(BATCH_HEADER_BYTES, commands[0]!) ? BATCH_HEADER_BYTES : bytes,
+  )
   fields.u32(isOfSessions ? Tag.SESSIONS : Tag.BATCH)
   BATCH.write(fields, commands)
   return fields.finish()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { pooledBytes, withHeader } from '../../../../src/base/pooled-bytes.js'
 import { releaseBytes, separateCopy } from '../../../../src/base/spare-bytes.js'
-import { encodeWith, REST } from '../../../../src/connection/codecs/codecs.js'
+import { encodeWith, REST, recordOf, U32, VIEW } from '../../../../src/connection/codecs/codecs.js'
 import { FieldWriter } from '../../../../src/connection/codecs/fields.js'
 import { batchCommand, directCommand, stampedCommand } from '../../../../src/coordination/state-machine/envelope.js'
 import { splitCommand } from '../../../../src/replication/consensus/command-parts.js'
@@ -64,6 +64,25 @@ describe('prepending a header to a large command', () => {
       sizes.map(size => withHeader(size, command).fill(size, 0, size)),
       sizes.map(size => Uint8Array.from([...Array(size).fill(size), ...VALUE])),
     )
+  })
+
+  it('does not copy the command into the command of a session, or into a batch of its own', () => {
+    const command = encodeWith(REST, VALUE)
+    const wrapped = encodeWith(recordOf({ id: U32, command: REST }), { id: 1, command })
+    const batch = batchCommand([wrapped], true)
+    assert.equal(batch.buffer, command.buffer)
+    assert.deepEqual(batch, batchCommand([Uint8Array.of(1, 0, 0, 0, ...VALUE)], true))
+  })
+
+  it('writes no later field into the buffer of the command', () => {
+    const command = encodeWith(REST, VALUE)
+    const codec = recordOf({ command: VIEW, id: U32 })
+    const results = [1, 2].map(id => encodeWith(codec, { command, id }))
+    assert.deepEqual(
+      results,
+      [1, 2].map(id => encodeWith(codec, { command: VALUE, id })),
+    )
+    assert.ok(results.every(({ buffer }) => buffer !== command.buffer))
   })
 
   it("makes a copy if the caller may reuse the command's buffer", () => {
