@@ -31,6 +31,7 @@ export type { Leader, LeaderEvent, LockHolder, LockInfo } from './coordination/l
 export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './coordination/maps/api.js'
 export type { VersionCondition } from './coordination/maps/commands.js'
 export type {
+  ClearOptions,
   EntryOptions,
   IncrementOptions,
   MapTransaction,

@@ -17,7 +17,7 @@ GREETING = struct.pack("<IIII", 18, 1, 1, 6) + b"?calls"
 TAG = 64
 TEXT_BYTES_MAX = 1 << 20
 FILE_BYTES_MAX = 16 << 20
-HOLDER_WRITES = "map.set map.swap map.delete map.clear map.increment map.transaction queue.put".split()
+HOLDER_WRITES = "map.set map.swap map.delete map.clear map.clearPrefix map.increment map.transaction queue.put".split()
 # The socket of this user's standalone node.
 STANDALONE = os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "corosync-ts.sock")
 

@@ -31,10 +31,10 @@ RELEASE_WAIT = 0.5  # seconds for which a failed request waits for the release o
 SERVICES = {"lock": "locks", "election": "locks", "map": "maps", "queue": "queues", "channel": "events"}
 MARK_CALLS = {"maps": "map.mark", "queues": "queue.mark"}
 # A call that is in neither list is never repeated.
-READS = """ping lock.list election.list election.leader map.get map.has map.entries map.page queue.info queue.counts
-    queue.get queue.deadLetters""".split()
-WRITES = """map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.cancel queue.clear
-    queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters""".split()
+READS = """ping lock.list election.list election.leader map.get map.has map.size map.entries map.page queue.info
+    queue.counts queue.get queue.deadLetters""".split()
+WRITES = """map.set map.swap map.delete map.clear map.clearPrefix map.increment map.transaction queue.put queue.cancel
+    queue.clear queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters""".split()
 
 
 def as_bytes(value: str | bytes) -> bytes:
@@ -538,7 +538,8 @@ class SessionClient:
                 raise
 
     def call(self, call: str, timeout: float | None, args: dict) -> dict:
-        args = {name: value for name, value in args.items() if value is not None}
+        if call != "map.clear":  # without its `prefix=None`, which the server refuses, it would delete everything
+            args = {name: value for name, value in args.items() if value is not None}
         limit = math.inf if call in ("next", "lost") else self.settings.timeout
         if call in CLAIMS:
             check_number("waitMs", wait_ms := args.get("waitMs", math.inf), 0)

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { eventually } from '../support/processes/eventually.js'
 import { finished, printed, ShellSite } from '../support/testbed/shell-site.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 import { exampleOf } from '../support/tools/page-examples.js'
@@ -86,6 +87,16 @@ c.call("map.set", map="raw", key="out", value=c.call("map.get", map="raw", key="
     for (const { child } of [watch, resumed]) child.stdout!.destroy()
     await site.output('$cs set w a3 new')
     for (const program of [watch, resumed]) assert.deepEqual([await finished(program), program.stderr], [0, ''])
+  })
+
+  it('can watch only the changes', async () => {
+    await site.output('$cs set changes old 1')
+    const watch = site.start('exec $cs watch --no-entries changes')
+    await eventually(() => site.output('$cs set changes new 1').then(() => watch.stdout !== ''))
+    assert.match(watch.stdout, /^set\tnew\t1\n/)
+    watch.child.stdout!.destroy()
+    await site.output('$cs set changes new 2')
+    assert.equal(await finished(watch), 0)
   })
 
   it('keeps a job queued until its value is printed or its command succeeds', async () => {

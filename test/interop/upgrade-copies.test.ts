@@ -14,6 +14,7 @@ import { moduleIn, PREVIOUS_RELEASE, previousBuild, RELEASES, THIS_BUILD } from 
 
 const previous = previousBuild(PREVIOUS_RELEASE)
 const { level } = RELEASES[PREVIOUS_RELEASE]
+const REFUSED = { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no' }
 const MODEL = { services: [{ name: 'web', nodes: ['n1'], components: [{ name: 'server', run: ['/bin/true'] }] }] }
 
 const moduleOf = (build: string, path: string) => import(pathToFileURL(moduleIn(build, path)).href)
@@ -78,6 +79,29 @@ describe('a client that keeps a copy of the state', { timeout: 120_000 }, () => 
       await site.node.finalizeUpgrade()
       assert.deepEqual(await levels(), new Set([FEATURE_LEVEL]))
     })
+  })
+
+  it(`of ${PREVIOUS_RELEASE} sees the clear of a prefix, although it does not know that command`, async t => {
+    const { node, client } = await start(t, THIS_BUILD, previous, level)
+    const [map, copy] = [node.map('m'), client.map('m')]
+    for (const key of ['a/1', 'a/2', 'b']) await copy.set(key, 1)
+    await using watch = await copy.watch()
+    await assert.rejects(map.clear({ prefix: 'a/' }), { ...REFUSED, message: /needs feature level/ })
+    assert.equal((await copy.entries()).size, 3)
+    await node.finalizeUpgrade()
+    await map.clear({ prefix: 'a/' })
+    assert.deepEqual([...(await copy.entries()).keys()], ['b'])
+    await copy.set('c', 1)
+    const seen: string[] = []
+    for await (const { key, isResync } of watch) if (seen.push(`${key} ${isResync}`) === 3) break
+    assert.deepEqual(seen, ['a/1 false', 'a/2 false', 'c false'])
+  })
+
+  it(`of this release cannot clear a prefix through a server of ${PREVIOUS_RELEASE}`, async t => {
+    const { node, client } = await start(t, previous, THIS_BUILD, level)
+    for (const key of ['a/1', 'b']) await client.map('m').set(key, 1)
+    await assert.rejects(client.map('m').clear({ prefix: 'a/' }), REFUSED)
+    assert.deepEqual([(await node.map('m').entries()).size, await client.map('m').size()], [2, 2])
   })
 
   it(`of this release works with a server of ${PREVIOUS_RELEASE}`, async t =>

@@ -1,9 +1,10 @@
-// The command `key list` of corosync-services. In: parsed arguments. Out: the keys of a map, read page by page.
+// The commands `key ...` of corosync-services. In: parsed arguments. Out: calls on one server, and their results.
 
 import type { CallClient } from '../../connection/call-protocol/client.js'
 import { completeResult } from '../../coordination/calls/protocol.js'
 import { type AdminCommands, type AdminOutput, type AdminRequest, adminOutput } from './admin-command.js'
-import { withServer } from './admin-connection.js'
+import { changeOn, withServer } from './admin-connection.js'
+import { servicesFailure } from './options.js'
 import { tabSeparated } from './shell-values.js'
 
 const PAGE_ENTRIES = 1000
@@ -17,6 +18,33 @@ export const KEY_COMMANDS: AdminCommands = {
 Backslashes and control characters are escaped; Bash's printf %b reverses that.`,
     run: listKeys,
   },
+  'key count': {
+    operands: ['MAP', '[PREFIX]'],
+    help: 'Prints the number of keys in a map: all, or those that start with PREFIX. It needs the role read.',
+    run: countKeys,
+  },
+  'key clear': {
+    operands: ['MAP', '[PREFIX]'],
+    flags: ['all'],
+    help: `Deletes the keys that start with PREFIX, in one atomic write. It needs the role write.
+
+  --all                 instead of PREFIX: delete all keys of the map`,
+    run: clearKeys,
+  },
+}
+
+async function countKeys({ operands: [map, prefix], settings }: AdminRequest): Promise<AdminOutput> {
+  const { count } = await withServer(settings, server => server.call<{ count: number }>('map.size', { map, prefix }))
+  return adminOutput('key-count', { map, prefix, count }, [`${count}`])
+}
+
+async function clearKeys({ operands: [map, prefix], options, settings }: AdminRequest): Promise<AdminOutput> {
+  // An unset variable gives an empty prefix or none, which must not delete everything.
+  if (options.has('all') ? prefix !== undefined : !prefix)
+    throw servicesFailure('after MAP, give either a PREFIX that is not empty, or --all')
+  const call = prefix === undefined ? 'map.clear' : 'map.clearPrefix'
+  await withServer(settings, server => changeOn(server, call, { map, prefix }))
+  return adminOutput('key-clear', { map, prefix }, [])
 }
 
 async function listKeys({ operands: [map, prefix], settings }: AdminRequest): Promise<AdminOutput> {

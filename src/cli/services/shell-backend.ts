@@ -12,6 +12,8 @@ export interface ShellWatch {
   readonly map: string
   readonly prefix: string | undefined
   readonly afterRevision: number | undefined
+  /** Whether it starts with the entries. */
+  readonly entries: boolean
   readonly requireQuorum: boolean
 }
 
@@ -40,7 +42,6 @@ export interface ShellBackend {
   get(map: string, key: string, local: boolean): Promise<{ value?: Uint8Array; version?: number } | undefined>
   /** The arguments and results are those of the call. */
   write<Result>(call: 'map.set' | 'map.delete' | 'queue.put', args: object): Promise<Result>
-  /** Without `afterRevision`, it starts with the entries. */
   watch(request: ShellWatch): AsyncIterable<ShellChange>
   acquire(claim: ShellClaim, waitMs: number | undefined): Promise<Holding>
   /** Rejects if the server stops replying before `reply` settles. */

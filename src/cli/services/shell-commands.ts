@@ -34,7 +34,7 @@ const COMMANDS = {
   watch: {
     run: shellWatch,
     operands: ['MAP', '[PREFIX]'],
-    flags: ['json', 'require-quorum'],
+    flags: ['json', 'no-entries', 'require-quorum'],
     withArgument: ['after-revision'],
   },
   put: {

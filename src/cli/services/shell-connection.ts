@@ -85,8 +85,7 @@ export class ShellConnection extends CallClient implements ShellBackend {
   }
 
   async *watch(request: ShellWatch): AsyncGenerator<ShellChange> {
-    const args = { ...request, entries: request.afterRevision === undefined }
-    const start = await this.#request<{ handle: number; entries?: ShellChange[] }>('map.watch', args)
+    const start = await this.#request<{ handle: number; entries?: ShellChange[] }>('map.watch', request)
     const { handle, entries = [] } = await completeResult(this, start)
     yield* entries
     for (;;) {

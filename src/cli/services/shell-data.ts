@@ -74,7 +74,8 @@ export function shellWatch({ operands: [map, prefix], options, format, target }:
     if (format === 'json') return shellRecord('watch', { event, key, revision, isResync: isResync || undefined }, value)
     return tabSeparated(value === undefined ? [event, key] : [event, key, unquotedValue(value)])
   }
-  const request = { map: map!, prefix, afterRevision, requireQuorum: options.has('require-quorum') }
+  const entries = afterRevision === undefined && !options.has('no-entries')
+  const request = { map: map!, prefix, afterRevision, entries, requireQuorum: options.has('require-quorum') }
   return withBackend(target, async backend => {
     for await (const change of backend.watch(request)) if (!(await writeOutput(`${lineOf(change)}\n`))) return 0
     throw servicesFailure('the coordination server has stopped the watch')

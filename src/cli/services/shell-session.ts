@@ -48,7 +48,7 @@ export class ShellSession implements ShellBackend {
 
   async *watch({ map, prefix, ...options }: ShellWatch): AsyncGenerator<ShellChange> {
     const watch = await this.#client.map(map, BYTES).watch(prefix, options)
-    if (options.afterRevision === undefined) for (const [key, value] of watch.entries) yield { key, value }
+    for (const [key, value] of watch.entries) yield { key, value }
     yield* watch
   }
 

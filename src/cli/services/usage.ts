@@ -41,6 +41,8 @@ const SYNOPSES = `${INDENT}${PROGRAM} [--json] [NAME]   list locks, maps, queues
        ${PROGRAM} session list [NAME]         list the sessions: all, or the holders of NAME
        ${PROGRAM} session end ID              end one; its locks and jobs are released after its lease
        ${PROGRAM} key list MAP [PREFIX]       list the keys of a map
+       ${PROGRAM} key count MAP [PREFIX]      print their number
+       ${PROGRAM} key clear MAP PREFIX        delete the keys with a prefix, or with --all every key
        ${PROGRAM} node list                   list the standalone or embedded nodes
        ${PROGRAM} node add [ID] HOST          add a node, and print its settings
        ${PROGRAM} node replace OLD NEW        give a stopped node's id to the host NEW, and print its settings
@@ -64,6 +66,7 @@ const DATA_OPTIONS = `  --json                        VALUE is JSON instead of t
   --bytes                       get, set, put, take: do not convert the value
   --local                       get: read this node's copy, even without a majority
   --ttl SECONDS                 set: the entry expires after this time
+  --no-entries                  watch: print only the changes
   --after-revision N            watch: resume after this revision
   --require-quorum              watch: fail when this node loses the majority
   --delay SECONDS               put: deliver the job after this time

@@ -99,6 +99,21 @@ export class RecordTree {
     return new RecordCursor(this.#root, this.#place, prefix, -1)
   }
 
+  /** The number of records whose keys have the prefix. It visits their pages, and not the records. */
+  count(prefix: Uint8Array): number {
+    const { branches } = this.#root
+    const isFirst = this.#seek(prefix, false)
+    let { branch, page, index } = this.#place
+    this.#seek(prefix, true)
+    const last = this.#place
+    let count = last.index - index + (isFirst ? 1 : 0)
+    for (; branch <= last.branch; branch++, page = 0) {
+      const end = branch === last.branch ? last.page : branches[branch]!.length
+      for (; page < end; page++) count += branches[branch]![page]!.count
+    }
+    return count
+  }
+
   /** Like `scan`, but later changes do not affect it. It must be closed. */
   openView(prefix = NO_BYTES, from = prefix): RecordView {
     const last = this.scanBack(prefix)

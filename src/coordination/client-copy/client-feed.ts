@@ -12,7 +12,7 @@ import { LeaseLength } from '../leases/lease.js'
 import { encodeFrame, type ServerFrame } from '../server-connection/server-frames.js'
 import type { StateFollower } from '../service/served-clients.js'
 import type { StateIdentity } from '../service/service-backend.js'
-import type { LegacyView } from '../state-machine/owned-machine.js'
+import type { LegacyView, OwnedMachine } from '../state-machine/owned-machine.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */
 const UNREAD_BYTES_MAX = 64 << 20
@@ -25,7 +25,7 @@ const REMINDER_MS = 1000
 interface FeedSource {
   readonly cluster: ClusterHandle
   readonly timers: Timers
-  readonly machine: { readonly legacy?: LegacyView; snapshot(): Uint8Array }
+  readonly machine: Pick<OwnedMachine<unknown>, 'legacy' | 'isUnknownAt' | 'snapshot'>
   readonly level: number
   readonly violations: { readonly count: number }
   readonly identity: StateIdentity | undefined
@@ -77,10 +77,15 @@ export class ClientFeed implements StateFollower {
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
-    const { self } = this.#options
+    const { self, level, replica } = this.#options
     const isOwn = owner.nodeId === self.nodeId && owner.pid === self.pid
     if (this.#mustSkip() || this.#resendAfterViolation()) {
       if (isOwn) this.reply({ kind: 'failed', number, error: new ResultUnknownError('yes') })
+      return
+    }
+    // rule: old-copy-gets-snapshot
+    if (!isOwn && replica.machine.isUnknownAt?.(command, level)) {
+      this.#sendState()
       return
     }
     const view = this.#legacy

@@ -21,7 +21,9 @@ import { decodeMapValue } from './decoding.js'
 import { visitEntries } from './entry-steps.js'
 import type { VersionedValue } from './history.js'
 import {
+  type ClearOptions,
   checkedTransaction,
+  clearOptionsOf,
   ENTRY_CHECKS,
   type EntryOptions,
   finiteTtlOf,
@@ -137,6 +139,23 @@ export class SharedMap<Value> {
   }
 
   /**
+   * The number of entries with that key prefix. It has the guarantee of `get`, and reads no values.
+   *
+   * @throws {@link NoQuorumError} if no majority was available in time.
+   * @example
+   * ```ts
+   * const webServers = await client.map('services').size('web/')
+   * ```
+   */
+  async size(prefix = '', options: ReadOptions & CallOptions = {}): Promise<number> {
+    checkSurplusArguments('map.size', arguments, ['prefix', 'options'], STRICT)
+    checkName('prefix', prefix)
+    const signal = this.#check('map.size', options, CHECKS.read)
+    const mayBeStale = this.#mayBeStale(options)
+    return this.#access.read(store => store.size(this.name, prefix, mayBeStale), signal)
+  }
+
+  /**
    * All entries with that key prefix, in the order in which they were first set. It has the guarantee of `get`. It
    * copies them all to the heap, so read a large map with `page`.
    *
@@ -235,19 +254,24 @@ export class SharedMap<Value> {
     return (await this.#access.write('map.delete', { map: this.name, key }, { signal })).existed
   }
 
-  /** Deletes all entries. */
-  clear(options?: CallOptions): Promise<void>
+  /**
+   * Deletes all entries, or those with a key `prefix`, in one atomic write.
+   *
+   * @throws TypeError if `prefix` is present but empty or undefined, or an option is unknown. Nothing was written.
+   * @throws {@link NoQuorumError} if no majority was available in time. Nothing was written.
+   * @throws {@link ResultUnknownError} if the write was interrupted, and may have been applied.
+   * @example
+   * ```ts
+   * await client.map('carts').clear({ prefix: 'ada/' })
+   * ```
+   */
+  clear(options?: ClearOptions): Promise<void>
   /** The same without options, so that the method can be passed as a callback. */
   clear(): Promise<void>
   async clear(): Promise<void> {
-    const signal = trailingSignal(
-      'map.clear',
-      arguments,
-      [],
-      this.#maps.strictness,
-      'It deletes all entries, whatever their prefix.',
-    )
-    await this.#access.write('map.clear', { map: this.name }, { signal })
+    const { prefix, signal } = clearOptionsOf(arguments)
+    if (prefix === undefined) await this.#access.write('map.clear', { map: this.name }, { signal })
+    else await this.#access.write('map.clearPrefix', { map: this.name, prefix }, { signal })
   }
 
   // Figures: untested: the default is not a named constant
@@ -397,14 +421,15 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Watches a key prefix: resolves with the current `entries`, and then yields every change in order. If changes are
-   * missing, a watch without `afterRevision` catches up with changes that have `isResync`. A value that is not JSON
-   * is reported like a delete, with an `error`.
+   * Watches a key prefix: resolves with the current `entries`, and then yields every change in order. With
+   * `entries: false`, it reads none, so it starts as fast in a large map. If changes are missing, a watch without that
+   * option or `afterRevision` catches up with changes that have `isResync`. A value that is not JSON is reported like a
+   * delete, with an `error`.
    *
    * Without a majority, a watch is silent and may be stale, unless it has `requireQuorum`. Leaving the loop does not
    * stop it: call `stop()`, or declare it with `await using`.
    *
-   * @throws {@link RevisionUnavailableError} from the call or the loop, if changes after `afterRevision` are missing.
+   * @throws {@link RevisionUnavailableError} from the call or the loop, if changes are missing and it cannot catch up.
    * @throws {@link NoQuorumError} if no majority was available in time; with `requireQuorum`, also from the loop.
    * @example
    * ```ts
@@ -429,6 +454,7 @@ export class SharedMap<Value> {
         map: this.name,
         prefix,
         afterRevision,
+        entries: options.entries ?? undefined,
         format: this.#format,
         onUnreadable: this.#maps.warnOfUnreadable,
         requireQuorum,

@@ -1,5 +1,6 @@
 // The commands of the maps. In: requests of clients. Out: their bytes, and the layout from which state.ts decodes them.
 // `transact` and `increment` begin at feature level 4, and take their time from the service instead of the sender.
+// `clearPrefix` begins at level 9. It has its own tag, so that no replica can take it for `clear`.
 
 import {
   type Decoded,
@@ -17,6 +18,7 @@ import {
   VIEW,
   variantOf,
 } from '../../connection/codecs/codecs.js'
+import { hasRule } from '../../replication/consensus/feature-rules.js'
 import { withoutMark } from '../fencing/holder-marks.js'
 import type { WriteKind } from '../quota/size-limit.js'
 
@@ -71,6 +73,7 @@ const COMMAND = variantOf(
       recordOf({ map: TEXT, conditions: listOf(recordOf({ key: TEXT, version: U53 })), writes: listOf(WRITE) }),
     ],
     increment: [5, recordOf({ map: TEXT, key: TEXT, isNegative: FLAG, amount: U53, ttlMs: U53 })],
+    clearPrefix: [6, recordOf({ map: TEXT, prefix: TEXT })],
   },
   unknownCommand,
 )
@@ -81,6 +84,12 @@ export type MapWrite = Decoded<typeof WRITE>
 const NO_VALUE = new Uint8Array()
 
 export const isExpireCommand = COMMAND.hasKind('expire')
+const isClearPrefixCommand = COMMAND.hasKind('clearPrefix')
+
+/** True if a release of this feature level would skip the command as unknown. */
+export function isUnknownMapCommand(bytes: Uint8Array, level: number): boolean {
+  return !hasRule(level, 'prefixClears') && bytes.length >= U32.minBytes && isClearPrefixCommand(bytes)
+}
 
 /** Throws a RangeError for a malformed command, and without `isTimed` for one of feature level 4. */
 export function decodeMapCommand(bytes: Uint8Array, isTimed: boolean): MapCommand {
@@ -102,9 +111,13 @@ export function changesCredentials(bytes: Uint8Array): boolean {
   return command?.map === CREDENTIALS_MAP
 }
 
+export function isBulkDelete(command: MapCommand): command is MapCommand<'clear' | 'clearPrefix' | 'expire'> {
+  return command.kind === 'clear' || command.kind === 'clearPrefix' || command.kind === 'expire'
+}
+
 export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
   const command = tryDecodeWith(COMMAND, bytes)
-  if (command === undefined || command.kind === 'clear' || command.kind === 'expire') return undefined
+  if (command === undefined || isBulkDelete(command)) return undefined
   if (INTERNAL_MAPS.includes(command.map)) return 'essential'
   if (command.kind === 'increment') return 'value'
   const writes = command.kind === 'change' ? [command] : command.writes
@@ -153,6 +166,10 @@ export function changeCommand({ map, key, value, expected, isEphemeral, ttlMs, c
 
 export function clearCommand(map: string): Uint8Array {
   return encodeWith(COMMAND, { kind: 'clear', map })
+}
+
+export function clearPrefixCommand(map: string, prefix: string): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'clearPrefix', map, prefix })
 }
 
 /** Sent by any replica. Deletes entries whose TTL has elapsed, unless they have been replaced since. */

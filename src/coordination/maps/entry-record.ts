@@ -29,10 +29,18 @@ export interface PlacedEntry extends SharedEntry {
   readonly localDeadlineMs: number
 }
 
+/** The entries of a map with this key prefix are deleted, up to this position. */
+export interface ClearedPrefix {
+  readonly mapId: number
+  readonly prefix: string
+  readonly position: number
+}
+
 /** Changes of many entries that are in effect, but have not reached all records yet. Versions are inclusive. */
 export interface PendingChanges {
   /** By owner: its ephemeral entries up to this version are deleted. */
   readonly departed: Map<string, number>
+  readonly cleared: ClearedPrefix[]
   /** Entries up to `version` got their deadlines at the service time `time`. */
   readonly datings: { readonly version: number; readonly time: number }[]
 }
@@ -116,7 +124,17 @@ function pendingDeadline(version: number, ttlMs: number, { datings }: PendingCha
   return dating === undefined ? 0 : entryDeadline(Math.min(version, dating.time), ttlMs)
 }
 
-export function unlessDeparted(entry: PlacedEntry, { departed }: PendingChanges): PlacedEntry | undefined {
+export function isInClearedPrefix(
+  entry: Pick<PlacedEntry, 'mapId' | 'key' | 'position'>,
+  cleared: readonly ClearedPrefix[],
+): boolean {
+  const { mapId, key, position } = entry
+  return cleared.some(each => each.mapId === mapId && position <= each.position && key.startsWith(each.prefix))
+}
+
+export function unlessDeleted(entry: PlacedEntry, { departed, cleared }: PendingChanges): PlacedEntry | undefined {
+  // rule: prefix-clear-hides-entries
+  if (cleared.length > 0 && isInClearedPrefix(entry, cleared)) return undefined
   if (!entry.isEphemeral || departed.size === 0) return entry
   // rule: departure-hides-entries
   if (entry.version <= (departed.get(ownerKey(entry.owner)) ?? -1)) return undefined

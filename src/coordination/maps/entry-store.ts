@@ -5,20 +5,23 @@
 // `tidy` then updates the records in steps, which no reader can observe.
 
 import { FieldPacker, FieldUnpacker } from '../../connection/codecs/packing.js'
-import { RecordTree } from '../../connection/codecs/record-tree.js'
+import { type RecordCursor, RecordTree } from '../../connection/codecs/record-tree.js'
 import { type Owner, ownerKey } from '../claims/tickets.js'
-import { entryWork } from '../state-machine/entry-work.js'
+import { ITEM_BYTES } from '../quota/size-limit.js'
+import { ENTRY_WORK_PER_STEP, entryWork } from '../state-machine/entry-work.js'
 import { EntryOwners, packOwner } from './entry-owners.js'
 import {
+  type ClearedPrefix,
   copiedEntry,
   EntryTotals,
+  isInClearedPrefix,
   mapBytes,
   type PendingChanges,
   type PlacedEntry,
   packEntryHead,
   packKey,
   type SharedEntry,
-  unlessDeparted,
+  unlessDeleted,
   unpackEntry,
 } from './entry-record.js'
 import { type EntryScan, entriesInOrder, type KeyRange, MapView } from './entry-view.js'
@@ -41,9 +44,19 @@ export interface IndexedDeadline {
   readonly owner: Owner
 }
 
+/** The entries of a map that have a key prefix. It is valid until the next change of any entry. */
+export interface PrefixRange {
+  readonly map: StoredMap
+  readonly prefix: string
+  readonly totals: EntryTotals
+  /** The positions of the ephemeral ones. */
+  readonly ephemeral: readonly number[]
+}
+
+const KeyFlag = { EPHEMERAL: 1, TTL: 2 } as const
 const ALL_KEYS: KeyRange = { prefix: '', first: '' }
 /** Bounds the time of one search. */
-const OVERDUE_RECORDS_MAX = 10_000
+export const OVERDUE_RECORDS_MAX = 10_000
 const NAME = new FieldPacker()
 const VALUE = new FieldPacker()
 
@@ -55,13 +68,13 @@ export class EntryStore {
   overheadBytes = 0
   /** (map id, position) to an entry. Position 0 has the name of the map. */
   readonly #records = new RecordTree()
-  /** (map id, key) to a position. */
+  /** (map id, key) to (position, size, flags), so that the totals of a prefix need no records. */
   readonly #keys = new RecordTree()
   /** A name to (map id, totals). */
   readonly #maps = new RecordTree()
   /** (clock, deadline, position) to (map id, owner). */
   readonly #deadlines = new RecordTree()
-  readonly #pending: PendingChanges = { departed: new Map(), datings: [] }
+  readonly #pending: PendingChanges = { departed: new Map(), cleared: [], datings: [] }
   /** Each yields the work that it has done. */
   readonly #chores = new Set<Generator<number, void>>()
   readonly #localMs: () => number
@@ -114,13 +127,13 @@ export class EntryStore {
   find(name: string, key: string): PlacedEntry | undefined {
     const map = this.mapNamed(name)
     const entry = map && this.#recordOf(map, key)
-    return entry && unlessDeparted(entry, this.#pending)
+    return entry && unlessDeleted(entry, this.#pending)
   }
 
   /** The entry to which an index refers, unless it is deleted. */
   at(mapId: number, position: number): PlacedEntry | undefined {
     const name = this.nameOf(mapId)
-    return name === undefined ? undefined : unlessDeparted(this.#recordAt(mapId, position, name), this.#pending)
+    return name === undefined ? undefined : unlessDeleted(this.#recordAt(mapId, position, name), this.#pending)
   }
 
   /** A map's entries, latest first. The store must not change meanwhile. */
@@ -129,8 +142,67 @@ export class EntryStore {
     for (const cursor = this.#records.scanBack(prefix); cursor.next(); ) {
       const position = new FieldUnpacker(cursor.key, prefix.length).uint()
       if (position !== 0)
-        yield unlessDeparted(unpackEntry(name, id, position, cursor.value, this.#pending), this.#pending)
+        yield unlessDeleted(unpackEntry(name, id, position, cursor.value, this.#pending), this.#pending)
     }
+  }
+
+  /** The entries with a prefix, highest key first. The store must not change meanwhile. */
+  *backwardsByKey({ map, prefix }: PrefixRange): EntryScan {
+    const cleared = this.#clearsOf(map, prefix)
+    for (const cursor = this.#keys.scanBack(packPrefix(map.id, prefix)); cursor.next(); ) {
+      const position = new FieldUnpacker(cursor.value).uint()
+      if (!isClearedKey(cursor, position, cleared))
+        yield unlessDeleted(this.#recordAt(map.id, position, map.name), this.#pending)
+    }
+  }
+
+  /** Walks the key index, and reads the records of ephemeral entries only while a departure is pending. */
+  rangeOf(map: StoredMap, prefix: string): PrefixRange {
+    const cleared = this.#clearsOf(map, prefix)
+    const totals = new EntryTotals()
+    const ephemeral: number[] = []
+    for (const cursor = this.#keys.scan(packPrefix(map.id, prefix)); cursor.next(); ) {
+      const fields = new FieldUnpacker(cursor.value)
+      const position = fields.uint()
+      if (isClearedKey(cursor, position, cleared)) continue
+      const bytes = ITEM_BYTES + fields.uint()
+      const flags = fields.uint()
+      if ((flags & KeyFlag.EPHEMERAL) !== 0) {
+        if (this.#pending.departed.size > 0 && this.at(map.id, position) === undefined) continue
+        ephemeral.push(position)
+      }
+      totals.count++
+      totals.bytes += bytes
+      if ((flags & KeyFlag.TTL) !== 0) totals.withTtl++
+    }
+    return { map, prefix, totals, ephemeral }
+  }
+
+  /** The pending clears that may have deleted keys with this prefix. */
+  #clearsOf({ id }: StoredMap, prefix: string): readonly ClearedPrefix[] {
+    return this.#pending.cleared.filter(
+      each => each.mapId === id && (prefix.startsWith(each.prefix) || each.prefix.startsWith(prefix)),
+    )
+  }
+
+  /**
+   * The number of entries with that prefix that outlive this service time. Undefined if only a scan can tell, because
+   * many expired or deleted entries are still in the indexes.
+   */
+  count(name: string, prefix: string, micros: number): number | undefined {
+    const map = this.mapNamed(name)
+    if (map === undefined) return 0
+    const { departed, datings } = this.#pending
+    if (datings.length > 0) return undefined
+    if (prefix !== '' && (departed.size > 0 || this.#clearsOf(map, prefix).length > 0)) return undefined
+    let count = prefix === '' ? map.totals.count : this.#keys.count(packPrefix(map.id, prefix))
+    let records = 0
+    for (const entry of this.overdue(name, prefix, micros)) {
+      // rule: size-omits-expired-entries
+      if (entry !== undefined) count--
+      records++
+    }
+    return records < OVERDUE_RECORDS_MAX ? count : undefined
   }
 
   /** The next deadline in ascending order. Its entry may be deleted. */
@@ -158,11 +230,12 @@ export class EntryStore {
 
   /** The entries with that prefix among the earliest deadlines up to this service time. */
   *overdue(name: string, prefix: string, micros: number): EntryScan {
-    const mapId = this.mapNamed(name)?.id
+    const map = this.mapNamed(name)
+    if (!map?.totals.withTtl) return
     let next = this.deadlineAfter(DeadlineClock.SERVICE)
     for (let i = 0; i < OVERDUE_RECORDS_MAX && next !== undefined && next.deadline <= micros; i++) {
-      const entry = next.mapId === mapId ? this.at(mapId, next.position) : undefined
-      if (entry?.key.startsWith(prefix)) yield entry
+      const entry = next.mapId === map.id ? this.at(map.id, next.position) : undefined
+      yield entry?.key.startsWith(prefix) ? entry : undefined
       next = this.deadlineAfter(DeadlineClock.SERVICE, next)
     }
   }
@@ -182,7 +255,8 @@ export class EntryStore {
   }
 
   #copyPending(): PendingChanges {
-    return { departed: new Map(this.#pending.departed), datings: [...this.#pending.datings] }
+    const { departed, cleared, datings } = this.#pending
+    return { departed: new Map(departed), cleared: [...cleared], datings: [...datings] }
   }
 
   // Changes of one entry.
@@ -190,16 +264,25 @@ export class EntryStore {
   /** Copies the value. `before` is the current entry with that key, whose position the new one takes. */
   put(entry: SharedEntry, before: PlacedEntry | undefined): void {
     const map = this.mapNamed(entry.map) ?? this.#addMap(entry.map)
-    const position = before?.position ?? this.#addKey(map, entry.key)
+    const position = before?.position ?? this.#newPosition(map, entry.key)
     const lacksDeadline = entry.ttlMs !== 0 && entry.expiresAt === 0
     this.#mayLackDeadlines ||= lacksDeadline
     if (before !== undefined) this.#unindex(before)
     this.#write(entry, map.id, position, lacksDeadline ? Math.ceil(this.#localMs()) + entry.ttlMs : 0)
     const growth = EntryTotals.of(entry)
+    const { bytes } = growth
     if (entry.isEphemeral) this.owners.count(entry.owner, map.id, growth, 1)
     if (before?.isEphemeral) this.owners.count(before.owner, map.id, EntryTotals.of(before), -1)
     if (before !== undefined) growth.add(EntryTotals.of(before), -1)
-    if (growth.bytes !== 0 || growth.withTtl !== 0) this.#count(map, growth, 1)
+    const hasGrown = growth.bytes !== 0 || growth.withTtl !== 0
+    if (hasGrown) this.#count(map, growth, 1)
+    if (!hasGrown && entry.isEphemeral === before?.isEphemeral) return
+    const flags = (entry.isEphemeral ? KeyFlag.EPHEMERAL : 0) | (entry.ttlMs === 0 ? 0 : KeyFlag.TTL)
+    VALUE.reset()
+      .uint(position)
+      .uint(bytes - ITEM_BYTES)
+      .uint(flags)
+    this.#keys.set(packKey(map.id).text(entry.key).finish(), VALUE.finish())
   }
 
   delete(entry: PlacedEntry): void {
@@ -216,17 +299,12 @@ export class EntryStore {
     return this.#recent
   }
 
-  #addKey(map: StoredMap, key: string): number {
-    const departed = this.#pending.departed.size === 0 ? undefined : this.#recordOf(map, key)
+  #newPosition(map: StoredMap, key: string): number {
+    const { departed, cleared } = this.#pending
+    const hidden = departed.size + cleared.length === 0 ? undefined : this.#recordOf(map, key)
     // rule: new-key-frees-hidden-entry
-    if (departed !== undefined) this.#erase(departed)
-    this.#keys.set(
-      packKey(map.id).text(key).finish(),
-      VALUE.reset()
-        .uint(++this.#lastPosition)
-        .finish(),
-    )
-    return this.#lastPosition
+    if (hidden !== undefined) this.#erase(hidden)
+    return ++this.#lastPosition
   }
 
   /** Updates the totals, and removes a map that becomes empty. */
@@ -291,6 +369,23 @@ export class EntryStore {
     this.#chores.add(this.#eraseMap(map.id))
   }
 
+  clearPrefix({ map, prefix, totals, ephemeral }: PrefixRange): void {
+    for (const position of ephemeral) {
+      const entry = this.#recordAt(map.id, position, map.name)
+      // A departure takes its revisions from this index, so they would depend on how far each replica has tidied.
+      // rule: prefix-clear-unindexes-owners
+      this.owners.byVersion.delete(versionKeyOf(entry))
+      this.owners.count(entry.owner, map.id, EntryTotals.of(entry), -1)
+    }
+    this.#count(map, totals, -1)
+    // Every read checks all pending clears. This keeps them to about 64 for a million entries.
+    const pending = this.#pending.cleared.length
+    if (pending > 0) this.tidy(pending * ENTRY_WORK_PER_STEP)
+    const cleared = { mapId: map.id, prefix, position: this.#lastPosition }
+    this.#pending.cleared.push(cleared)
+    this.#chores.add(this.#erasePrefix(cleared))
+  }
+
   /** Deletes an owner's ephemeral entries. `version` is at least theirs, and below that of all later entries. */
   deleteOwned(owner: Owner, version: number): void {
     for (const [mapId, totals] of this.owners.mapsOf(owner)) {
@@ -333,6 +428,18 @@ export class EntryStore {
     }
   }
 
+  *#erasePrefix({ mapId, prefix, position: last }: ClearedPrefix): Generator<number, void> {
+    const packed = packPrefix(mapId, prefix).slice()
+    for (let next = this.#keys.scan(packed); next.next(); ) {
+      const entry = this.#recordAt(mapId, new FieldUnpacker(next.value).uint())
+      // rule: cleared-prefix-keeps-new-entries
+      if (entry.position <= last) this.#erase(entry)
+      yield entryWork(entry)
+      next = this.#keys.scan(packed, packKey(mapId).text(entry.key).uint(0).finish())
+    }
+    this.#pending.cleared.shift()
+  }
+
   *#eraseOwned(owner: Owner, version: number): Generator<number, void> {
     const prefix = packOwner(owner).finish().slice()
     const { byVersion } = this.owners
@@ -352,11 +459,23 @@ export class EntryStore {
     const { LOCAL } = DeadlineClock
     for (let next = this.deadlineAfter(LOCAL); next !== undefined; next = this.deadlineAfter(LOCAL, next)) {
       const entry = this.#recordAt(next.mapId, next.position)
-      if (entry.expiresAt !== 0) this.setLocalDeadline(entry, 0)
+      if (entry.expiresAt !== 0 && !isInClearedPrefix(entry, this.#pending.cleared)) this.setLocalDeadline(entry, 0)
       yield entryWork(entry)
     }
     this.#pending.datings.shift()
   }
+}
+
+/** It is valid until the next key is packed. */
+function packPrefix(mapId: number, prefix: string): Uint8Array {
+  return packKey(mapId).textPrefix(prefix).finish()
+}
+
+/** Takes a cursor on the key index. */
+function isClearedKey(cursor: RecordCursor, position: number, cleared: readonly ClearedPrefix[]): boolean {
+  if (cleared.length === 0) return false
+  const fields = new FieldUnpacker(cursor.key)
+  return isInClearedPrefix({ mapId: fields.uint(), key: fields.text(), position }, cleared)
 }
 
 function versionKeyOf({ owner, version }: SharedEntry): Uint8Array {

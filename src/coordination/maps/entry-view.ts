@@ -3,7 +3,7 @@
 
 import { FieldUnpacker } from '../../connection/codecs/packing.js'
 import type { RecordTree, RecordView } from '../../connection/codecs/record-tree.js'
-import { type PendingChanges, type PlacedEntry, packKey, unlessDeparted, unpackEntry } from './entry-record.js'
+import { type PendingChanges, type PlacedEntry, packKey, unlessDeleted, unpackEntry } from './entry-record.js'
 
 export type EntryScan = Generator<PlacedEntry | undefined, void>
 
@@ -28,7 +28,7 @@ export function* entriesInOrder(records: RecordView, pending: PendingChanges): E
     }
     // A cleared map has no name.
     const isEntry = value !== undefined && position !== 0 && /* rule: clear-hides-entries */ mapId === namedId
-    yield isEntry ? unlessDeparted(unpackEntry(map, mapId, position, value, pending), pending) : undefined
+    yield isEntry ? unlessDeleted(unpackEntry(map, mapId, position, value, pending), pending) : undefined
   }
 }
 
@@ -74,7 +74,7 @@ export class MapView {
 
   at(position: number): PlacedEntry | undefined {
     const record = this.#records.get(packKey(this.#mapId, position).finish())!
-    return unlessDeparted(unpackEntry(this.#map, this.#mapId, position, record, this.#pending), this.#pending)
+    return unlessDeleted(unpackEntry(this.#map, this.#mapId, position, record, this.#pending), this.#pending)
   }
 
   close(): void {

@@ -4,7 +4,7 @@ import type { CallMessage } from '../../connection/call-protocol/messages.js'
 import { GATED_BYTES_MIN } from '../../connection/call-protocol/request-gate.js'
 import type { CallSession, CallTable, RunningCall } from '../../connection/call-protocol/session.js'
 import { ClosedError } from '../../connection/core/errors.js'
-import { checkBoolean, checkWhole } from '../../connection/core/validation/arguments.js'
+import { ArgumentError, checkBoolean, checkWhole } from '../../connection/core/validation/arguments.js'
 import { unchecked } from '../../connection/core/validation/options.js'
 import { checkName } from '../../connection/core/validation/values.js'
 import { checkTime } from '../../connection/core/validation/wait-options.js'
@@ -20,6 +20,7 @@ import type { CommandSink } from '../service/store-access.js'
 import { CREDENTIALS_MAP } from './commands.js'
 import type { LocalMapStore } from './local.js'
 import {
+  checkClearedPrefix,
   checkedTransaction,
   checkRevision,
   ENTRY_CHECKS,
@@ -51,7 +52,6 @@ interface AtKey extends InMap {
 
 interface WatchArguments extends InMap, MapWatchOptions {
   readonly prefix?: string
-  readonly entries?: boolean
   readonly progress?: boolean
 }
 
@@ -170,6 +170,14 @@ export const MAP_CALLS: CallTable = {
       return { exists: await read(session, store => store.has(map, key, local)) }
     },
   }),
+  ...defineCall<InMap & PageOptions>('map.size', {
+    required: MAP,
+    optional: { ...READ_CHECKS, prefix: checkName },
+    async run({ map, prefix = '', local = false }, { session }) {
+      const { scanTurn } = ConnectionShare.of(session)
+      return { count: await read(session, store => store.size(map, prefix, local, scanTurn)) }
+    },
+  }),
   ...defineCall<InMap & PageOptions>('map.entries', {
     required: MAP,
     optional: { ...READ_CHECKS, prefix: checkName },
@@ -214,10 +222,20 @@ export const MAP_CALLS: CallTable = {
     optional: MARK_CHECKS,
     run: (args, call) => MAP_WRITES['map.delete'](sink(call, args), args),
   }),
-  ...defineCall<InMap & Marked>('map.clear', {
+  ...defineCall<InMap & { readonly prefix?: unknown } & Marked>('map.clear', {
     required: MAP,
+    optional: { ...MARK_CHECKS, prefix: unchecked },
+    run(args, call) {
+      // Even if it is null, which otherwise counts as absent.
+      if ('prefix' in args) throw new ArgumentError('map.clear deletes all entries; for a prefix, call map.clearPrefix')
+      return MAP_WRITES['map.clear'](sink(call, args), args)
+    },
+  }),
+  // Not an option of `map.clear`: an absent argument must not delete more.
+  ...defineCall<InMap & { readonly prefix: string } & Marked>('map.clearPrefix', {
+    required: { ...MAP, prefix: checkClearedPrefix },
     optional: MARK_CHECKS,
-    run: (args, call) => MAP_WRITES['map.clear'](sink(call, args), args),
+    run: (args, call) => MAP_WRITES['map.clearPrefix'](sink(call, args), args),
   }),
   ...defineCall<AtKey & IncrementOptions & { readonly by?: number } & Marked>('map.increment', {
     required: KEY,

@@ -67,6 +67,15 @@ export class MapReader {
     return entry !== undefined && outlives(entry, this.#readTime(table, mayBeStale))
   }
 
+  async size(map: string, prefix: string, mayBeStale: boolean, turn?: ScanTurn): Promise<number> {
+    const table = await this.settled((table, now) => table.store.overdue(map, prefix, now), mayBeStale)
+    const known = table.store.count(map, prefix, this.#readTime(table, mayBeStale))
+    if (known !== undefined) return known
+    let count = 0
+    await scanInTurn(turn, () => this.#visit(table, { map, prefix, mayBeStale }, () => void count++))
+    return count
+  }
+
   entries(map: string, prefix: string, mayBeStale: boolean, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
     return this.#settledScan({ map, prefix, mayBeStale }, turn)
   }
@@ -121,22 +130,34 @@ export class MapReader {
     return scanInTurn(turn, () => this.#scan(table, request))
   }
 
-  /** Returns the entries that are visible at the call. A long scan takes several turns of the event loop. */
-  async #scan(table: MapTable, { map, prefix, mayBeStale, limit, after }: ScanRequest): Promise<PlacedEntry[]> {
-    const time = this.#readTime(table, mayBeStale)
-    const { store } = table
-    const view = store.openMap(map, { prefix, first: after !== undefined && after > prefix ? after : prefix })
+  async #scan(table: MapTable, request: ScanRequest): Promise<PlacedEntry[]> {
+    const { prefix, limit } = request
+    const { copies } = table.store
     const entries: PlacedEntry[] = []
+    await this.#visit(table, request, entry => copies.append(entries, entry) === limit)
+    if (prefix !== '' && limit === undefined) await sortEntries(entries)
+    return entries
+  }
+
+  /**
+   * Visits the entries that are visible at the call, until `visit` returns true. A long scan takes several turns of the
+   * event loop.
+   */
+  async #visit(
+    table: MapTable,
+    { map, prefix, mayBeStale, limit, after }: ScanRequest,
+    visit: (entry: PlacedEntry) => boolean | undefined,
+  ): Promise<void> {
+    const time = this.#readTime(table, mayBeStale)
+    const view = table.store.openMap(map, { prefix, first: after !== undefined && after > prefix ? after : prefix })
     try {
       await visitEntries(
         prefix === '' && limit === undefined ? view.inOrder() : view.byKey(),
-        entry => entry.key !== after && outlives(entry, time) && store.copies.append(entries, entry) === limit,
+        entry => entry.key !== after && outlives(entry, time) && visit(entry),
       )
     } finally {
       view.close()
     }
-    if (prefix !== '' && limit === undefined) await sortEntries(entries)
-    return entries
   }
 
   /** A read returns only the entries that outlive this service time. */
@@ -181,7 +202,8 @@ export class LocalMapStore extends MapReader implements MapStore {
   }
 
   async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
-    const table = await this.settled((table, now) => table.store.overdue(request.map, request.prefix, now))
+    const { map, prefix, entries = true } = request
+    const table = await this.settled((table, now) => (entries ? table.store.overdue(map, prefix, now) : []))
     request.signal?.throwIfAborted()
     if (table !== this.replica.machine) throw new ClosedError('the service of maps')
     const { watch, loaded } = this.#watchers.open(table, request)

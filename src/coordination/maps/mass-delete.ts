@@ -1,5 +1,5 @@
-// Deletes a whole map, or the ephemeral entries of an owner, without visiting each entry. The revisions, the history
-// and the changes for watchers are the same as if the entries were deleted one by one, up to RUN_SCAN_MAX.
+// Deletes a whole map, a key prefix, or the ephemeral entries of an owner, without reading each entry. The revisions,
+// the history and the changes for watchers are the same as if the entries were deleted one by one, up to RUN_SCAN_MAX.
 
 import { FieldUnpacker } from '../../connection/codecs/packing.js'
 import type { Owner } from '../claims/tickets.js'
@@ -8,7 +8,7 @@ import { type ChangeReport, copiedValue } from './catch-up.js'
 import { packOwner } from './entry-owners.js'
 import { type EntryTotals, entryBytes, type PlacedEntry } from './entry-record.js'
 import type { EntryStore, StoredMap } from './entry-store.js'
-import type { EntryScan } from './entry-view.js'
+import type { EntryScan, MapView } from './entry-view.js'
 import type { ChangeHistory, StoredChange } from './history.js'
 
 /**
@@ -36,20 +36,34 @@ export function deleteOfMap(store: EntryStore, map: StoredMap): MassDelete {
     maps: [map.name],
     backwards: () => store.backwards(map),
     forEachRun: (count, use) => use(map.name, count - 1),
-    report(name, revisionOf) {
-      const view = store.openMap(name)
-      return {
-        *steps(listener) {
-          let rank = 0
-          for (const entry of view.inOrder()) {
-            if (entry !== undefined) listener.changed(changeOf(entry, revisionOf(rank++)))
-            yield entryWork(entry)
-          }
-        },
-        close: () => view.close(),
+    report: (name, revisionOf) => reportOf(store.openMap(name), 'inOrder', revisionOf),
+    apply: () => store.clear(map),
+  }
+}
+
+/** A map's entries with a key prefix, in key order. Undefined if there are none. */
+export function deleteOfPrefix(store: EntryStore, map: StoredMap, prefix: string): MassDelete | undefined {
+  const range = store.rangeOf(map, prefix)
+  if (range.totals.count === 0) return undefined
+  return {
+    ...deleteOfMap(store, map),
+    totals: range.totals,
+    backwards: () => store.backwardsByKey(range),
+    report: (name, revisionOf) => reportOf(store.openMap(name, { prefix, first: prefix }), 'byKey', revisionOf),
+    apply: () => store.clearPrefix(range),
+  }
+}
+
+function reportOf(view: MapView, order: 'inOrder' | 'byKey', revisionOf: (rank: number) => number): ChangeReport {
+  return {
+    *steps(listener) {
+      let rank = 0
+      for (const entry of view[order]()) {
+        if (entry !== undefined) listener.changed(changeOf(entry, revisionOf(rank++)))
+        yield entryWork(entry)
       }
     },
-    apply: () => store.clear(map),
+    close: () => view.close(),
   }
 }
 

@@ -8,8 +8,10 @@ import {
   checkWhole,
   wrongArgument,
 } from '../../connection/core/validation/arguments.js'
+import { CALL_CHECKS, type CallOptions, trailingSignal } from '../../connection/core/validation/call-options.js'
 import { STRICT } from '../../connection/core/validation/ignored-input.js'
 import { checkOptions, type OptionChecks, unchecked } from '../../connection/core/validation/options.js'
+import { checkSurplusArguments } from '../../connection/core/validation/surplus-arguments.js'
 import { checkName, type ValueFormat } from '../../connection/core/validation/values.js'
 import { checkTime, WAIT_CHECKS } from '../../connection/core/validation/wait-options.js'
 import type { VersionCondition } from './commands.js'
@@ -55,10 +57,18 @@ export interface PageOptions extends ReadOptions {
   readonly limit?: number
 }
 
+/** The options of `map.clear`. */
+export interface ClearOptions extends CallOptions {
+  /** Deletes only the keys that start with this text. If the option is present, it must not be empty or undefined. */
+  readonly prefix?: string
+}
+
 /** The options of `map.watch`. */
 export interface MapWatchOptions {
   /** Resumes after the change with this revision. */
   readonly afterRevision?: number | undefined
+  /** With false, the watch reads no entries, and yields only changes. A gap then ends it, as with `afterRevision`. */
+  readonly entries?: boolean
   /** The loop throws a NoQuorumError when this node loses the majority. By default it waits until the node is back. */
   readonly requireQuorum?: boolean
   /** Stops the watch when it aborts. The call or the loop then throws its reason. */
@@ -120,6 +130,7 @@ export const PAGE_CHECKS: OptionChecks<PageOptions> = {
 }
 export const WATCH_CHECKS: OptionChecks<MapWatchOptions> = {
   afterRevision: checkRevision,
+  entries: checkBoolean,
   requireQuorum: checkBoolean,
   signal: WAIT_CHECKS.signal,
 }
@@ -128,6 +139,35 @@ const TRANSACTION_CHECKS = { conditions: checkItems, writes: checkItems }
 const CONDITION_CHECKS = { key: unchecked, version: unchecked }
 const WRITE_CHECKS = { ...ENTRY_CHECKS, key: unchecked, value: unchecked, delete: checkBoolean }
 const DELETE_CHECKS = { key: unchecked, delete: unchecked }
+
+/** An empty prefix usually comes from an unset variable, and would delete every entry. */
+export function checkClearedPrefix(name: string, value: unknown): void {
+  if (value === undefined || value === null || value === '')
+    throw wrongArgument(name, 'text that is not empty; to delete all entries, clear the map without it', value)
+  checkName(name, value)
+}
+
+/** Checks the arguments of `map.clear`. No mistake may widen the call to all entries, so `strict: false` is ignored. */
+export function clearOptionsOf(given: ArrayLike<unknown>): {
+  readonly prefix?: string
+  readonly signal: AbortSignal | undefined
+} {
+  const options = given[0] as ClearOptions | null | undefined
+  const advice = 'To delete the keys with a prefix, pass { prefix }.'
+  // Such as from `prefixes.forEach(map.clear, map)`, whose arguments are not surplus.
+  if (typeof options === 'string') throw new ArgumentError(`map.clear takes no text. ${advice}`)
+  const isPlain = options?.constructor === Object
+  if (!isPlain && !('prefix' in Object(options)))
+    return { signal: trailingSignal('map.clear', given, [], STRICT, advice) }
+  checkSurplusArguments('map.clear', given, ['options'], STRICT)
+  // An unknown option would pass if its value is undefined.
+  const fields = Object.fromEntries(Object.entries(options!).map(([name, value]) => [name, value ?? null]))
+  checkOptions<ClearOptions>(fields, { ...CALL_CHECKS, prefix: unchecked }, 'map.clear', STRICT)
+  const { prefix, signal } = options!
+  if (!('prefix' in options!)) return { signal: signal ?? undefined }
+  checkClearedPrefix('prefix', prefix)
+  return { prefix: prefix!, signal: signal ?? undefined }
+}
 
 /** Converts a TTL to its form in writes, where undefined means no expiry. */
 export function finiteTtlOf<Ttl extends number | 'keep'>(ttlMs: Ttl | undefined): Ttl | undefined {

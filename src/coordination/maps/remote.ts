@@ -40,6 +40,10 @@ export class RemoteMapStore implements MapStore {
     return (await this.#server.call('map.has', { map, key, local })).exists === true
   }
 
+  async size(map: string, prefix: string, local: boolean): Promise<number> {
+    return (await this.#server.call<{ readonly count: number }>('map.size', { map, prefix, local })).count
+  }
+
   async entries(map: string, prefix: string, local: boolean): Promise<readonly KeyedValue[]> {
     return (await this.#server.list<Pick<StoredPage, 'entries'>>('map.entries', { map, prefix, local })).entries
   }
@@ -68,7 +72,9 @@ export class RemoteMapStore implements MapStore {
     let entries: ReadonlyMap<string, Value>
     let opened: OpenedWatch | undefined
     try {
-      opened = await this.#server.list<OpenedWatch>('map.watch', { map, prefix, afterRevision, progress: true })
+      const args = { map, prefix, afterRevision, entries: request.entries, progress: true }
+      opened = await this.#server.list<OpenedWatch>('map.watch', args)
+      if (request.entries === false) opened = { ...opened, entries: [] }
       signal?.throwIfAborted()
       entries = decoder.entries(opened.entries)
     } catch (error) {
@@ -108,7 +114,7 @@ export class RemoteMapStore implements MapStore {
 
   /** Returns the handle of a stream that continues the watch. Undefined if a gap ends it. */
   async #reopen(watch: WatchCursor): Promise<number | undefined> {
-    const { map, prefix, afterRevision } = watch.watcher.request
+    const { map, prefix } = watch.watcher.request
     const args = { map, prefix, progress: true }
     try {
       const resumed = { ...args, afterRevision: watch.revision, entries: false }
@@ -116,7 +122,7 @@ export class RemoteMapStore implements MapStore {
     } catch (error) {
       if (!hasCode(error, CsError.NOT_EXIST) && !hasCode(error, CsError.NOT_SUPPORTED)) throw error
     }
-    if (afterRevision !== undefined) {
+    if (!watch.watcher.canResync) {
       watch.watcher.end(new RevisionUnavailableError(map, watch.revision))
       return undefined
     }
@@ -127,6 +133,7 @@ export class RemoteMapStore implements MapStore {
 
   #adopt(watcher: MapWatcher<unknown>, start: WatchedEntries): WatchCursor {
     const watch = new WatchCursor(watcher, start)
+    watcher.advance(start.revision)
     this.#watchers.detach(watcher, async () => {
       watch.isStopped = true
       this.#watchers.interrupted.delete(watch)

@@ -7,9 +7,11 @@
 //
 // docs/internals/architecture.md explains how to add an operation.
 
+import { CsError } from '../../base/cs-errors.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../connection/codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../connection/codecs/snapshot-view.js'
-import { hasRule } from '../../replication/consensus/feature-rules.js'
+import { ClusterError, withFate } from '../../connection/core/errors.js'
+import { hasRule, RULE_LEVELS } from '../../replication/consensus/feature-rules.js'
 import { type Owner, ownerKey, type Stake } from '../claims/tickets.js'
 import { STATE_BYTES_MAX, stateSizeOf } from '../quota/size-limit.js'
 import { entryWork } from '../state-machine/entry-work.js'
@@ -17,7 +19,9 @@ import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
 import {
   decodeMapCommand,
   INTERNAL_MAPS,
+  isBulkDelete,
   isExpireCommand,
+  isUnknownMapCommand,
   type MapCommand,
   MapFlag,
   type MapWrite,
@@ -27,7 +31,7 @@ import {
 import { copiedEntry, entryBytes, entryDeadline, mapBytes, type PlacedEntry, type SharedEntry } from './entry-record.js'
 import { EntryStore } from './entry-store.js'
 import { ChangeHistory, HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX, type StoredChange } from './history.js'
-import { deleteOfMap, type MassDelete, OwnerDelete, recordMassDeletes } from './mass-delete.js'
+import { deleteOfMap, deleteOfPrefix, type MassDelete, OwnerDelete, recordMassDeletes } from './mass-delete.js'
 import { decodeMaps, openMapsSnapshot } from './snapshot.js'
 
 export { changeCommand, clearCommand, expireEntriesCommand, type MapChangeRequest } from './commands.js'
@@ -71,6 +75,7 @@ const DEPARTURE_SPREAD = 997
 
 export class MapTable {
   readonly isBookkeeping = isExpireCommand
+  readonly isUnknownAt = isUnknownMapCommand
   readonly stored = {
     bytes: 0,
     growthOf: (command: Uint8Array): number => this.#growthOf(command),
@@ -100,6 +105,7 @@ export class MapTable {
   #historyBytesMax = HISTORY_BYTES_MAX
   #version = 0
   #isTimed = false
+  #clearsPrefixes = false
   /** The service time of the last command; 0 if there is none. */
   #time = 0
 
@@ -208,6 +214,7 @@ export class MapTable {
     // rule: history-begins-at-switch
     if (isTimed && !this.#history.has(this.#version)) this.#history.reset(this.#version)
     this.#isTimed = isTimed
+    this.#clearsPrefixes = hasRule(level, 'prefixClears')
     if (!isTimed) this.#time = 0
   }
 
@@ -218,6 +225,9 @@ export class MapTable {
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): MapAnswer {
     const command = decodeMapCommand(bytes, this.#isTimed)
+    // A replica of the previous release throws at this point too, because it does not know the command.
+    // rule: prefix-clears-begin-at-switch
+    if (command.kind === 'clearPrefix' && !this.#clearsPrefixes) throw prefixClearRefusal()
     if (this.#store.mayLackDeadlines && this.#time > 0) {
       this.#store.addDeadlines(this.#version, this.#time)
       this.#wake()
@@ -226,6 +236,7 @@ export class MapTable {
       case 'change':
         return this.#change(command, owner)
       case 'clear':
+      case 'clearPrefix':
         return this.#clear(command)
       case 'expire':
         return this.#expire(command)
@@ -307,10 +318,13 @@ export class MapTable {
     return { isDone: true, version, count }
   }
 
-  #clear(command: MapCommand<'clear'>): MapAnswer {
-    const map = this.#store.mapNamed(command.map)
-    if (map !== undefined) this.#deleteMany([deleteOfMap(this.#store, map)], this.#time)
-    return { isDone: map !== undefined, version: 0 }
+  #clear(command: MapCommand<'clear' | 'clearPrefix'>): MapAnswer {
+    const store = this.#store
+    const map = store.mapNamed(command.map)
+    const found =
+      map && (command.kind === 'clear' ? deleteOfMap(store, map) : deleteOfPrefix(store, map, command.prefix))
+    if (found !== undefined) this.#deleteMany([found], this.#time)
+    return { isDone: found !== undefined, version: 0 }
   }
 
   #expire({ entries }: MapCommand<'expire'>): MapAnswer {
@@ -356,7 +370,7 @@ export class MapTable {
   /** An upper bound on the bytes that a command adds. It ignores the service time, which may not have advanced yet. */
   #growthOf(bytes: Uint8Array): number {
     const command = decodeMapCommand(bytes, this.#isTimed)
-    if (command.kind === 'clear' || command.kind === 'expire') return 0
+    if (isBulkDelete(command)) return 0
     const { map } = command
     const mayHave = (key: string, version: number): boolean => {
       const entry = this.#store.find(map, key)
@@ -488,6 +502,12 @@ export class MapTable {
       observer.changedMany(map, new CatchUpReport(old, this.#store, missed))
     }
   }
+}
+
+function prefixClearRefusal(): Error {
+  const fact = `clearing a prefix needs feature level ${RULE_LEVELS.prefixClears}, which the maps do not have yet`
+  const advice = 'upgrade all nodes, and see corosync-services --versions'
+  return withFate(new ClusterError(CsError.NOT_SUPPORTED, `${fact}; ${advice}`), 'no')
 }
 
 function checkDistinctKeys(writes: readonly MapWrite[]): void {

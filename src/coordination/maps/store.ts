@@ -27,6 +27,7 @@ export type EntryReader = () => Promise<VersionedValue | undefined>
 export interface MapStore {
   get(map: string, key: string, mayBeStale: boolean): Promise<FoundEntry | undefined>
   has(map: string, key: string, mayBeStale: boolean): Promise<boolean>
+  size(map: string, prefix: string, mayBeStale: boolean): Promise<number>
   /** The entries with that key prefix, in insertion order. */
   entries(map: string, prefix: string, mayBeStale: boolean): Promise<readonly KeyedValue[]>
   page(map: string, options: PageRequest): Promise<StoredPage>

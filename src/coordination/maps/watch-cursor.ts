@@ -19,7 +19,7 @@ export class WatchCursor {
   reader: ServerStreamReader<EntryChange<Uint8Array>> | undefined
   isStopped = false
   revision = 0
-  /** Undefined for a watch with `afterRevision`, which a gap ends. */
+  /** Undefined for a watch that a gap ends. */
   #entries: Map<string, VersionedValue> | undefined
 
   constructor(watcher: MapWatcher<unknown>, start: WatchedEntries) {
@@ -71,7 +71,6 @@ export class WatchCursor {
 
   #moveTo({ revision, entries }: WatchedEntries): void {
     this.revision = revision
-    if (this.watcher.request.afterRevision === undefined)
-      this.#entries = new Map(entries.map(entry => [entry.key, entry]))
+    if (this.watcher.canResync) this.#entries = new Map(entries.map(entry => [entry.key, entry]))
   }
 }

@@ -1,5 +1,5 @@
 // The watches of this process. In: changes and gaps from the state machine. Out: a stream of decoded changes for each
-// watch. A gap is never silent: it marks changes as a resync, or ends a watch that began at an explicit revision.
+// watch. A gap is never silent: it marks changes as a resync, or ends a watch that cannot resync.
 
 import { CsError } from '../../base/cs-errors.js'
 import { ClusterError, keepErrorNames, NoQuorumError } from '../../connection/core/errors.js'
@@ -34,7 +34,7 @@ export interface EntryChange<Value> {
 
 /** A stream of changes, and the entries before the first of them. */
 export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
-  /** The entries at the start of the watch. Later changes do not update them. */
+  /** The entries at the start of the watch; none with `entries: false`. Later changes do not update them. */
   readonly entries: ReadonlyMap<string, Value>
   /** The revision at which the map had these entries. */
   readonly revision: number
@@ -46,8 +46,9 @@ export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
 export interface DisposableMapTracking<Value> extends MapTracking<Value>, DisposableTracking<EntryChange<Value>> {}
 
 /**
- * A watch cannot resume at `afterRevision`, which is older than the history, or belongs to a state that was replaced.
- * Watch without that option to get the current entries. The code is `CS_ERR_NOT_EXIST`.
+ * A watch with `afterRevision` or `entries: false` cannot continue from a revision that is older than the history, or
+ * belongs to a state that was replaced. Watch without those options to get the current entries. The code is
+ * `CS_ERR_NOT_EXIST`.
  */
 export class RevisionUnavailableError extends ClusterError {
   /** The revision after which changes are missing. */
@@ -57,7 +58,7 @@ export class RevisionUnavailableError extends ClusterError {
     super(
       CsError.NOT_EXIST,
       `the changes of the map '${map}' after revision ${revision} are not available: the revision is older than the ` +
-        'history, or belongs to a state that was replaced; watch without afterRevision to get the current entries',
+        'history, or belongs to a state that was replaced; watch without afterRevision and with the current entries',
     )
     this.revision = revision
   }
@@ -67,6 +68,8 @@ keepErrorNames({ RevisionUnavailableError })
 export interface WatchRequest<Value> extends WatchDecoding<Value> {
   readonly prefix: string
   readonly afterRevision: number | undefined
+  /** With false, the watch loads no entries. */
+  readonly entries?: boolean | undefined
   readonly requireQuorum?: boolean
   readonly signal?: AbortSignal | undefined
 }
@@ -182,7 +185,9 @@ export class MapWatchers implements MapObserver {
   open<Value>(table: MapTable, request: WatchRequest<Value>): { watch: MapTracking<Value>; loaded: Promise<void> } {
     const { revision, changes } = watchStartOf(table, request)
     const decoder = new WatchDecoder(request)
-    const { entries, loaded } = decoder.load(visit => visitEntriesBefore(table, request, changes, visit))
+    const { entries, loaded } = decoder.load(visit =>
+      request.entries === false ? Promise.resolve() : visitEntriesBefore(table, request, changes, visit),
+    )
     const { stream } = this.add(
       request,
       changes,
@@ -343,6 +348,11 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
     this.stream = createSink(`the map '${map}'`, this.#remove)
   }
 
+  /** Otherwise a gap ends the watch. Without its entries, a client of a server could not tell what differs. */
+  get canResync(): boolean {
+    return this.request.afterRevision === undefined && this.request.entries !== false
+  }
+
   /** Takes any change of the watched map. */
   changed(change: StoredChange): void {
     if (change.key.startsWith(this.request.prefix)) this.#push(change, change.revision, this.#isAfterGap)
@@ -358,6 +368,7 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
 
   /** Reports a change from a watch in the coordination server. */
   forward({ key, value, before, revision, isResync }: EntryChange<Uint8Array>): void {
+    if (isResync && !this.canResync) this.end(new RevisionUnavailableError(this.request.map, this.revision))
     this.#push(
       { key, before: before && { value: before }, after: value && { value } },
       revision,
@@ -366,9 +377,9 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
   }
 
   skipped(fromRevision: number, toRevision: number): Resync {
-    const { map, prefix, afterRevision } = this.request
+    const { map, prefix } = this.request
     // rule: gap-ends-resumed-watch
-    if (afterRevision !== undefined) this.end(new RevisionUnavailableError(map, fromRevision))
+    if (!this.canResync) this.end(new RevisionUnavailableError(map, fromRevision))
     // rule: gap-marks-next-change
     this.#isAfterGap = true
     let held: EntryDifference | undefined

@@ -7,7 +7,7 @@ import { placeMark } from '../fencing/mark-writes.js'
 import type { CommandSink } from '../service/store-access.js'
 import { clock } from '../time/clock.js'
 import type { MapWriteRequest, VersionCondition } from './commands.js'
-import { changeCommand, clearCommand, incrementCommand, transactCommand } from './commands.js'
+import { changeCommand, clearCommand, clearPrefixCommand, incrementCommand, transactCommand } from './commands.js'
 import type { CheckedTransaction, CheckedWrite } from './options.js'
 import type { MapAnswer } from './state.js'
 
@@ -45,6 +45,13 @@ export const MAP_WRITES = {
 
   async 'map.clear'(sink: Sink, { map }: { readonly map: string }): Promise<void> {
     await sink.submit(clearCommand(map))
+  },
+
+  async 'map.clearPrefix'(
+    sink: Sink,
+    { map, prefix }: { readonly map: string; readonly prefix: string },
+  ): Promise<void> {
+    await sink.submit(clearPrefixCommand(map, prefix))
   },
 
   async 'map.increment'(

@@ -81,6 +81,8 @@ export interface OwnedMachine<Result> {
   commandAtRevocation?(owner: Owner): Uint8Array | undefined
   /** Present if the latest feature level changes what commands do. */
   readonly legacy?: LegacyView
+  /** True if a client that supports only this level would skip the command. Its copy gets a snapshot instead. */
+  isUnknownAt?(command: Uint8Array, level: number): boolean
 }
 
 /** A client of the previous release applies commands by the older rules, so it gets a snapshot after every change. */

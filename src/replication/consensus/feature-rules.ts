@@ -77,6 +77,8 @@ export const RULE_LEVELS = {
 
   /** Maps have transactions, increments, revisions, and a history from which watches resume. */
   mapRevisions: V0_1_LEVEL,
+  /** One command deletes the entries of a map that have a key prefix. */
+  prefixClears: V0_6_LEVEL,
   /** Delays, retries, deduplication and dead letters. */
   jobOptions: V0_1_LEVEL,
   /** The ceiling of fencing tokens follows the median wall clock, without a fixed margin. */

@@ -86,6 +86,19 @@ describe('the repair commands of corosync-services', { timeout: 600_000 }, () =>
     assert.deepEqual((await admin('key', 'list', 'm', 'k')).out.split('\n'), keys)
   })
 
+  it('count keys, and clear a prefix, but all keys only with --all', async t => {
+    const { node, admin } = await start(t)
+    for (const key of ['a/1', 'a/2', 'b']) await node.map('m').set(key, 1)
+    const count = async (...args: string[]) => (await admin('key', 'count', 'm', ...args)).out
+    for (const mistake of [[], [''], ['a/', '--all'], ['', '--all']])
+      assert.match((await admin('key', 'clear', 'm', ...mistake)).err, /either a PREFIX that is not empty, or --all/)
+    assert.deepEqual([await count(), await count('a/')], ['3', '2'])
+    assert.equal((await admin('key', 'clear', 'm', 'a/')).code, 0)
+    assert.equal(JSON.parse(await count('--json')).count, 1)
+    await admin('key', 'clear', 'm', '--all')
+    assert.equal(await count(), '0')
+  })
+
   it('end a session on every server, and grant its lock to a waiter only after its lease expires', async t => {
     const { site, node, local, hold } = await start(t, 3)
     const { client, session, id, request } = await hold('a')
@@ -141,6 +154,8 @@ describe('the repair commands of corosync-services', { timeout: 600_000 }, () =>
           await node.queue(name).clear()
           const jobs = [await poison(name), await poison(name)]
           for (const noun of ['job', 'key', 'session']) await expect(isOwn, noun, 'list', name)
+          await expect(isOwn, 'key', 'count', name)
+          await expect(isOwn && rank > 0, 'key', 'clear', name, 'a/')
           await expect(isOwn, 'job', 'show', name, jobs[0])
           await expect(isOwn && rank > 0, 'job', 'retry', name, jobs[0])
           await expect(isOwn && rank > 0, 'job', 'remove', name, jobs[1])

@@ -21,6 +21,8 @@ export function holderBehaviour(stores: StoreCluster): void {
     await Promise.all([lock.release(), lead.resign(), job.done()])
     for (const holder of [lock, lead, job]) {
       await assert.rejects(holder.map('held').clear(), LOST)
+      await assert.rejects(holder.map('held').clear({ prefix: 'n' }), LOST)
+      await assert.rejects(holder.map('held').size(), LOST)
       await assert.rejects(holder.queue('held').put(1), LOST)
     }
     assert.equal(await client.map('held').get('n'), 3)
@@ -86,6 +88,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     const id = await queue.put(1)
     const writes = [
       ...[map.set('k', 2, options), map.delete('k', options), map.clear(options), map.increment('k', 1, options)],
+      map.clear({ prefix: 'k', ...options }),
       ...[map.update('k', () => 2, options), map.compareAndSet('k', 1, 2, options), map.transaction({}, options)],
       ...[
         queue.put(2, options),
@@ -98,6 +101,7 @@ export function signalBehaviour(stores: StoreCluster): void {
     ]
     const reads = [
       client.channel('signal', options),
+      map.size('', options),
       ...[map.get('k', options), map.has('k', options), map.getEntry('k', options), map.entries('', options)],
       ...[map.page(options), queue.counts(options), queue.get(id, options), queue.info(options)],
       ...[queue.deadLetters(options), channel.subscribe(options)],

@@ -17,6 +17,7 @@ const EVENTS = [
   ...['blocks', 'freezes', 'overflows', 'partitions', 'kills', 'clean stops', 'stops of all nodes', 'clock steps'],
   ...['grants', 'fenced writes', 'losses by time to live', 'losses by partition'],
   ...['transactions', 'failed conditions', 'linearizable objects', 'watched changes', 'resumed watches'],
+  'cleared prefixes',
   ...['remaining times', 'expired entries', 'redeliveries', 'backoffs', 'repeated puts', 'dead letters'],
 ]
 

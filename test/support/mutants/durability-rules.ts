@@ -260,6 +260,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],
       ['freeing a deleted entry drops the key of its successor', skip('new-key-frees-hidden-entry')],
       ['a departure deletes later entries of its owner', skip('returned-owner-keeps-new-entries')],
+      ['a cleared prefix is visible until it is freed', skip('prefix-clear-hides-entries')],
+      ['freeing a cleared prefix deletes later entries', force('cleared-prefix-keeps-new-entries', true)],
+      ['a departure counts the entries of a cleared prefix', skip('prefix-clear-unindexes-owners')],
       ['the history hides that it lacks deletes', skip('mass-delete-leaves-gap')],
     ],
     'reach a watch incrementally, and before later': [
@@ -311,6 +314,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'applies all of its writes if every': [
       ['a transaction ignores its conditions', set('transaction-checks-versions', 'true')],
     ],
+    'refuses to clear a prefix': [['a prefix is cleared at any level', skip('prefix-clears-begin-at-switch')]],
     'rejects the commands of later releases': [
       ['new map commands apply at any level', skip('map-commands-begin-at-switch')],
     ],
@@ -318,9 +322,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('unit/coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
     'hide an expired entry even before the expiry': [
+      ['a size includes expired entries', skip('size-omits-expired-entries')],
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
+  }),
+  ...caughtIn('unit/coordination/client-copy/old-copies', {
+    'gets a snapshot': [['an old copy skips the clear of a prefix', skip('old-copy-gets-snapshot')]],
   }),
   ...caughtIn('integration/saforum/fencing', {
     'cannot write checkpoints until it': [

@@ -21,6 +21,7 @@ async function serverReleases(site: Site): Promise<void> {
   const watch = await map.watch('k')
   const [changes, leaders] = [collect(watch), collect(await cluster.followLeader('e'))]
   const exact = collect(await map.watch('k', { afterRevision: watch.revision }))
+  const bare = collect(await map.watch('k', { entries: false }))
   for (const [round, isThin] of [true, false, true].entries()) {
     await site.stopServer('SIGTERM')
     await eventually('the outage', () => !mapsOf(cluster).replica.isActive)
@@ -30,7 +31,7 @@ async function serverReleases(site: Site): Promise<void> {
     assert.equal(mapsOf(cluster).replica.machine.names.length, isThin ? 0 : 1)
     const { term } = await cluster.elect('e')
     await eventually('the leader', () => leaders.events.at(-1)?.leader?.term === term)
-    await eventually('the change', () => changes.events.length > round && exact.events.length > round)
+    await eventually('the change', () => [changes, exact, bare].every(({ events }) => events.length > round))
   }
   const lost = new Promise(resolve => cluster.once('stateLost', ({ service }) => resolve(service)))
   const { folder } = (await askServerStatus(process.env.COROSYNC_SERVICES_SOCKET!)) as ServerStatus
@@ -38,12 +39,12 @@ async function serverReleases(site: Site): Promise<void> {
   rmSync(folder!, { recursive: true })
   await site.startServer()
   assert.equal(await lost, 'maps')
-  await eventually('the resync', () => changes.events.length > 3 && exact.end !== undefined)
+  await eventually('the resync', () => changes.events.length > 3 && exact.end !== undefined && bare.end !== undefined)
   assert.deepEqual(
     changes.events.map(({ before, value, isResync }) => `${before} ${value} ${isResync}`),
     ['undefined 1 false', '1 2 false', '2 3 false', '3 undefined true'],
   )
-  assert.ok(exact.end instanceof RevisionUnavailableError)
+  for (const { end } of [exact, bare]) assert.ok(end instanceof RevisionUnavailableError)
   await cluster.close()
 }
 

@@ -109,6 +109,19 @@ describe('the lock and election calls of the client protocol', { timeout: 120_00
 })
 
 describe('the map, queue and channel calls of the client protocol', { timeout: 120_000 }, () => {
+  it('count and clear a prefix, and never take a missing prefix for all entries', async t => {
+    const { a } = await served(t)
+    const map = 'm'
+    for (const key of ['a/1', 'a/2', 'b']) await a.call('map.set', { map, key, value: '1' })
+    for (const prefix of ['a/', null])
+      await assert.rejects(a.call('map.clear', { map, prefix }), /call map\.clearPrefix/)
+    for (const prefix of [undefined, null, '', 1])
+      await assert.rejects(a.call('map.clearPrefix', { map, prefix }), { code: 'CS_ERR_INVALID_PARAM' })
+    assert.deepEqual(await a.call('map.size', { map, prefix: 'a/' }), { count: 2 })
+    await a.call('map.clearPrefix', { map, prefix: 'a/' })
+    assert.deepEqual(await a.call('map.size', { map }), { count: 1 })
+  })
+
   it('read and write the same entries as the library, and can read locally without a majority', async t => {
     const { nodes, a, other } = await served(t)
     const at = { map: 'm', key: 'k' }

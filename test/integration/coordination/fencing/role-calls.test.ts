@@ -46,7 +46,7 @@ for (const [clients, kind, first] of [
         })
         await on(former, async cluster => {
           const map = cluster.map<number>('m')
-          const writes = [map.set('k', 2), map.increment('k'), map.delete('k'), map.clear()]
+          const writes = [map.set('k', 2), map.increment('k'), map.delete('k'), map.clear(), map.clear({ prefix: 'k' })]
           await Promise.all(writes.map(write => assert.rejects(write, ROLE_LOST)))
           await assert.rejects(
             map.update('k', () => 3),

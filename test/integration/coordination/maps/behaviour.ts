@@ -269,6 +269,21 @@ export function mapBehaviour(stores: StoreCluster): void {
     await assert.rejects(map.watch('', { afterRevision: 5 }), RevisionUnavailableError)
   })
 
+  it('a map counts its entries, and deletes those with a prefix in one write', async () => {
+    const [map, other] = [mapOn(1, 'ranges'), mapOn(2, 'ranges')]
+    assert.equal(await other.size(), 0)
+    for (const key of ['é/2', 'é', 'é/1', 'é0', 'a']) await map.set(key, 1, { ephemeral: key === 'é/1' })
+    assert.deepEqual([await other.size(), await other.size('é/'), await other.size('é', { local: true })], [5, 2, 4])
+    const watch = await other.watch('', { entries: false })
+    assert.equal(watch.entries.size, 0)
+    await Promise.all([map.clear({ prefix: 'é/' }), map.clear({ prefix: 'none' }), map.set('é/2', 2)])
+    assert.deepEqual([...(await other.entries()).keys(), await other.size('é/')], ['é', 'é0', 'a', 'é/2', 1])
+    for (const each of [watch, await map.watch('', { entries: false, afterRevision: watch.revision })]) {
+      const seen = (await stores.drain(each)).map(({ key, before, value }) => `${key} ${before} ${value}`)
+      assert.deepEqual([each.entries.size, ...seen], [0, 'é/1 1 undefined', 'é/2 1 undefined', 'é/2 undefined 2'])
+    }
+  })
+
   it('a partitioned node loses its ephemeral map entries, and its watch catches up after it rejoins', async () => {
     const [one, three] = [mapOn(1, 'watched'), mapOn(3, 'watched')]
     await three.set('here', 1, { ephemeral: true })

@@ -1,16 +1,18 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { RecordCursor } from '../../../../src/connection/codecs/record-tree.js'
+import { RecordCursor, RecordTree } from '../../../../src/connection/codecs/record-tree.js'
 import { bytesOf, type SnapshotView } from '../../../../src/connection/codecs/snapshot-view.js'
 import { ClosedError } from '../../../../src/connection/core/errors.js'
 import { JSON_VALUES } from '../../../../src/connection/core/validation/values.js'
-import { clearCommand, expireEntriesCommand } from '../../../../src/coordination/maps/commands.js'
+import { clearCommand, clearPrefixCommand, expireEntriesCommand } from '../../../../src/coordination/maps/commands.js'
 import { SORT_ENTRIES_PER_STEP, sortEntries } from '../../../../src/coordination/maps/entry-steps.js'
+import { OVERDUE_RECORDS_MAX } from '../../../../src/coordination/maps/entry-store.js'
 import { RUN_SCAN_MAX } from '../../../../src/coordination/maps/mass-delete.js'
 import { mapsOf } from '../../../../src/coordination/maps/replica.js'
 import type { EntryChange, MapTracking } from '../../../../src/coordination/maps/watchers.js'
 import { ENTRY_WORK_PER_STEP } from '../../../../src/coordination/state-machine/entry-work.js'
+import { FEATURE_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { ownerOn, TimedMaps } from '../../../support/coordination/timed-maps.js'
 import { eventually } from '../../../support/processes/eventually.js'
@@ -32,15 +34,22 @@ describe('bulk deletes of map entries', () => {
       state = (state * 48_271) % 2_147_483_647
       return state % bound
     }
-    const [maps, single] = [new TimedMaps(4, 3), new TimedMaps(4, 3)]
+    const [maps, single] = [new TimedMaps(FEATURE_LEVEL, 3), new TimedMaps(FEATURE_LEVEL, 3)]
+    const prefixes = ['k', 'k1', 'k1é', 'k1😀', 'k1😁', 'k1\uffff', 'k2']
     const watches = [maps.watch(), single.watch()]
     const { store } = maps.table
     const tidy = store.tidy.bind(store)
     store.tidy = () => random(4) > 0 || tidy(1)
     const model = new Map(['m', 'n', 'o'].map(map => [map, new Map<string, number>()]))
     const views: [SnapshotView, Uint8Array][] = []
-    for (let step = 0; step < 1500; step++) {
-      const [map, key, node, kind] = ['mno'[random(3)]!, `k${random(15)}`, 1 + random(2), random(60)]
+    for (let step = 0; step < 4000; step++) {
+      const [map, key, node, kind] = [
+        'mno'[random(3)]!,
+        `${prefixes[random(7)]}${random(3)}`,
+        1 + random(2),
+        random(60),
+      ]
+      const prefix = prefixes[random(7)]!
       if (kind === 0) {
         const entries = single.table.entries(map).values()
         assert.deepEqual(maps.apply(clearCommand(map)), single.apply(expireEntriesCommand(entries)))
@@ -53,8 +62,15 @@ describe('bulk deletes of map entries', () => {
         single.time = maps.time = maps.table.revision - owned.length + 1
         single.apply(expireEntriesCommand(owned.sort((a, b) => a.version - b.version)))
         for (const entry of owned) model.get(entry.map)!.delete(entry.key)
+      } else if (kind < 6) {
+        const entries = single.table
+          .entries(map)
+          .values(prefix)
+          .toSorted((a, b) => (a.key < b.key ? -1 : 1))
+        assert.deepEqual(maps.apply(clearPrefixCommand(map, prefix)), single.apply(expireEntriesCommand(entries)))
+        for (const entry of entries) model.get(map)!.delete(entry.key)
       } else {
-        const value = kind < 9 ? undefined : step
+        const value = kind < 12 ? undefined : step
         const more = { map, isEphemeral: random(3) > 0, ttlMs: random(2) * 1e6 }
         assert.deepEqual(maps.set(key, value, more, node), single.set(key, value, more, node))
         if (value === undefined) model.get(map)!.delete(key)
@@ -62,8 +78,12 @@ describe('bulk deletes of map entries', () => {
       }
       assert.deepEqual(Object.entries(maps.content), [...model.get('m')!])
       assert.equal(maps.table.stakeOf(ownerOn(node)), single.table.stakeOf(ownerOn(node)))
-      if (kind < 3) views.push([maps.table.openSnapshot(), single.table.snapshot()])
-      if (views.length > 3) assert.deepEqual(bytesOf(views[0]![0]), views.shift()![1])
+      assert.deepEqual(store.totals, single.table.store.totals)
+      const count = [...model.get(map)!.keys()].filter(each => each.startsWith(prefix)).length
+      assert.deepEqual([store.count(map, prefix, 0) ?? count, single.table.store.count(map, prefix, 0)], [count, count])
+      if (kind < 7) views.push([maps.table.openSnapshot(), single.table.snapshot()])
+      if (kind === 2) views.push([maps.table.openBackup(), bytesOf(single.table.openBackup())])
+      while (views.length > 3) assert.deepEqual(bytesOf(views[0]![0]), views.shift()![1])
     }
     assert.deepEqual(await changesOf(watches[0]!), await changesOf(watches[1]!))
     for (const map of model.keys()) maps.apply(clearCommand(map))
@@ -95,6 +115,34 @@ describe('bulk deletes of map entries', () => {
       assert.deepEqual(keys, [[...KEYS, 'new'], ['new']])
     })
   }
+
+  it('of a prefix read no entries beyond those of the history, and reach a watch before later changes', async t => {
+    const maps = new TimedMaps(FEATURE_LEVEL, 10)
+    for (const key of ['a', ...KEYS, 'z']) maps.set(key, 1)
+    const watch = maps.watch()
+    await eventually(() => watch.entries.size === MANY + 2)
+    const { mock } = t.mock.method(RecordTree.prototype, 'get')
+    maps.apply(clearPrefixCommand('m', 'k'))
+    assert.ok(mock.callCount() < MANY / 2)
+    mock.restore()
+    maps.set('k1', 2)
+    assert.deepEqual(maps.content, { a: 1, z: 1, k1: 2 })
+    assert.deepEqual(
+      (await changesOf(watch)).map(({ key }) => key),
+      [...KEYS.toSorted(), 'k1'],
+    )
+  })
+
+  it('of many prefixes in a row free the entries of earlier ones, even without background work', () => {
+    const maps = new TimedMaps(FEATURE_LEVEL, 10)
+    for (const key of KEYS) maps.set(key, 1)
+    maps.set('other', 1)
+    const { store } = maps.table
+    const full = store.allocatedBytes
+    for (let digit = 0; digit <= 9; digit++) maps.apply(clearPrefixCommand('m', `k${digit}`))
+    assert.ok(store.allocatedBytes < full / 5)
+    assert.equal(store.count('m', 'k1', 0), 0)
+  })
 
   it('need no full scan when a client with ephemeral entries in several maps leaves', t => {
     const maps = new TimedMaps(4, 10)
@@ -138,6 +186,31 @@ describe('bulk deletes of map entries', () => {
     assert.ok(mock.callCount() > 1)
     await map.clear()
     await eventually(() => replica.machine.store.allocatedBytes === 0)
+  })
+})
+
+describe('the size of a large map', () => {
+  it('needs no scan, nor does a watch without entries, until deleted or expired entries pile up', async t => {
+    const cluster = await createTestCluster({ nodes: 1 })
+    t.after(() => cluster.close())
+    const map = cluster.node(1).map<number>('m')
+    const { replica } = mapsOf(cluster.node(1))
+    t.mock.method(replica, 'submitIfOpen', async () => {})
+    await Promise.all(KEYS.map(key => map.set(key, 1)))
+    const { mock } = t.mock.method(RecordCursor.prototype, 'next')
+    assert.deepEqual([await map.size(), await map.size('k1')], [MANY, 1111])
+    await (await map.watch('', { entries: false })).stop()
+    assert.ok(mock.callCount() < 50)
+    mock.restore()
+    t.mock.method(replica.machine.store, 'tidy', () => false)
+    await map.clear({ prefix: 'k11' })
+    assert.deepEqual([await map.size(), await map.size('k1')], [MANY - 111, 1000])
+    await Promise.all(Array.from({ length: 1.5 * OVERDUE_RECORDS_MAX }, (_, i) => map.set(`t${i}`, 1, { ttlMs: 5000 })))
+    await cluster.advance(5001)
+    assert.deepEqual(
+      [await map.size('', { local: true }), await map.size(), await map.size('t')],
+      [MANY - 111, MANY - 111, 0],
+    )
   })
 })
 

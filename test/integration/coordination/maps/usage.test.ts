@@ -22,7 +22,7 @@ describe('a call to a map method', () => {
   it('with too many arguments is refused in strict mode, unless Array.forEach has passed them', async () => {
     const map = mapOn(1, 'surplus')
     await map.set('a', 1)
-    await assert.rejects(Reflect.apply(map.clear, map, ['zz']), /map.clear\(\) got surplus arguments. It deletes all/)
+    await assert.rejects(Reflect.apply(map.clear, map, [7]), /map.clear\(\) got surplus arguments.*\{ prefix \}/)
     await assert.rejects(Reflect.apply(map.delete, map, ['a', { version: 1 }]), /map.delete\(key\) got surplus/)
     await using channel = await cluster.node(1).channel('surplus')
     await assert.rejects(Reflect.apply(channel.clear, channel, ['zz']), /channel.clear\(\) got surplus/)
@@ -35,6 +35,31 @@ describe('a call to a map method', () => {
     const warned = once(process, 'warning')
     checkSurplusArguments('map.clear', ['zz'], [], LENIENT)
     assert.equal((await warned)[0].code, 'COROSYNC_SURPLUS_ARGUMENT')
+  })
+
+  it('never clears all entries because of a mistaken prefix, even without strict mode', async t => {
+    const { context } = cluster.node(1)
+    context.isStrict = false
+    t.after(() => (context.isStrict = true))
+    const map = mapOn(1, 'mistakes')
+    await map.set('kept', 1)
+    const { signal } = new AbortController()
+    const prefixes = [undefined, null, '', 7, ['a'], '\ud83d'].flatMap(prefix => [{ prefix }, { prefix, signal }])
+    const typos = [{ prefx: 'a' }, { prefx: undefined }, { Prefix: 'a', signal }, { Prefix: undefined, signal }]
+    for (const options of [...prefixes, ...typos, 'a', '', ['a'], /a/, new Map([['prefix', 'a']])]) {
+      await assert.rejects(map.clear(options as never), TypeError, JSON.stringify(options))
+    }
+    for (const given of [
+      [undefined, { prefix: 'a' }],
+      [{}, 'a'],
+      ['a', 0, ['a']],
+    ]) {
+      await assert.rejects(Reflect.apply(map.clear, map, given), TypeError)
+    }
+    await map.clear(Object.create({ prefix: 'a' }))
+    assert.equal(await map.size(), 1)
+    await map.clear({ signal: undefined })
+    assert.equal(await map.size(), 0)
   })
 
   it('with an unknown field in a write is refused even without strict mode', async t => {

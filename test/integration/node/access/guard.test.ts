@@ -21,12 +21,12 @@ const words = (text: string): readonly string[] => text.split(/\s+/)
 /** The calls that each role adds. This list is independent of the access table, and must name every call. */
 const PERMITTED = {
   read: words(`more next stop lock.list election.list election.leader election.observe map.get map.has map.entries
-    map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
+    map.size map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
     service.heartbeat service.probe service.checkPosition
     service.holder service.entry service.retained service.list
     service.inUse node.status node.checkRestart session.list
     queue.counts queue.get`),
-  write: words(`session.open session.resume session.renew session.keepAlive session.close
+  write: words(`session.open session.resume session.renew session.keepAlive session.close map.clearPrefix
     lock.request lock.campaign map.mark queue.mark lock.publish
     lock.renew lock.release map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.clear
     queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters queue.request queue.renew

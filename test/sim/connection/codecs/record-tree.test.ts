@@ -53,6 +53,7 @@ describe('the sorted record tree', () => {
         const prefix = name.slice(0, random(3))
         const keys = [...model.keys()].filter(each => each.startsWith(prefix)).sort()
         assert.deepEqual(keysOf(tree.scan(Buffer.from(prefix))), keys)
+        assert.equal(tree.count(Buffer.from(prefix)), keys.length)
         assert.deepEqual(keysOf(tree.scanBack(Buffer.from(prefix))), keys.reverse())
         views.set(
           tree.openView(Buffer.from(prefix)),

@@ -47,6 +47,8 @@ describe('replicated maps on three nodes', () => {
       async () => (await map.entries()).get('a'),
       async () => (await map.page()).entries.get('a'),
       () => map.update('a', value => value),
+      async () => (await map.size()) || undefined,
+      async () => (await map.size('a', { local: true })) || undefined,
       async () => {
         const watch = await map.watch()
         await watch.stop()

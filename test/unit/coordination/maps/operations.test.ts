@@ -3,11 +3,12 @@ import { describe, it } from 'node:test'
 import {
   changeCommand,
   clearCommand,
+  clearPrefixCommand,
   expireEntriesCommand,
   incrementCommand,
   transactCommand,
 } from '../../../../src/coordination/maps/commands.js'
-
+import { V0_5_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
 import { MAPS_START, ownerOn, TimedMaps, writeOf } from '../../../support/coordination/timed-maps.js'
 
 const KEEP = { ttlMs: 'keep', isEphemeral: 'keep' } as const
@@ -125,6 +126,17 @@ describe('the map state machine in a cluster of the oldest release (feature leve
     maps.pass(5)
     assert.equal(maps.set('a', undefined).isDone, true)
     assert.deepEqual([maps.table.snapshot()[0], maps.table.snapshot().length], [1, 16])
+  })
+})
+
+describe('the map state machine at the feature level of the previous release', () => {
+  it('refuses to clear a prefix, and changes nothing', () => {
+    const maps = new TimedMaps(V0_5_LEVEL)
+    maps.set('a', 1)
+    const before = maps.table.snapshot()
+    const refusal = { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no', message: /needs feature level 9/ }
+    assert.throws(() => maps.apply(clearPrefixCommand('m', 'a')), refusal)
+    assert.deepEqual(maps.table.snapshot(), before)
   })
 })
 

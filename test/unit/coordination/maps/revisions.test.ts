@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { EventStream } from '../../../../src/connection/core/event-stream.js'
+import { JSON_VALUES } from '../../../../src/connection/core/validation/values.js'
 import { ChangeQueue } from '../../../../src/coordination/maps/change-queue.js'
 import { clearCommand, expireEntriesCommand } from '../../../../src/coordination/maps/commands.js'
 import { HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX } from '../../../../src/coordination/maps/history.js'
@@ -98,6 +100,21 @@ describe('a map watch', () => {
     assert.equal(textOf(await changesOf(quiet)), '!q:>2 q:2>3')
     await assert.rejects(changesOf(resumed), { name: 'RevisionUnavailableError', revision: version })
     assert.throws(() => behind.watch(version), RevisionUnavailableError)
+  })
+
+  it('without entries fails after a gap, also if a server resynchronises it', async () => {
+    const maps = new TimedMaps()
+    maps.set('a', 1)
+    const request = { map: 'm', prefix: '', afterRevision: undefined, entries: false, format: JSON_VALUES }
+    const { watch } = maps.watchers.open(maps.table, request)
+    maps.copyFrom(new TimedMaps())
+    await assert.rejects(changesOf(watch), RevisionUnavailableError)
+    const served = maps.watchers.add(request, [], (what, onStop) => new EventStream<EntryChange<unknown>>(what, onStop))
+    served.forward({ key: 'a', value: undefined, before: undefined, revision: 1, isResync: true })
+    await assert.rejects(
+      changesOf(served.stream as MapTracking<unknown> & EventStream<EntryChange<unknown>>),
+      RevisionUnavailableError,
+    )
   })
 
   it('on an idle map can still resume after busy maps have filled the shared change history', async () => {
