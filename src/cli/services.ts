@@ -11,7 +11,7 @@ import { getopt } from './getopt.js'
 import { withoutPartialFiles } from './interruption.js'
 import { administer, type ClusterAdministration } from './services/administration.js'
 import { forceRecoveryCommand } from './services/force-recovery.js'
-import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, storageLines } from './services/lines.js'
+import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, PROGRAMS_MAX, storageLines } from './services/lines.js'
 import { durationOption, SERVICES_PROGRAM as PROGRAM, servicesFailure } from './services/options.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
@@ -157,7 +157,7 @@ async function list(
   json: boolean,
   terminal: Terminal,
 ): Promise<boolean> {
-  const overview = onlyNamed(await cluster.overview(), name)
+  const overview = onlyNamed(await cluster.overview(json || name !== undefined ? undefined : PROGRAMS_MAX), name)
   const services = await cluster.serviceStatus()
   // `services` already reports a server that does not reply.
   const upgrade = await cluster.upgradeStatus().catch(() => [])

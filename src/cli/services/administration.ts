@@ -28,7 +28,8 @@ export interface RecoveryResult extends Partial<ForcedRecovery> {
 const START_MS = 30_000
 
 export interface ClusterAdministration extends Pick<Cluster, 'serviceStatus' | 'upgradeStatus' | 'finalizeUpgrade'> {
-  overview(): Promise<SharedOverview>
+  /** `maxJobs` limits the lists of each queue. */
+  overview(maxJobs?: number): Promise<SharedOverview>
   backup(path: string, options?: BackupOptions): Promise<BackupInfo & Partial<BackupOmissions>>
   forceRecovery(): Promise<RecoveryResult>
 }
@@ -57,7 +58,7 @@ export function connectToDaemon(): Promise<Cluster> {
 
 function throughServer(server: CallClient): ClusterAdministration {
   return {
-    overview: () => overviewOnServer(server),
+    overview: maxJobs => overviewOnServer(server, maxJobs),
     serviceStatus: async () => (await nodeStatusOf(server)).services,
     upgradeStatus: async () => (await nodeStatusOf(server)).upgrade,
     finalizeUpgrade: async () => (await changeOn<{ services: string[] }>(server, 'cluster.finalizeUpgrade')).services,
@@ -69,7 +70,7 @@ function throughServer(server: CallClient): ClusterAdministration {
 
 function throughDaemon(cluster: Cluster): ClusterAdministration {
   return {
-    overview: () => overviewOf(cluster),
+    overview: maxJobs => overviewOf(cluster, maxJobs),
     serviceStatus: () => cluster.serviceStatus(),
     upgradeStatus: () => cluster.upgradeStatus(),
     finalizeUpgrade: () => cluster.finalizeUpgrade(),

@@ -11,13 +11,15 @@ import type { SharedOverview, UncertainService } from './overview.js'
 
 /** The maximum number of items listed per kind. */
 const THINGS_MAX = 20
-/** The maximum number of holders or waiters listed per item. */
-const PROGRAMS_MAX = 5
+/** The maximum number of holders, waiters or dead letters listed per item. */
+export const PROGRAMS_MAX = 5
 
 interface Thing {
   readonly line: string
   /** One line for each client that waits for the item or works on it. */
   readonly details: readonly string[]
+  /** The number of further details, which the server has left out. */
+  readonly omitted?: number
 }
 
 /** Truncates long lists, and records whether anything was omitted. */
@@ -72,11 +74,12 @@ export function* overviewLines(overview: SharedOverview, name: string | undefine
     const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))
     // Reorder the items only if some must be omitted.
     const { shown, more } = excerpt.cut(things.length > THINGS_MAX ? byInterest : things, THINGS_MAX)
-    for (const { line, details } of shown) {
+    for (const { line, details, omitted = 0 } of shown) {
       yield `${kind} ${line}`
       const told = excerpt.cut(details, PROGRAMS_MAX)
       for (const detail of told.shown) yield `  ${detail}`
-      if (told.more > 0) yield `  and ${told.more} more`
+      if (told.more + omitted > 0) yield `  and ${told.more + omitted} more`
+      if (omitted > 0) excerpt.isComplete = false
     }
     if (more > 0) yield `${kind}: ${more} more`
   }
@@ -166,12 +169,14 @@ function lockThing(how: string, { name, holders, waiting }: LockInfo, excerpt: E
 
 function queueThing(queue: SharedOverview['queues'][number]): Thing {
   const { name, jobs, delayed, taken, dead, waiting, deduplicationIds } = queue
-  const counts = [`${counted(jobs.length, 'job')} left`, `${taken.length} in progress`]
-  if (delayed[0] !== undefined) counts.push(`${delayed.length} delayed (next due ${delayed[0].dueAt.toISOString()})`)
-  if (dead.length > 0) counts.push(counted(dead.length, 'dead letter'))
+  const total = queue.counts ?? { pending: jobs.length, delayed: delayed.length, dead: dead.length }
+  const counts = [`${counted(total.pending, 'job')} left`, `${taken.length} in progress`]
+  if (delayed[0] !== undefined) counts.push(`${total.delayed} delayed (next due ${delayed[0].dueAt.toISOString()})`)
+  if (total.dead > 0) counts.push(counted(total.dead, 'dead letter'))
   if (deduplicationIds !== undefined) counts.push(counted(deduplicationIds, 'remembered deduplication id'))
   return {
     line: `${name}: ${counts.join(', ')}`,
+    omitted: total.dead - dead.length,
     details: [
       ...taken.map(job => `${requesterText(job)} has job ${job.id}, attempt ${job.attempts}`),
       ...waiting.map(program => `${requesterText(program)} waits`),

@@ -22,13 +22,13 @@ export interface SharedOverview
   readonly channels: readonly { readonly name: string; readonly programs: number; readonly retained: number }[]
 }
 
-export async function overviewOf(cluster: Cluster): Promise<SharedOverview> {
-  return collectOverview(await servicesInUse(cluster), service => listService(cluster, service))
+export async function overviewOf(cluster: Cluster, maxJobs?: number): Promise<SharedOverview> {
+  return collectOverview(await servicesInUse(cluster), service => listService(cluster, service, maxJobs))
 }
 
-export async function overviewOnServer(client: CallClient): Promise<SharedOverview> {
+export async function overviewOnServer(client: CallClient, maxJobs?: number): Promise<SharedOverview> {
   const server = new ServerCaller(client, SYSTEM_TIMERS)
-  return collectOverview(await server.list('service.inUse'), service => listOnServer(server, service))
+  return collectOverview(await server.list('service.inUse'), service => listOnServer(server, service, maxJobs))
 }
 
 async function collectOverview(

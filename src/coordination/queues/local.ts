@@ -106,9 +106,10 @@ function readClock(service: ServiceView): ServiceClockReading {
 export function queueInfosOf(
   table: QueueTable,
   service: ServiceReplica<QueueTable, QueueAnswer>,
+  limit?: number,
 ): Work<(QueueInfo & QueueHeading)[]> {
   const time = readClock(service)
-  return table.listings.listAll(time.now, describerAt(time, service.sessions))
+  return table.listings.listAll(time.now, describerAt(time, service.sessions), limit)
 }
 
 type InfoDescriber = {

@@ -6,7 +6,7 @@ import { ViewedMap } from '../state-machine/heap-views.js'
 import { type Background, collect, eachOf, type Work } from '../state-machine/steps.js'
 import { QueueContent } from './content.js'
 import { JobRecords, type JobsView, ownJob } from './job-records.js'
-import { asFresh, type JobTicket, jobTicketBytes, type QueuedJob, queueBytes } from './records.js'
+import { asFresh, type JobCounts, type JobTicket, jobTicketBytes, type QueuedJob, queueBytes } from './records.js'
 
 /** Copying this many bytes counts as one item of work. */
 const ITEM_COPY_BYTES = 4096
@@ -29,6 +29,8 @@ export interface QueueHeading {
   readonly name: string
   /** The number of deduplication ids whose jobs are done or deleted. Absent if there are none. */
   readonly deduplicationIds?: number
+  /** Present if the lists were limited. */
+  readonly counts?: JobCounts
 }
 
 export class QueueSet {
@@ -85,10 +87,11 @@ export class QueueSet {
     return this.#read(view => listsOf(this.#copyOf(name), view, time, describer))
   }
 
-  /** Like `list`, for all queues that have workers or take space. */
+  /** Like `list`, for all queues that have workers or take space. `limit` bounds pending, delayed and dead jobs. */
   listAll<Describer extends QueueDescriber>(
     time: number,
     describer: Describer,
+    limit?: number,
   ): Work<(QueueLists<Describer> & QueueHeading)[]> {
     const { queues } = this
     return this.#read(function* (view) {
@@ -96,9 +99,10 @@ export class QueueSet {
       for (const queue of queues.values(view.heap)) {
         const copy = view.heap.of(queue).copy()
         const deduplicationIds = copy.ids?.rememberedCount ?? 0
-        const lists = yield* listsOf(copy, view, time, describer)
-        if (deduplicationIds > 0) all.push({ name: queue.name, deduplicationIds, ...lists })
-        else if (Object.values(lists).some(({ length }) => length > 0)) all.push({ name: queue.name, ...lists })
+        const heading = { name: queue.name, ...(limit !== undefined && { counts: copy.countsAt(time) }) }
+        const lists = yield* listsOf(copy, view, time, describer, limit)
+        if (deduplicationIds > 0) all.push({ ...heading, deduplicationIds, ...lists })
+        else if (Object.values(lists).some(({ length }) => length > 0)) all.push({ ...heading, ...lists })
         yield
       }
       return all
@@ -140,21 +144,33 @@ function* listsOf<Describer extends QueueDescriber>(
   { heap, job }: JobsView,
   time: number,
   describer: Describer,
+  limit = Number.POSITIVE_INFINITY,
 ): Work<QueueLists<Describer>> {
   const { name } = copy
   const jobs: unknown[] = []
   copy.promote(time)
-  yield* eachOf(
-    copy.returned.rows(),
-    ({ id, value }) => value <= copy.dueUntil && jobs.push(describer.jobs(job(id, name))),
+  for (const { id, value } of copy.returned.rows()) {
+    if (jobs.length >= limit) break
+    if (value <= copy.dueUntil) jobs.push(describer.jobs(job(id, name)))
+    yield
+  }
+  yield* eachOf(first(limit - jobs.length, copy.fresh.rows()), ({ id }) =>
+    jobs.push(describer.jobs(asFresh(job(id, name)))),
   )
-  yield* eachOf(copy.fresh.rows(), ({ id }) => jobs.push(describer.jobs(asFresh(job(id, name)))))
   const lists: QueueLists<QueueDescriber> = {
     jobs,
-    delayed: yield* collect(copy.delayed(), ({ id }) => describer.delayed(job(id, name))),
+    delayed: yield* collect(first(limit, copy.delayed()), ({ id }) => describer.delayed(job(id, name))),
     taken: yield* collect(copy.taken.values(heap), ticket => describer.taken(heap.of(ticket))),
-    dead: yield* collect(copy.dead.rows(), ({ id }) => describer.dead(job(id, name))),
+    dead: yield* collect(first(limit, copy.dead.rows()), ({ id }) => describer.dead(job(id, name))),
     waiting: yield* collect(copy.waiting.values(heap), ticket => describer.waiting(heap.of(ticket))),
   }
   return lists as QueueLists<Describer>
+}
+
+function* first<Item>(count: number, items: Iterable<Item>): Generator<Item> {
+  let left = count
+  for (const item of items) {
+    if (left-- <= 0) return
+    yield item
+  }
 }

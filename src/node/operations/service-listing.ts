@@ -4,7 +4,7 @@
 import type { CallSession, CallTable } from '../../connection/call-protocol/session.js'
 import { ConnectionLostError, NoQuorumError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
-import { checkWord } from '../../connection/core/validation/arguments.js'
+import { ArgumentError, checkWhole, checkWord } from '../../connection/core/validation/arguments.js'
 import { defineCall } from '../../coordination/calls/define.js'
 import type { ScanTurn } from '../../coordination/calls/event-sink.js'
 import { longResult } from '../../coordination/calls/long-results.js'
@@ -80,7 +80,10 @@ function sizesOf(table: MapTable): Work<NonNullable<ServiceListing['maps']>> {
   return collect(table.sizes(), size => size)
 }
 
-const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Work<ServiceListing>>> = {
+/** With `maxJobs`, each queue has `counts`, and lists at most that many pending, delayed and dead jobs each. */
+type Lister = (table: never, cluster: ClusterHandle, maxJobs: number | undefined) => Work<ServiceListing>
+
+const LISTERS: Readonly<Record<string, Lister>> = {
   *locks(table: LockTable, cluster) {
     const { sessions, clients } = locksOf(cluster).replica
     const remainingMs = grantPauseMs(clients.replica?.gate)
@@ -90,8 +93,8 @@ const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) =>
       elections: yield* lockInfosOf(table, LockKind.ELECTION, sessions),
     }
   },
-  *queues(table: QueueTable, cluster) {
-    return { queues: yield* queueInfosOf(table, queuesOf(cluster).replica) }
+  *queues(table: QueueTable, cluster, maxJobs) {
+    return { queues: yield* queueInfosOf(table, queuesOf(cluster).replica, maxJobs) }
   },
   *maps(table: MapTable) {
     return { maps: yield* sizesOf(table) }
@@ -117,24 +120,28 @@ const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) =>
 
 export const LISTED_SERVICES: readonly string[] = Object.keys(LISTERS)
 
-export async function listService(cluster: ClusterHandle, service: string): Promise<ServiceListing> {
+export async function listService(cluster: ClusterHandle, service: string, maxJobs?: number): Promise<ServiceListing> {
   // A server may start between the first two attempts.
   const listing =
-    (await listIfServed(cluster, service)) ??
-    (await listCopy(cluster, service)) ??
-    (await listIfServed(cluster, service))
+    (await listIfServed(cluster, service, maxJobs)) ??
+    (await listCopy(cluster, service, maxJobs)) ??
+    (await listIfServed(cluster, service, maxJobs))
   if (listing === undefined) throw new ConnectionLostError(SERVER_IS_DOWN)
   return listing
 }
 
 /** Undefined without a coordination server that has this call. */
-async function listIfServed(cluster: ClusterHandle, service: string): Promise<ServiceListing | undefined> {
+async function listIfServed(
+  cluster: ClusterHandle,
+  service: string,
+  maxJobs?: number,
+): Promise<ServiceListing | undefined> {
   const path = cluster.context.serverSocket
   if (path === undefined) return undefined
   const server = localServerCaller(cluster, path)
   try {
     await server.greet()
-    return await listOnServer(server, service)
+    return await listOnServer(server, service, maxJobs)
   } catch (error) {
     if (server.absenceOf(error) !== undefined) return undefined
     if (!(error instanceof NoQuorumError)) throw error
@@ -144,15 +151,26 @@ async function listIfServed(cluster: ClusterHandle, service: string): Promise<Se
   }
 }
 
-export async function listOnServer(server: ServerCaller, service: string): Promise<ServiceListing> {
-  const result = await server.listWithDates<ServiceListing & { queueItems: QueueItem[] }>('service.list', { service })
+export async function listOnServer(server: ServerCaller, service: string, maxJobs?: number): Promise<ServiceListing> {
+  const list = (args: object): Promise<ServiceListing & { queueItems: QueueItem[] }> =>
+    server.listWithDates('service.list', { service, ...args })
+  const result = await list({ maxJobs }).catch(error => {
+    // A server of 0.5.0 does not know the argument.
+    if (maxJobs === undefined || !(error instanceof ArgumentError)) throw error
+    return list({})
+  })
   const { queueItems, ...listing } = result
   for (const { queue, list, item } of queueItems) (listing.queues![queue]![list] as unknown as object[]).push(item)
   return listing
 }
 
 /** Undefined if this process has become the client of a coordination server, and has no copy. */
-async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn): Promise<ServiceListing | undefined> {
+async function listCopy(
+  cluster: ClusterHandle,
+  service: string,
+  maxJobs?: number,
+  turn?: ScanTurn,
+): Promise<ServiceListing | undefined> {
   const replica = (await serviceReplica(cluster, service))!
   const uncertain: UncertainService[] = []
   const table = await replica.sync().catch(async error => {
@@ -163,7 +181,7 @@ async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn
   })
   if (table !== undefined && !replica.hasState) return undefined
   return scanInTurn(turn, async () => ({
-    ...(table && (await runInSteps(cluster.context.timers, LISTERS[service]!(table as never, cluster)))),
+    ...(table && (await runInSteps(cluster.context.timers, LISTERS[service]!(table as never, cluster, maxJobs)))),
     uncertain,
   }))
 }
@@ -178,7 +196,7 @@ interface QueueItem {
 
 function* withQueueItems({ queues, ...others }: ServiceListing): Work<Record<string, readonly object[]>> {
   const queueItems: object[] = []
-  for (const [queue, { name: _, deduplicationIds: _count, ...lists }] of (queues ?? []).entries()) {
+  for (const [queue, { name: _, deduplicationIds: _ids, counts: _counts, ...lists }] of (queues ?? []).entries()) {
     for (const [list, items] of Object.entries(lists))
       yield* eachOf<object>(items, item => queueItems.push({ queue, list, item }))
   }
@@ -197,20 +215,24 @@ function visibleClients({ cluster, credential: own }: CallSession, service: stri
   )
 }
 
-export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>('service.list', {
-  required: { service: (name, value) => checkWord(name, value, LISTED_SERVICES) },
-  async run({ service }, { session }) {
-    const keepalive = setInterval(() => session.notify({ event: 'busy' }), KEEPALIVE_MS)
-    try {
-      const listing = await listCopy(session.cluster, service, ConnectionShare.of(session).scanTurn)
-      const visible = Object.fromEntries(
-        Object.entries(listing!).map(([kind, items]) => [kind, visibleItems(session.credential, items)]),
-      )
-      const lists = await runInSteps(session.cluster.context.timers, withQueueItems(visible))
-      const clients = visibleClients(session, service)
-      return longResult(session, clients.length === 0 ? lists : { ...lists, clients })
-    } finally {
-      clearInterval(keepalive)
-    }
+export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string; readonly maxJobs?: number }>(
+  'service.list',
+  {
+    required: { service: (name, value) => checkWord(name, value, LISTED_SERVICES) },
+    optional: { maxJobs: (name, value) => checkWhole(name, value, 1, Number.MAX_SAFE_INTEGER) },
+    async run({ service, maxJobs }, { session }) {
+      const keepalive = setInterval(() => session.notify({ event: 'busy' }), KEEPALIVE_MS)
+      try {
+        const listing = await listCopy(session.cluster, service, maxJobs, ConnectionShare.of(session).scanTurn)
+        const visible = Object.fromEntries(
+          Object.entries(listing!).map(([kind, items]) => [kind, visibleItems(session.credential, items)]),
+        )
+        const lists = await runInSteps(session.cluster.context.timers, withQueueItems(visible))
+        const clients = visibleClients(session, service)
+        return longResult(session, clients.length === 0 ? lists : { ...lists, clients })
+      } finally {
+        clearInterval(keepalive)
+      }
+    },
   },
-})
+)

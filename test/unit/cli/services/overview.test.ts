@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { doubtLines, overviewLines } from '../../../../src/cli/services/lines.js'
+import { doubtLines, overviewLines, PROGRAMS_MAX } from '../../../../src/cli/services/lines.js'
 import { overviewOf } from '../../../../src/cli/services/overview.js'
 import type { Cluster } from '../../../../src/index.js'
 import { serviceReplica } from '../../../../src/node/operations/services.js'
@@ -27,10 +27,10 @@ async function threeHosts(t: TestContext, ...services: readonly string[]) {
   }
   await run(Promise.all([1, 2, 3].map(begin)))
   /** The groups are those of the ring; the fake program has a ring of its own. */
-  const list = async (program: Cluster) => {
+  const list = async (program: Cluster, maxJobs?: number) => {
     const processes = services.map(service => ({ group: `corosync-ts ${service}`, nodeId: 1, pid: 1 }))
     t.mock.method(program.cpg, 'processes', async () => processes)
-    const overview = await run(overviewOf(program))
+    const overview = await run(overviewOf(program, maxJobs))
     await run(program.close())
     return overview
   }
@@ -38,6 +38,28 @@ async function threeHosts(t: TestContext, ...services: readonly string[]) {
 }
 
 describe('the overview of the coordination services', { timeout: 300_000 }, () => {
+  it('prints the same summary of a queue from its counts and its first jobs', async t => {
+    const { list, program, run } = await threeHosts(t, 'queues')
+    const queue = program(1).queue('q')
+    for (let i = 0; i < 8; i++) {
+      await run(queue.put(i, { maxAttempts: 1 }))
+      await run((await run(queue.take())).fail('broken'))
+    }
+    for (let i = 0; i < 16; i++) await run(queue.put(i, i % 2 === 0 ? {} : { delayMs: 3_600_000 }))
+    await run((await run(queue.take())).putBack())
+    const [whole, limited] = [await list(program(2)), await list(program(2), PROGRAMS_MAX)]
+    const { jobs, delayed, dead, counts } = limited.queues[0]!
+    assert.deepEqual(jobs, whole.queues[0]!.jobs.slice(0, PROGRAMS_MAX))
+    assert.deepEqual([delayed.length, dead.length], [PROGRAMS_MAX, PROGRAMS_MAX])
+    assert.deepEqual(counts, { pending: 8, delayed: 8, taken: 0, dead: 8 })
+    const [expected, actual] = [whole, limited].map(each => [...overviewLines(each, undefined)].join('\n'))
+    assert.match(
+      actual!,
+      /8 jobs left, 0 in progress, 8 delayed .* 8 dead letters\n(.*\n){5} {2}and 3 more\nFor the full/,
+    )
+    assert.equal(actual!.replace(/due \S+/, ''), expected!.replace(/due \S+/, ''))
+  })
+
   it('lists SA Forum locks, event channels and message queues', async t => {
     const { cpg, list, program, run } = await threeHosts(t, 'sa locks', 'sa events', 'sa messages')
     const ok = async <Result extends { rc: number }>(call: Promise<Result>): Promise<Result> => {
