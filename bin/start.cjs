@@ -32,6 +32,7 @@ const sourceMaps = new Map()
 /** The text of each chunk that the program may need. */
 const texts = new Map()
 
+let hasStarted = false
 let scratch = Buffer.allocUnsafeSlow(256 * 1024)
 
 /**
@@ -180,7 +181,8 @@ function requireLazily(specifier) {
  * default action for as long as the program has no listener of its own.
  */
 function exitOnUnhandledSignals() {
-  if (process.pid !== 1) return
+  if (process.pid !== 1 || hasStarted) return
+  hasStarted = true
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT']) {
     process.on(signal, (_, number) => {
       if (process.listenerCount(signal) === 1) process.exit(SIGNAL_STATUS + number)
@@ -188,7 +190,7 @@ function exitOnUnhandledSignals() {
   }
 }
 
-/** Loads modules of src/, and calls `run` with their exports. */
+/** Loads modules of src/, and calls `run` with their exports. That may call it again, to run another program instead. */
 function start(names, run) {
   if (!process.getBuiltinModule) {
     console.error(`${basename(process.argv[1])}: ${NODE_NEEDED}, not ${process.version} (${process.execPath})`)
@@ -202,6 +204,7 @@ function start(names, run) {
   } else if (isBundled) {
     Error.prepareStackTrace = stackTraceOf
     const chunks = names.map(chunkOf)
+    texts.clear()
     chunks.forEach(readAhead)
     run(...chunks.map(load))
   } else {

@@ -16,6 +16,11 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 
 /** A guard must kill while the disk hangs, so it is one file, which runs all its modules at the start. */
 const GUARD = /(guard|keeper)-program$/
+/** The guards, and tools that scripts run often, share no chunks: a few large files load faster than many small ones. */
+const SEPARATE = /-program$/
+
+/** Reading `performance` loads nine modules of Node.js. A separate program shares its clock with no other code. */
+const OWN_CLOCK = { 'performance.now': '(() => process.uptime() * 1000)' }
 
 /** A library must not exit the process, so it throws an error that has no stack trace. */
 const VERSION_CHECK = `if (!process.getBuiltinModule) {
@@ -89,13 +94,24 @@ const plainMembers = {
 }
 
 /**
+ * Loads each built-in module when the first of its exports is read. Rolldown copies those with a default import.
+ * @type {(code: string) => string}
+ */
+const withLazyBuiltins = code =>
+  code.replace(/^let (\w+) = (require\("node:[\w/]+"\));$/gm, (line, name, loading) =>
+    code.includes(`__toESM(${name}`)
+      ? line
+      : `var ${name} = new Proxy({}, { get: (_, key) => (${name} = ${loading})[key] });`,
+  )
+
+/**
  * What Rolldown has no options for. `entryPoints` get the ES module NAME.js, which has the same objects as NAME.cjs.
  * @type {(entryPoints: string[]) => Plugin}
  */
 const finishChunks = entryPoints => ({
   name: 'finish chunks',
-  renderChunk: code => ({
-    code: code
+  renderChunk: (code, { name }) => ({
+    code: (GUARD.test(name) ? code : withLazyBuiltins(code))
       // Getters would slow each call between chunks. No module exports a variable that changes.
       .replace(
         /^Object\.defineProperty\(exports, (".+"), \{\n.*\n.*\n\s*return (.+);\n.*\n\}\);$/gm,
@@ -128,11 +144,9 @@ const finishChunks = entryPoints => ({
  * @returns {string[]}
  */
 export function programModules() {
-  const names = readdirSync(join(root, 'bin')).flatMap(file => {
-    const [, list] =
-      /require\('\.\/start\.cjs'\)\(\s*\[([^\]]+)\]/.exec(readFileSync(join(root, 'bin', file), 'utf8')) ?? []
-    return list?.split(',').map(name => name.trim().slice(1, -1)) ?? []
-  })
+  const texts = readdirSync(join(root, 'bin')).map(file => readFileSync(join(root, 'bin', file), 'utf8'))
+  const lists = [...texts.join('').matchAll(/require\('\.\/start\.cjs'\)\(\s*\[([^\]]+)\]/g)]
+  const names = lists.flatMap(([, list = '']) => list.split(',').map(name => name.trim().slice(1, -1)))
   return [...new Set(names)]
 }
 
@@ -153,8 +167,8 @@ export async function bundle(folder, entryPoints, programs) {
     plugins: [inlineFiles],
     output: { dir, comments: false, keepNames: true, hashCharacters: 'base36', ...output },
   })
-  /** @type {(names: string[]) => import('rolldown').BuildOptions} */
-  const commonJs = names => ({
+  /** @type {(names: string[], define?: Record<string, string>) => import('rolldown').BuildOptions} */
+  const commonJs = (names, define) => ({
     ...options(names, {
       ...COMMONJS,
       sourcemap: programs.length > 0 && 'hidden',
@@ -162,12 +176,12 @@ export async function bundle(folder, entryPoints, programs) {
     }),
     plugins: [inlineFiles, plainMembers, finishChunks(entryPoints)],
     // Until V8 has optimised a function, `Number.POSITIVE_INFINITY` costs two property lookups.
-    transform: { define: { 'import.meta.url': OWN_URL, 'Number.POSITIVE_INFINITY': 'Infinity' } },
+    transform: { define: { 'import.meta.url': OWN_URL, 'Number.POSITIVE_INFINITY': 'Infinity', ...define } },
   })
   rmSync(dir, { recursive: true, force: true })
   await build([
-    commonJs([...entryPoints, ...programs.filter(name => !GUARD.test(name))]),
-    ...programs.filter(name => GUARD.test(name)).map(name => commonJs([name])),
+    commonJs([...entryPoints, ...programs.filter(name => !SEPARATE.test(name))]),
+    ...programs.filter(name => SEPARATE.test(name)).map(name => commonJs([name], OWN_CLOCK)),
     // A compact copy for bundlers. Rollup and Vite's development server read no CommonJS.
     options(entryPoints, { entryFileNames: '[name].mjs', chunkFileNames: '[name]-[hash].mjs', minify: true }),
   ])

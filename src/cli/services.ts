@@ -7,16 +7,16 @@ import { HAND_OVER_MS } from '../connection/core/departure.js'
 import { ArgumentError } from '../connection/core/validation/arguments.js'
 import { isMisspelling } from '../connection/core/validation/nearest-option.js'
 import { connect } from '../node/startup/connect.js'
-import { getopt } from './getopt.js'
 import { withoutPartialFiles } from './interruption.js'
 import { administer, type ClusterAdministration } from './services/administration.js'
+import { servicesCommandLine, shellToolFor } from './services/command-line.js'
 import { forceRecoveryCommand } from './services/force-recovery.js'
 import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, PROGRAMS_MAX, storageLines } from './services/lines.js'
 import { durationOption, SERVICES_PROGRAM as PROGRAM, servicesFailure } from './services/options.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
 import { parseServeOptions } from './services/serve-options.js'
-import { isShellCommand, runShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
+import { isShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
 import { chooseTarget, splitTargetOptions, type Target } from './services/target.js'
 import { finalizeCommand, pendingUpgradeLines, showVersions } from './services/upgrade.js'
 import { commandUsage, READY_S } from './services/usage.js'
@@ -30,6 +30,8 @@ const COMMAND_OPTIONS = ['force-recovery', 'finalize-upgrade', 'versions', 'read
 const MS_PER_S = 1000
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {
+  const shellTool = shellToolFor(args)
+  if (shellTool !== undefined) return shellTool(args, terminal)
   const { args: others, given } = splitTargetOptions(args)
   const running = run(others, given, terminal).catch(error => {
     throw error instanceof ArgumentError ? servicesFailure(error.message) : error
@@ -55,23 +57,8 @@ async function run(args: readonly string[], given: Target | undefined, terminal:
     await runServer(args.slice(1), terminal)
     return 0
   }
-  const commandLine = getopt(PROGRAM, args, {
-    short: 'h',
-    long: {
-      help: 'h',
-      json: 'json',
-      'force-recovery': 'force-recovery',
-      ready: 'ready',
-      stopped: 'stopped',
-      versions: 'versions',
-      'finalize-upgrade': 'finalize-upgrade',
-    },
-    longWithArgument: ['timeout'],
-  })
+  const commandLine = servicesCommandLine(args)
   const [first, second] = commandLine.operands
-  // A single word is a name to list, even if it is also a command.
-  if (second !== undefined && isShellCommand(first))
-    return runShellCommand(first, args, given, commandUsage(first), terminal)
   if (second !== undefined && ADMIN_NOUNS.includes(first!)) {
     const { runAdminCommand } = await import('./services/admin-commands.js')
     await runAdminCommand(commandLine.operands, args, given, terminal)

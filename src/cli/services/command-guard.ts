@@ -22,7 +22,7 @@ export class CommandGuard {
   readonly child: ChildProcess
   #leavesProcesses = false
 
-  constructor({ lifeline }: ShellBackend) {
+  constructor(lifeline: ShellBackend['lifeline']) {
     const program = packageFile('bin/command-guard-program.cjs')
     // In its own session, the guard gets no signals that are meant for the wrapper's group.
     const child = spawn(process.execPath, [...inheritedNodeFlags(), '--no-warnings', program, lifeline?.path ?? ''], {

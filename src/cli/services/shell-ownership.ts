@@ -153,8 +153,11 @@ async function own(parsed: ShellArguments, terminal: Terminal, ownership: Owners
   const changed = Object.keys(process.env).filter(name => process.env[name]?.includes('\ufffd'))
   if (changed.length > 0) warn(`bytes that are not UTF-8 were replaced in the environment: ${changed.join(', ')}`)
   checkSupervision()
-  const exit = await withBackend(targetWithLease(parsed), async backend => {
-    const guard = new CommandGuard(backend)
+  const target = targetWithLease(parsed)
+  // With a session, the guard needs no connection, so it starts while this process connects.
+  const earlyGuard = target && new CommandGuard(undefined)
+  const exit = await withBackend(target, async backend => {
+    const guard = earlyGuard ?? new CommandGuard(backend.lifeline)
     try {
       // The guard starts first, so that its start does not add to the time for which the lock is held.
       const held = await Promise.race([guard.ready.then(() => acquire(backend)), guard.failed])
@@ -174,7 +177,7 @@ async function own(parsed: ShellArguments, terminal: Terminal, ownership: Owners
     } finally {
       guard.stop()
     }
-  })
+  }).finally(() => earlyGuard?.stop())
   // Bash leaves a loop after Ctrl-C only if its child died from the signal.
   if (exit === 'SIGINT') exitBySignal(exit)
   return typeof exit === 'number' ? exit : SIGNAL_STATUS + constants.signals[exit]

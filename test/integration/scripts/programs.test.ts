@@ -1,7 +1,17 @@
 // How the programs of bin/ start: from the bundled chunks, or from the modules themselves.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -70,6 +80,44 @@ describe('the command-line programs', () => {
        })`,
     )
     assert.deepEqual(run(join(root, 'bin/corosync'), ...args), run(join(ROOT, 'bin/corosync'), ...args))
+  })
+
+  it('read the code of the server only for commands that may need it, and all of it before they act', () => {
+    for (const [line, readsServer] of [
+      ['get --server 5410 m k', false],
+      ['lock --server 5410 l -- true', false],
+      ['--server 5410 get', true],
+    ] as const) {
+      const root = installation(line)
+      const chunks = join(root, 'dist/exports')
+      symlinkSync(CHUNKS, chunks)
+      symlinkSync(join(ROOT, 'node_modules'), join(root, 'node_modules'))
+      // The first act of a tool is to name its process.
+      writeFileSync(
+        join(root, 'upgrade.cjs'),
+        `const fs = require('node:fs')
+         const { readFileSync, writeFileSync } = fs
+         fs.readFileSync = (path, options) => {
+           if (String(path).endsWith('cli-services.cjs')) console.log('server')
+           return readFileSync(path, options)
+         }
+         fs.writeFileSync = (path, data) => path === '/proc/self/comm' ? fs.unlinkSync(${JSON.stringify(chunks)}) : writeFileSync(path, data)`,
+      )
+      const result = run('-r', join(root, 'upgrade.cjs'), join(root, 'bin/corosync-services'), ...line.split(' '))
+      assert.equal(existsSync(chunks), false)
+      assert.equal(result.stdout, readsServer ? 'server\n' : '')
+      assert.match(result.stderr, /^corosync-services: .*('5410'|needs Linux)/m)
+    }
+  })
+
+  it('load a module of Node.js only when they use it', () => {
+    const tool = JSON.stringify(join(ROOT, 'bin/corosync-quorumtool'))
+    const { stdout } = run(
+      '-e',
+      `process.on('exit', () => console.log(process.moduleLoadList.join())); process.argv.push('tool', '-h'); require(${tool})`,
+    )
+    assert.match(stdout, /usage.*NativeModule vm/s)
+    assert.doesNotMatch(stdout, /NativeModule (child_process|perf_hooks)/)
   })
 
   it('do not compile the code of features that they have not used', () => {
