@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
-import inspect
 import math
 import os
+import socket
 import threading
 from contextlib import suppress
 from queue import Empty, SimpleQueue
@@ -16,7 +16,7 @@ from typing import Awaitable, Callable
 
 from corosync_client import CallError
 from corosync_sessions import PROBE_INTERVAL, Connection, HaltTimeout, Session, Settings
-from corosync_sessions import check_number, failure, numbers, ownership_lost, spawn, unknown_result, within
+from corosync_sessions import check_number, failure, numbers, ownership_lost, spawn, unknown_result
 
 LAST_REPLY = 5  # seconds that a reply may take after `waitMs`, or in `close`
 SLOW_REPLY = 0.25  # seconds; a shorter `ttlMs` may never outlast a round trip
@@ -493,10 +493,10 @@ HANDLES = {**CLAIMS, "map.watch": Watch, "election.observe": Stream, "channel.op
 
 async def invoke(call: str, method: Callable[..., Awaitable[dict]], args: dict) -> dict:
     try:
-        inspect.signature(method).bind(**args)
+        work = method(**args)  # only binds the arguments
     except TypeError as error:
-        raise failure("INVALID_PARAM", f"{call}: {error}") from None
-    return await method(**args)
+        raise failure("INVALID_PARAM", f"{call}: {str(error).split('() ', 1)[-1]}") from None
+    return await work
 
 
 def next_reply(replies: SimpleQueue) -> asyncio.Future | None:
@@ -515,6 +515,7 @@ class SessionClient:
         self.is_closing = self.is_stopped = False
         self.callers: set[SimpleQueue] = set()
         self.handles: dict[int, Claim | Reopened] = {}
+        self._outcomes: dict[asyncio.Future, tuple[str, str | None]] = {}  # with the call, and the service that it needs
         self.stopped: concurrent.futures.Future = concurrent.futures.Future()
         started: concurrent.futures.Future = concurrent.futures.Future()
 
@@ -571,11 +572,11 @@ class SessionClient:
         # The exception of a signal handler may interrupt any line, so this thread takes no lock that the loop needs.
         replies: SimpleQueue[asyncio.Future | None] = SimpleQueue()
         started: list[asyncio.Future] = []
+        deadline = monotonic() + seconds
 
         def start() -> None:
             started.append(spawn(work()))
-            result = self._unless_halted(call, service, started[0])
-            spawn(within(seconds, result, lambda: self._reason(f"{call} timed out"))).add_done_callback(replies.put)
+            self._outcome(call, service, started[0], deadline).add_done_callback(replies.put)
 
         def abandon() -> None:
             self.callers.discard(replies)
@@ -598,15 +599,36 @@ class SessionClient:
         failures = {server: error for each in self.sessions.values() for server, error in each.failures.items()}
         return "; ".join([summary, *(f"{server}: {error}" for server, error in failures.items())])
 
-    async def _unless_halted(self, call: str, service: str | None, task: asyncio.Future) -> dict:
-        session = self.sessions.get(service or "")  # the first step of the task has created it
-        try:
-            await asyncio.wait({task, session.halted if session else task}, return_when=asyncio.FIRST_COMPLETED)
-            if not task.done():
-                raise HaltTimeout(self._reason(f"{call} failed: no reachable server runs the service '{service}'"))
-            return task.result()
-        finally:
+    def _outcome(self, call: str, service: str | None, task: asyncio.Future, deadline: float) -> asyncio.Future:
+        """That of the task, unless the deadline passes or the service halts. Callbacks cost far less than tasks."""
+
+        def adopt(_: object) -> None:
+            if task.cancelled():
+                outcome.cancel()
+            elif not outcome.done():
+                outcome.set_exception(error) if (error := task.exception()) else outcome.set_result(task.result())
+
+        def expire() -> None:
+            if not (outcome.done() or task.done()):
+                outcome.set_exception(socket.timeout(self._reason(f"{call} timed out")))
+
+        def finish(_: object) -> None:
+            del self._outcomes[outcome]
+            timer.cancel()
             task.cancel()
+            outcome.cancelled() or outcome.exception()  # its caller may have been interrupted
+
+        outcome, timer = self.loop.create_future(), self.loop.call_at(deadline, expire)
+        self._outcomes[outcome] = call, service
+        outcome.add_done_callback(finish)
+        task.add_done_callback(adopt)
+        return outcome
+
+    def _halted(self, service: str) -> None:
+        for outcome, (call, needed) in self._outcomes.items():
+            if needed == service and not outcome.done():
+                reason = self._reason(f"{call} failed: no reachable server runs the service '{service}'")
+                outcome.set_exception(HaltTimeout(reason))
 
     def schedule(self, callback: Callable[[], None]) -> bool:
         try:
@@ -651,7 +673,7 @@ class SessionClient:
         return await self._call_once(await session.connected(), call, args)
 
     def _session(self, service: str) -> Session:
-        self.sessions[service] = self.sessions.get(service) or Session(service, self.settings)
+        self.sessions[service] = self.sessions.get(service) or Session(service, self.settings, self._halted)
         return self.sessions[service]
 
     async def _open(self, call: str, handle: Claim | Reopened, args: dict) -> dict:

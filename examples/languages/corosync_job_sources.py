@@ -4,17 +4,28 @@ for a job can be withdrawn without costing an attempt."""
 from __future__ import annotations
 
 import asyncio
+from time import monotonic
+from typing import Callable
 
 from corosync_client import CallError, encode, explain
 from corosync_handles import Job, SessionClient
 from corosync_sessions import Connection, failure, numbers, spawn, within
 
+LEASE_INTERVAL = 1  # seconds
+
 
 class JobSource(SessionClient):
     async def request(self, call: str, **args: object) -> dict:
         """Like `call`, from within the event loop."""
-        result = self._unless_halted(call, "queues", spawn(self.dispatch(call, args)))
-        return await within(self.settings.timeout, result, lambda: f"{call} timed out")
+        return await self._outcome(call, "queues", spawn(self.dispatch(call, args)), monotonic() + self.settings.timeout)
+
+    async def follow(self, handle: int, confirmed: Callable[[], None]) -> str:
+        """Calls `confirmed` if the job is held, and returns the reason once it is not."""
+        if not isinstance(job := self.handles.get(handle), Job):
+            return "its handle is closed"
+        if job.valid_ms():
+            confirmed()
+        return (await job.lost())["reason"]
 
     async def take(self, args: dict, stopping: asyncio.Future) -> dict | None:
         job = Job(self._session("queues"), "queue.take")
@@ -86,6 +97,17 @@ class DirectJobSource(JobSource):
     async def _close_unseen(self, connection: Connection, reply: asyncio.Future) -> None:
         if "handle" in (result := (await reply).get("result", {})):
             await connection.call("close", {"handle": result["handle"]})
+
+    async def follow(self, handle: int, confirmed: Callable[[], None]) -> str:
+        deadline = monotonic() + self.settings.timeout
+        lost = spawn(self.dispatch("lost", {"handle": handle}))
+        while not lost.done():
+            sent_at = monotonic()
+            lease = await within(deadline - sent_at, self.dispatch("lease", {"handle": handle}))
+            deadline = sent_at + lease["validMs"] / 1000
+            confirmed()
+            await asyncio.wait([lost], timeout=min(LEASE_INTERVAL, (deadline - monotonic()) / 2))
+        return lost.result()["reason"]
 
     async def take(self, args: dict, stopping: asyncio.Future) -> dict | None:
         """A job that was already sent must run, because its attempt counts."""

@@ -12,12 +12,14 @@ import random
 import socket
 import ssl
 from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import Awaitable, Callable
 
 from corosync_client import GREETING, CallError, encode, take_message
 from corosync_history import History, parse_history
 from corosync_servers import NEXT_SERVER, SILENT, Servers, log
+from corosync_writes import WINDOW_CALLS, Write, WriteQueue
 
 # Times are in seconds, unless their name says otherwise.
 PROBE_INTERVAL = 0.5  # between heartbeats while a call is pending
@@ -26,6 +28,7 @@ UPLOAD_BYTES_PER_SECOND = 1e6  # a heartbeat waits behind a large request
 TRANSFER_BYTES_MIN = 64 << 10  # behind fewer, a late heartbeat is due to the server
 REBALANCE_MIN, REBALANCE_MAX = 40, 300  # between the tests of the preferred server; it doubles each time
 BRIEF, BRIEF_CONNECTIONS = 15, 2  # after more such connections in a row, the first servers are no longer preferred
+ADVICE = 1  # for which the window of an overloaded server holds
 LEVEL_MIN = 8  # the feature level of release 0.5.0
 INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
 UNANSWERED = 1  # the silence that an attempt counts for if it is closed without an answer
@@ -61,9 +64,19 @@ def check_number(name: str, value: object, least: float) -> None:
 def spawn(work: Awaitable) -> asyncio.Future:
     """Starts a task that need not be awaited."""
     tasks.add(task := asyncio.ensure_future(work))
-    task.add_done_callback(tasks.discard)
-    task.add_done_callback(lambda _: task.cancelled() or task.exception())
+    task.add_done_callback(forget)
     return task
+
+
+def forget(task: asyncio.Future) -> None:
+    tasks.discard(task)
+    if not task.cancelled():
+        task.exception()
+
+
+def resolve(future: asyncio.Future) -> None:
+    if not future.done():
+        future.set_result(None)
 
 
 async def within(seconds: float, work: Awaitable, reason: Callable[[], str] = lambda: "no reply"):
@@ -113,6 +126,9 @@ class Connection(asyncio.Protocol):
         self.buffer = bytearray()
         self.pending: dict[int, asyncio.Future] = {}
         self.pending_bytes = 0
+        self._request_bytes: dict[int, int] = {}
+        self._frames: list[bytes] = []  # until `flush`
+        self._advice = WINDOW_CALLS, -math.inf  # the window of an overloaded server, and when it ends
         self.busy_events = 0
         self.positions: dict[str, str] = {}
         self.max_request_bytes = (256 << 20) + 1024
@@ -127,39 +143,58 @@ class Connection(asyncio.Protocol):
         self.transport, _ = await connect(lambda: self, **address)
         await self.exchange(0, GREETING + (b"" if "path" in address else encode({"token": token})))
 
-    async def call(self, call: str, args: dict, **fields: int) -> dict:
-        number = next(numbers)
-        frame = encode({"id": number, "call": call, "args": args, **fields})
-        if len(frame) - 4 > self.max_request_bytes:
-            raise failure("TOO_BIG", f"a request has at most {self.max_request_bytes} bytes", applied="no")
-        reply = await self.exchange(number, frame)
-        if "error" in reply:
-            error = CallError(reply["error"])
-            if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name not in REFUSALS):
-                self.close(error)
-                raise ConnectionError(error)
-            raise error
-        result = reply["result"]
+    @property
+    def window(self) -> int:
+        """The most writes in flight."""
+        return self._advice[0] if monotonic() < self._advice[1] else WINDOW_CALLS
+
+    async def call(self, call: str, args: dict) -> dict:
+        result = self.result_of(await self.exchange(*self.request(call, args)))
         while call != "more" and "more" in result:
             for name, part in (await self.call("more", {"handle": result.pop("more")})).items():
                 result[name] = result[name] + part if isinstance(part, list) else part
         return result
 
+    def request(self, call: str, args: dict, **fields: int) -> tuple[int, bytes]:
+        number = next(numbers)
+        frame = encode({"id": number, "call": call, "args": args, **fields})
+        if len(frame) - 4 > self.max_request_bytes:
+            raise failure("TOO_BIG", f"a request has at most {self.max_request_bytes} bytes", applied="no")
+        return number, frame
+
+    def result_of(self, reply: dict) -> dict:
+        if "error" not in reply:
+            return reply["result"]
+        error = CallError(reply["error"])
+        if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name not in REFUSALS):
+            self.close(error)
+            raise ConnectionError(error)
+        raise error
+
     async def exchange(self, number: int, frame: bytes) -> dict:
-        if self.end:
-            raise ConnectionError(self.end)
-        self.pending[number] = reply = asyncio.get_running_loop().create_future()
-        self.pending_bytes += len(frame)
-        self.transport.write(frame)
+        reply = self.enqueue(number, frame)
+        self.flush()
         try:
             return await reply
         except asyncio.CancelledError:
             # The reply may have a handle or a session that would never be closed.
             self.close(ConnectionError("no reply"))
             raise
-        finally:
-            del self.pending[number]
-            self.pending_bytes -= len(frame)
+
+    def enqueue(self, number: int, frame: bytes) -> asyncio.Future:
+        """Returns the reply. The frames until the next `flush` share one system call."""
+        if self.end:
+            raise ConnectionError(self.end)
+        self.pending[number] = reply = asyncio.get_running_loop().create_future()
+        self._request_bytes[number] = len(frame)
+        self.pending_bytes += len(frame)
+        self._frames.append(frame)
+        return reply
+
+    def flush(self) -> None:
+        if self._frames:
+            frames, self._frames = self._frames, []
+            self.transport.write(b"".join(frames))
 
     def data_received(self, data: bytes) -> None:
         self.buffer += data
@@ -174,7 +209,8 @@ class Connection(asyncio.Protocol):
             if event in ("hello", "servers") and self.silences is not None:
                 self.servers.learn(message.get("servers"))
             if event in (None, "hello"):
-                if (reply := self.pending.get(message.get("id", 0))) and not reply.done():
+                self.pending_bytes -= self._request_bytes.pop(number := message.get("id", 0), 0)
+                if (reply := self.pending.pop(number, None)) and not reply.done():
                     reply.set_result(message)
                 self.is_usable |= event == "hello"
                 continue
@@ -185,6 +221,8 @@ class Connection(asyncio.Protocol):
                     self.tickets.setdefault(ticket["number"], {}).update(ticket)
             elif event == "blocked":
                 self.blocked = message["reason"]
+            elif event == "overloaded":
+                self._advice = message["window"], monotonic() + ADVICE
             elif event == "closing":
                 self.is_usable = False
             elif event == "stateLost":
@@ -216,45 +254,62 @@ class Connection(asyncio.Protocol):
         for reply in self.pending.values():
             if not reply.done():
                 reply.set_exception(ConnectionError(self.end))
+        self.pending, self._request_bytes, self._frames, self.pending_bytes = {}, {}, [], 0
         self.notify()
 
 
 class Session:
     """Keeps a connection for one service and, from the first write, a session."""
 
-    def __init__(self, service: str, settings: Settings):
-        self.service, self.settings = service, settings
+    def __init__(self, service: str, settings: Settings, halted: Callable[[str], None] = lambda _: None):
+        """It calls `halted` each time that no reachable server runs the service."""
+        self.service, self.settings, self._halted = service, settings, halted
         self.id: int | None = None
         self.lease = settings.lease_ms / 1000
         self.confirmed_at = -math.inf
         self.connection = Connection(self.notify, settings)  # the last one on which the session was confirmed
         self.failures: dict[str, Exception] = {}
         self.end: CallError | None = None
-        self.halted = asyncio.get_running_loop().create_future()  # replaced each time that `_is_halted` holds
         self._unreachable: set[str] = set()
         self._silences: dict[str, float] = {}
         self._epoch = 0
         self._target: str | None = None
         self._turns = settings.turns(first=settings.last_server)
         self._failed_attempts = 0
-        self._writing = asyncio.Lock()
-        self._opening: asyncio.Future | None = None
-        self._changed = asyncio.get_running_loop().create_future()
+        self._writes = WriteQueue()
+        self._is_send_due = self._is_check_due = self._is_opening = self._is_closing = False
+        self._loop = asyncio.get_running_loop()
+        self._conditions: dict[asyncio.Future, Callable[[], object]] = {}
         spawn(self._run())
 
     def lease_left(self) -> float:
         return self.confirmed_at + self.lease - monotonic()
 
     def notify(self) -> None:
-        self._changed.set_result(None)
-        self._changed = self._changed.get_loop().create_future()
+        if not self._is_check_due:
+            self._is_check_due = True
+            self._loop.call_soon(self._check_conditions)
+
+    def _check_conditions(self) -> None:
+        self._is_check_due = False
+        for waiter, condition in self._conditions.items():
+            if self.end or condition():
+                resolve(waiter)
+        self._send_soon()
 
     async def until(self, condition: Callable[[], object], seconds: float = math.inf) -> bool:
         deadline = monotonic() + seconds
         while not self.end:
             if (is_met := bool(condition())) or monotonic() >= deadline:
                 return is_met
-            await asyncio.wait([self._changed], timeout=deadline - monotonic())
+            waiter = self._loop.create_future()
+            self._conditions[waiter] = condition
+            timer = self._loop.call_at(deadline, resolve, waiter)
+            try:
+                await waiter
+            finally:
+                timer.cancel()
+                del self._conditions[waiter]
         raise self.end.with_traceback(None)
 
     async def connected(self) -> Connection:
@@ -267,50 +322,109 @@ class Session:
                 return await attempt(await self.connected())
 
     async def write(self, call: str, args: dict, loss: Callable[[], str | None] = lambda: None) -> dict:
-        """Applies a write once. Only one is in flight, so each acknowledges all earlier ones. It is not sent once
+        """Applies a write once. One that is cancelled is applied before all later ones, or never. It is not sent once
         `loss` names a lock or job that the client has lost."""
-        async with self._writing:
-            sequence, first_id = next(numbers), None
-            while True:
-                is_repeated = first_id is not None
-                try:
-                    connection = await self.connected()
-                    if is_repeated and first_id != self.id:
-                        raise failure("NOT_EXIST", "the session has expired", "SessionExpiredError")
-                    first_id = self.id or await self._open(connection)
-                    if reason := loss():
-                        raise unknown_result(reason) if is_repeated else ownership_lost(reason)
-                    return await connection.call(call, args, sequence=sequence, acknowledged=sequence - 1)
-                except ConnectionError:
-                    continue
-                except CallError as error:
-                    if error.name == "SessionExpiredError":
-                        self._expired(first_id)
-                    elif error.name == "ResultUnknownError":
-                        raise
-                    elif error.applied != "unknown" and not (is_repeated and error.code in EARLY_REFUSALS):
-                        raise
-                    raise unknown_result(error) from None
+        self._writes.add(write := Write(call, args, loss))
+        self._send_soon()
+        try:
+            return await write.result
+        except asyncio.CancelledError:
+            self._writes.withdraw(write)
+            raise
 
     async def drain(self) -> None:
         """Waits for the pending writes."""
-        async with self._writing:
-            pass
+        while writes := self._writes.pending():
+            await asyncio.wait([write.result for write in writes])
 
     async def close(self) -> None:
-        async with self._writing:
-            if self.id:
-                with suppress(CallError):
-                    await self.repeat(lambda connection: connection.call("session.close", {"service": self.service}))
-            self.id, self.end = None, failure("BAD_HANDLE", "the client is closed", "ClosedError")
+        await self.drain()
+        self._is_closing = True
+        if self.id:
+            with suppress(CallError):
+                await self.repeat(lambda connection: connection.call("session.close", {"service": self.service}))
+        self.id, self.end = None, failure("BAD_HANDLE", "the client is closed", "ClosedError")
+        self._send_soon()
 
-    async def _open(self, connection: Connection) -> int:
+    def _send_soon(self) -> None:
+        """The writes of one turn of the event loop are sent together."""
+        if not self._is_send_due:
+            self._is_send_due = True
+            self._loop.call_soon(self._send_writes)
+
+    def _send_writes(self) -> None:
+        connection, writes, self._is_send_due = self.connection, self._writes, False
+        if self.end:
+            for write in writes.pending():
+                if not write.is_in_flight:
+                    self._fail(write, self.end, write.attempts > 0)
+                    writes.withdraw(write)
+        elif self._is_closing or self._is_opening or not (connection.is_usable and self.lease_left() > 0):
+            return
+        elif self.id:
+            for write in writes.due(connection.window):
+                self._send(connection, write)
+            connection.flush()
+        # A write of an expired session must have its outcome before the connection gets the next session.
+        elif not any(write.is_in_flight for write in writes.window):
+            while writes.window:
+                self._fail(writes.window.popleft(), unknown_result("the session has expired"), True)
+            if writes.pending():
+                self._is_opening = True
+                spawn(self._open(connection))
+
+    def _send(self, connection: Connection, write: Write) -> None:
+        try:
+            if reason := write.loss():
+                raise unknown_result(reason) if write.attempts else ownership_lost(reason)
+            fields = {"sequence": write.sequence, "acknowledged": self._writes.acknowledged}
+            number, frame = connection.request(write.call, write.args, **fields)
+        except Exception as error:  # such as a value that is not JSON, which must not hold up the other writes
+            return self._fail(write, error, write.attempts > 0)
+        write.session, write.request_bytes, write.is_in_flight = self.id, len(frame), True
+        write.attempts += 1
+        connection.enqueue(number, frame).add_done_callback(partial(self._replied, connection, write))
+
+    def _replied(self, connection: Connection, write: Write, reply: asyncio.Future) -> None:
+        write.is_in_flight = False
+        self._send_soon()
+        try:
+            result = connection.result_of(reply.result())
+            if not write.result.done():
+                write.result.set_result(result)
+        except ConnectionError:
+            pass  # It is repeated on the next connection.
+        except CallError as error:
+            if error.name == "SessionExpiredError":
+                self._expired(write.session)
+                error = unknown_result(error)
+            # Write 1 is interrupted, write 2 of another thread is applied, and then write 1 is repeated.
+            if error.name == "WriteSkippedError" and reply.result()["error"].get("condition") != "grants_paused":
+                self._writes.renumber(write)
+            else:
+                self._fail(write, error, write.attempts > 1)
+
+    def _fail(self, write: Write, error: Exception, was_sent_before: bool) -> None:
+        if isinstance(error, CallError) and error.name != "ResultUnknownError":
+            if error.applied == "unknown" or (was_sent_before and error.code in EARLY_REFUSALS):
+                error = unknown_result(error)
+        if not write.result.done():
+            write.result.set_exception(error.with_traceback(None))
+
+    async def _open(self, connection: Connection) -> None:
         """A connection gets only one session, so the request outlives a write that is cancelled."""
-        if not self._opening or self._opening.done():
-            self._opening = spawn(self._request_session(connection))
-        return await asyncio.shield(self._opening)
+        try:
+            await self._request_session(connection)
+        except ConnectionError:
+            pass
+        except Exception as error:
+            for write in self._writes.pending():
+                self._fail(write, error, False)
+                self._writes.withdraw(write)
+        self._is_opening = False
+        self._send_soon()
 
-    async def _request_session(self, connection: Connection) -> int:
+    async def _request_session(self, connection: Connection) -> None:
         args = {"service": self.service, "leaseMs": self.settings.lease_ms, "label": self.settings.label}
         sent_at = monotonic()
         result = await connection.call("session.open", args)
@@ -321,7 +435,6 @@ class Session:
             raise failure("NOT_SUPPORTED", f"{fact}; {advice}", applied="no")
         self.id, self.lease, self.confirmed_at = result["session"], result["leaseMs"] / 1000, sent_at
         self._epoch = 0
-        return result["session"]
 
     def _expired(self, session: int | None) -> None:
         if session and session == self.id:
@@ -422,8 +535,7 @@ class Session:
             self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
             return self.notify()
         if self._is_halted:
-            self.halted.set_result(None)
-            self.halted = self.halted.get_loop().create_future()
+            self._halted(self.service)
         self._failed_attempts += 1
         if self._failed_attempts == 1 or self._failed_attempts % len(self._servers) == 0:
             await asyncio.sleep(min(0.05 * self._backoff, 1) * random.uniform(0.5, 1))
@@ -437,10 +549,9 @@ class Session:
                     break
                 with suppress(OSError, CallError):
                     await within(SILENCE_MIN, self._call_separately(address, "service.probe", {}))
-                    async with self._writing:
-                        if connection.is_usable and self.lease_left() > self.lease / 2:
-                            self._target = target
-                            connection.close(ConnectionError("the client moves to balance the load"))
+                    if connection.is_usable and self.lease_left() > self.lease / 2:
+                        self._target = target
+                        connection.close(ConnectionError("the client moves to balance the load"))
                     break
 
     async def _call_separately(self, address: dict, call: str, args: dict) -> None:

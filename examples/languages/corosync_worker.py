@@ -11,17 +11,15 @@ import os
 import threading
 import traceback
 from contextlib import suppress
-from time import monotonic
 from typing import Awaitable, Callable
 
 from corosync_client import STANDALONE, CallError, Client, default_socket, names_servers
 from corosync_job_sources import DirectJobSource, JobSource
-from corosync_sessions import Settings, check_number, log, ownership_lost, spawn, within
+from corosync_sessions import Settings, check_number, log, ownership_lost, resolve, spawn
 
 # Times are in seconds.
 RETRY = 1  # after a request for a job has failed
 RELEASE = 2  # for the release of interrupted jobs, which needs a majority
-LEASE_INTERVAL = 1
 PERMANENT_ERRORS = {f"CS_ERR_{code}" for code in ("ACCESS", "SECURITY", "INVALID_PARAM", "TOO_BIG", "NOT_SUPPORTED")}
 ERRORS_MAX, FRAMES_MAX, MESSAGE_LENGTH_MAX = 8, 5, 1000  # in the details of a failure
 STOPPED = "the worker was stopped before the job had finished"
@@ -102,17 +100,8 @@ class Job:
                 self.lost.set()
 
     async def _follow_lease(self, confirmed: asyncio.Event) -> None:
-        source, handle = self._source, self._handle
-        deadline = monotonic() + source.settings.timeout
-        lost = spawn(source.dispatch("lost", {"handle": handle}))
         try:
-            while not lost.done():
-                sent_at = monotonic()
-                lease = await within(deadline - sent_at, source.dispatch("lease", {"handle": handle}))
-                deadline = sent_at + lease["validMs"] / 1000
-                confirmed.set()
-                await asyncio.wait([lost], timeout=min(LEASE_INTERVAL, (deadline - monotonic()) / 2))
-            self._loss = lost.result()["reason"]
+            self._loss = await self._source.follow(self._handle, confirmed.set)
         except (CallError, OSError) as error:
             self._loss = f"the lease of the job has ended: {error}"
         finally:
@@ -263,11 +252,6 @@ class Worker:
         what = f"failed in attempt {job.attempts} of job {job.id}" if job else "cannot take jobs for now"
         text = details_of(error) if job and not isinstance(error, CallError) else summary_of(error)
         log.warning("A worker of the queue %r %s: %r", self._args["queue"], what, text.replace("\n    at", " at"))
-
-
-def resolve(future: asyncio.Future) -> None:
-    if not future.done():
-        future.set_result(None)
 
 
 def in_thread(work: Callable[[], object]) -> asyncio.Future:

@@ -18,10 +18,11 @@ from contextlib import suppress
 from queue import SimpleQueue
 from unittest.mock import patch
 
-from corosync_client import CallError, Client
+from corosync_client import CallError, Client, encode, take_message
 from corosync_handles import SessionClient, Settings
 from corosync_sessions import Connection, Session
 from corosync_worker import Worker
+from corosync_writes import WINDOW_BYTES, WINDOW_CALLS
 
 CLUSTER = json.load(sys.stdin)
 PIDS = CLUSTER["pids"]
@@ -30,7 +31,54 @@ SOCKET = os.environ["COROSYNC_SERVICES_SOCKET"]
 LEASE_MS = 120_000
 WAIT = 60  # seconds
 LIMITS = {"lease_ms": LEASE_MS, "timeout": WAIT}
-background = ThreadPoolExecutor().submit
+background = ThreadPoolExecutor(2 * WINDOW_CALLS).submit
+
+
+class Link:
+    """Holds back the requests or the replies of a client's connection for the maps, and then loses it."""
+
+    def __init__(self, client: Client, loses_requests: bool = False) -> None:
+        client.call("map.set", map="m", key="opened", value="1")
+        self.client, self.session, self.requests = client, client._sessions.sessions["maps"], []
+        self.session._silence = lambda _: WAIT
+        self.connection, self.held = self.session.connection, []
+        send, self.receive = self.connection.transport.write, self.connection.data_received
+
+        def write(data: bytes) -> None:
+            frames = bytearray(data)
+            self.requests += [each for each in iter(lambda: take_message(frames), None) if "sequence" in each]
+            loses_requests or send(data)
+
+        self.connection.data_received = self.held.append
+        self.send = send
+        self.connection.flush = lambda: (write(b"".join(self.connection._frames)), self.connection._frames.clear())
+
+    def start(self, call: str, **args):
+        """Returns when the client has queued the write, so that the order is known."""
+        count = len(self.pending())
+        result = background(self.client.call, call, **args)
+        eventually(lambda: len(self.pending()) > count)
+        return result
+
+    def on_loop(self, work):
+        async def run():
+            await asyncio.sleep(0)  # after the writes that are due
+            return work()
+
+        return asyncio.run_coroutine_threadsafe(run(), self.client._sessions.loop).result(WAIT)
+
+    def pending(self) -> list:
+        return self.on_loop(self.session._writes.pending)
+
+    def lose(self) -> None:
+        self.on_loop(self.connection.transport.abort)
+
+
+def eventually(condition) -> None:
+    deadline = time.monotonic() + WAIT
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.002)
 
 
 class Cases(unittest.TestCase):
@@ -268,17 +316,16 @@ class Cases(unittest.TestCase):
         other("lock.acquire", name=[a, b, c])
 
     def test_end_of_lease_drops_pending_writes(self):
-        client, connected = self.connect(), Session.connected
+        client, write = self.connect(), Session.write
         client.call("lock.acquire", name="outage")
 
-        async def outage(session: Session) -> Connection:
-            connection = await connected(session)
+        async def outage(session: Session, *args) -> dict:
             if session.service == "maps":
                 client._sessions.sessions["locks"].confirmed_at -= LEASE_MS / 1000
-            return connection
+            return await write(session, *args)
 
         client.call("map.set", map="m", key="outage", value="1")
-        with patch.object(Session, "connected", outage):
+        with patch.object(Session, "write", outage):
             self.fails("OwnershipLostError", client.call, "map.set", map="m", key="outage", value="2")
         self.assertEqual(client.call("map.increment", map="m", key="outage")["count"], 2)
 
@@ -292,17 +339,17 @@ class Cases(unittest.TestCase):
             SessionClient(settings).close()
 
     def test_close_completes_writes_before_it_releases(self):
-        send, started = Connection.call, threading.Event()
+        send, started = Session._send_writes, threading.Event()
 
-        async def delay(connection: Connection, call: str, *args, **fields) -> dict:
-            if call == "map.set":
-                started.set()
-                await asyncio.sleep(0.3)
-            return await send(connection, call, *args, **fields)
+        def delay(session: Session) -> None:
+            if session.service != "maps" or not session._writes.pending():
+                return send(session)
+            started.set()
+            session._loop.call_later(0.3, send, session)
 
         client, other = self.connect(), self.connect()
         client.call("lock.acquire", name="closed")
-        with patch.object(Connection, "call", delay):
+        with patch.object(Session, "_send_writes", delay):
             background(client.call, "map.set", map="m", key="last", value="1")
             started.wait()
             background(client.close)
@@ -345,6 +392,93 @@ class Cases(unittest.TestCase):
         with patch.object(Connection, "data_received", drop_once):
             self.assertEqual([call("map.increment", map="m", key="once")["count"] for _ in "12"], [1, 2])
         self.assertTrue(dropped)
+
+    def count(self, name: str) -> int:
+        return int(self.connect().call("map.get", map=name, key="k").get("value", 0))
+
+    def test_pipeline_repeats_its_writes_once_and_in_order(self):
+        for loses_requests in (False, True):
+            link, at = Link(self.connect(), loses_requests), {"map": f"in order {loses_requests}", "key": "k"}
+            results = [link.start("map.increment", **at) for _ in range(WINDOW_CALLS + 3)]
+            self.assertEqual(len(link.requests), WINDOW_CALLS)
+            self.assertEqual({each["acknowledged"] for each in link.requests}, {link.requests[0]["sequence"] - 1})
+            eventually(lambda: self.count(at["map"]) == (0 if loses_requests else WINDOW_CALLS))
+            link.lose()
+            self.assertEqual([each.result(WAIT)["count"] for each in results], list(range(1, len(results) + 1)))
+            self.assertEqual(self.count(at["map"]), len(results))
+
+    def test_pipeline_keeps_the_results_that_a_repetition_needs(self):
+        link = Link(self.connect())
+        writes = [[{"key": f"{i} {j} {'k' * 200}", "value": "1"} for j in range(100)] for i in range(20)]
+        results = [link.start("map.transaction", map="results", conditions=[], writes=each) for each in writes]
+        self.assertEqual(len(link.requests), 11)
+        eventually(lambda: self.connect().call("map.has", map="results", key=writes[10][0]["key"])["exists"])
+        link.lose()
+        self.assertEqual([len(each.result(WAIT)["versions"]) for each in results], [100] * 20)
+
+    def test_pipeline_has_a_bound_of_bytes_and_follows_an_overloaded_server(self):
+        for count, value in ((2, bytes(WINDOW_BYTES // 2)), (3, b"1")):
+            link = Link(self.connect(), loses_requests=True)
+            with patch("corosync_sessions.ADVICE", WAIT):
+                link.on_loop(lambda: link.receive(encode({"event": "overloaded", "service": "maps", "window": 3})))
+            results = [link.start("map.set", map="bound", key="k", value=value) for _ in range(4)]
+            self.assertEqual(len(link.requests), count)
+            link.lose()
+            self.assertEqual([each.result(WAIT) for each in results], [{}] * 4)
+
+    def test_pipeline_never_repeats_a_write_that_timed_out_or_was_interrupted(self):
+        link, at = Link(self.connect(), loses_requests=True), {"map": "abandoned", "key": "k"}
+
+        def interrupt(_replies):
+            eventually(lambda: len(link.requests) == 3)
+            raise KeyboardInterrupt
+
+        first = link.start("map.increment", **at)
+        self.assertRaises(socket.timeout, link.client.call, "map.increment", 0.05, by=10, **at)
+        with patch("corosync_handles.next_reply", interrupt):
+            self.assertRaises(KeyboardInterrupt, link.client.call, "map.increment", by=100, **at)
+        self.assertRaisesRegex(TypeError, "cannot be sent", link.client.call, "map.set", value={1}, **at)
+        last = link.start("map.increment", **at)
+        self.assertEqual(len(link.requests), 4)
+        link.lose()
+        self.assertEqual([first.result(WAIT)["count"], last.result(WAIT)["count"], self.count(at["map"])], [1, 2, 2])
+
+    def test_pipeline_sends_a_skipped_write_again_only_if_its_caller_waits(self):
+        link, at = Link(self.connect(), loses_requests=True), {"map": "skipped", "key": "k"}
+        skipped = link.start("map.increment", **at)
+        self.assertRaises(socket.timeout, link.client.call, "map.increment", 0.05, by=10, **at)
+        applied = link.start("map.increment", by=100, **at)
+        # The last request overtakes the others, and the one that timed out arrives late.
+        for request in (link.requests[2], link.requests[1]):
+            link.on_loop(lambda: link.send(encode(request)))
+            eventually(lambda: f'"id":{request["id"]},'.encode() in b"".join(link.held))
+        link.on_loop(lambda: link.receive(b"".join(link.held)))
+        self.assertEqual(applied.result(WAIT)["count"], 100)
+        link.lose()
+        self.assertEqual([skipped.result(WAIT)["count"], self.count(at["map"])], [101, 101])
+
+    def test_pipeline_repeats_a_write_under_a_lock_with_its_mark(self):
+        client, other = self.connect(), self.connect()
+        lock = client.call("lock.acquire", name="repeated")["handle"]
+        mark = client.call("mark", handle=lock, service="maps")["mark"]
+        link = Link(client, loses_requests=True)
+        results = [link.start("map.increment", map="fenced", key="k", mark=mark) for _ in range(3)]
+        other.call("map.mark", kind="lock", name="repeated")
+        link.lose()
+        for each in results:
+            self.fails("OwnershipLostError", each.result, WAIT)
+        self.assertEqual(self.count("fenced"), 0)
+
+    def test_pipeline_repeats_no_write_in_a_new_session(self):
+        link, at = Link(self.connect(label="ended"), loses_requests=True), {"map": "ended", "key": "k"}
+        results = [link.start("map.increment", **at) for _ in range(WINDOW_CALLS + 1)]
+        with Client() as admin:
+            (session,) = (each for each in admin.call("session.list")["sessions"] if each["label"] == "ended")
+            admin.call("session.end", id=session["id"])
+        link.lose()
+        for each in results[:-1]:
+            self.fails("ResultUnknownError", each.result, WAIT)
+        self.assertEqual(results[-1].result(WAIT)["count"], 1)
 
     def test_lost_writes_are_logged_after_a_move(self):
         receive, connections = Connection.data_received, []
@@ -432,14 +566,17 @@ class Cases(unittest.TestCase):
         # All services start on one server, unless a stall has moved some.
         for fault, service in ((signal.SIGSTOP, "events"), (signal.SIGKILL, "maps")):
             pid, seen = server_of(service), []
-            counts = background(lambda: [call("map.increment", map="counts", key=fault.name) for _ in range(50)])
-            while len(seen) < 50:
+            increments = lambda: [call("map.increment", map="counts", key=fault.name)["count"] for _ in range(50)]
+            threads = [background(increments) for _ in range(8)]
+            while len(seen) < 400:
                 changes = call("next", WAIT, handle=watch)["events"]
                 if not seen:
                     os.kill(pid, fault)
                 seen += [int(change["value"]) for change in changes]
-            self.assertEqual(seen, list(range(1, 51)))
-            self.assertEqual([result["count"] for result in counts.result()], seen)
+            self.assertEqual(seen, list(range(1, 401)))
+            counts = [each.result() for each in threads]
+            self.assertEqual(counts, [sorted(each) for each in counts])
+            self.assertEqual(sorted(itertools.chain(*counts)), seen)
             call("renew", handle=lock)
             if fault == signal.SIGSTOP:
                 self.assertEqual(call("next", WAIT, handle=events)["events"][0], {"isGap": True})
