@@ -98,6 +98,7 @@ const TOTEM_READERS = {
   removesDeadDaemons: flag,
   removesSilentHosts: flag,
   removesSlowNodes: flag,
+  removesUnheardNodes: flag,
   delaysReadmission: flag,
   netMtu: whole(SMALLEST_MTU, LARGEST_MTU),
 }

@@ -15,7 +15,15 @@ import { chooseMisconfigurations, type Misconfiguration } from './misconfigurati
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import { Prng } from './prng.js'
 import { chooseRings, faultsOfOneRing, RINGS, type RingsPlan, ringsUpMs } from './rings-plan.js'
-import { SICK_DEFAULT_TIMER_RUNS, SICK_KNET_RUNS, SICK_SIZES, SICK_TOKEN_MS, withSickNodes } from './sick-plan.js'
+import {
+  SICK_AUTO_RUNS,
+  SICK_AUTO_TOKEN_MS,
+  SICK_DEFAULT_TIMER_RUNS,
+  SICK_KNET_RUNS,
+  SICK_SIZES,
+  SICK_TOKEN_MS,
+  withSickNodes,
+} from './sick-plan.js'
 import type { SimNodeConfig } from './sim-node.js'
 import type { FloodPlan } from './workload/flood.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
@@ -119,7 +127,7 @@ export interface Scenario {
   readonly misconfigured?: readonly Misconfiguration[]
   /** Hosts whose nodes send no probes, answer none and offer neither forwarding nor the fast path, like C daemons. */
   readonly passive?: readonly number[]
-  /** Hosts on which `removesSlowNodes` is off, whatever `totem` says. */
+  /** Hosts on which `removesSlowNodes` and `removesUnheardNodes` are off, whatever `totem` says. */
   readonly keepSlowNodes?: readonly number[]
   /** The wire generation of all nodes. Defaults to 3.x. */
   readonly wire?: LegacyName
@@ -227,8 +235,10 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
   }
   if (!options.sick) return generate(seed, options, SHORT_TIMERS)
   const transport = options.transport ?? (new Prng(seed, 'transport').chance(SICK_KNET_RUNS) ? 'knet' : 'udpu')
-  const healthy = generate(seed, { ...options, transport, faults: [] }, timersOf(SICK_TOKEN_MS))
-  return withSickNodes(healthy, options.removesSlowNodes ?? false)
+  const isAuto = options.removesSlowNodes === true && new Prng(seed, 'auto').chance(SICK_AUTO_RUNS)
+  const timers = timersOf(isAuto ? SICK_AUTO_TOKEN_MS : SICK_TOKEN_MS)
+  const healthy = generate(seed, { ...options, transport, faults: [] }, timers)
+  return withSickNodes(healthy, isAuto ? 'auto' : options.removesSlowNodes ? 'yes' : 'no')
 }
 
 function generate(seed: number, options: ScenarioOptions, usualTimers: TotemParameters): Scenario {
@@ -542,6 +552,7 @@ const PASSIVE = {
   delaysReadmission: false,
   repeatsEarly: false,
   removesSlowNodes: false,
+  removesUnheardNodes: false,
   usesDeathNotices: false,
   removesDeadDaemons: false,
   removesSilentHosts: false,
@@ -558,7 +569,7 @@ export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeC
     totem: {
       ...scenario.totem,
       ...(scenario.passive?.includes(host) ? PASSIVE : {}),
-      ...(scenario.keepSlowNodes?.includes(host) ? { removesSlowNodes: false } : {}),
+      ...(scenario.keepSlowNodes?.includes(host) ? { removesSlowNodes: false, removesUnheardNodes: false } : {}),
       ...different?.totem,
     },
   }

@@ -12,6 +12,9 @@ export const SICK_SIZES = Object.entries({ 2: 4, 3: 35, 4: 5, 5: 5, 7: 1 }).flat
 )
 /** The token timeout of most runs. It is short, but leaves room for an early removal. */
 export const SICK_TOKEN_MS = 1000
+/** The share of the runs with `remove_slow_nodes` in which it is `auto`, and their token timeout. */
+export const SICK_AUTO_RUNS = 0.2
+export const SICK_AUTO_TOKEN_MS = 4000
 /** With fewer idle rotations, the token would be held during RECOVERY. */
 const IDLE_ROTATIONS = 4
 /** The shares of runs with knet, and with the default timers. Both cost several times as much as the others. */
@@ -47,8 +50,9 @@ const SICKNESSES = {
     directions(prng, host, prng.pick(others)).map(([from, to]) => ({ atMs, fault: { kind: 'cut', from, to, forMs } })),
 } satisfies Record<string, Sickness>
 
-/** `removesSlowNodes` sets the key on all nodes in most runs, and on some nodes in the others. */
-export function withSickNodes(scenario: Scenario, removesSlowNodes: boolean): Scenario {
+/** `setting` is `totem.remove_slow_nodes`, on all nodes in most runs, and on some nodes in the others. */
+export function withSickNodes(scenario: Scenario, setting: 'yes' | 'auto' | 'no'): Scenario {
+  const removesSlowNodes = setting === 'yes'
   const prng = new Prng(scenario.seed, 'sick nodes')
   const { passive, ...rest } = scenario
   const { nodeIds, knet, workload } = scenario
@@ -60,6 +64,7 @@ export function withSickNodes(scenario: Scenario, removesSlowNodes: boolean): Sc
     repeatsEarly: true,
     delaysReadmission: true,
     removesSlowNodes,
+    removesUnheardNodes: setting === 'auto',
   }
   const links = knet === undefined ? [0] : knet.priorities.map((_, link) => link)
   const sinceMs = (knet === undefined ? 0 : linksUpMs(totem)) + prng.between(500, 1200)
@@ -69,7 +74,7 @@ export function withSickNodes(scenario: Scenario, removesSlowNodes: boolean): Sc
   return {
     ...rest,
     ...(passive !== undefined && prng.chance(0.4) ? { passive } : {}),
-    ...(removesSlowNodes && prng.chance(0.12) ? { keepSlowNodes: someOf(prng, hosts) } : {}),
+    ...(setting !== 'no' && prng.chance(0.12) ? { keepSlowNodes: someOf(prng, hosts) } : {}),
     totem,
     startMs: scenario.startMs.map(ms => ms % totem.joinMs),
     faults,

@@ -175,8 +175,8 @@ export interface BrokenWay {
   readonly to: Processor
 }
 
-/** The bits of `JoinNotes.features`: the probation of failed nodes, and `remove_slow_nodes`. */
-export const Feature = { probation: 1, slowNodes: 2, tokenParking: 4 } as const
+/** The bits of `JoinNotes.features`. `slowNodes` is `remove_slow_nodes: yes`, and `unheardNodes` is `auto`. */
+export const Feature = { probation: 1, slowNodes: 2, tokenParking: 4, unheardNodes: 8 } as const
 
 /** Extra data that this engine appends to joins on the 3.x wire. It refers to processors in the join's proc list. */
 export interface JoinNotes {

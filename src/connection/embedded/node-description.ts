@@ -39,10 +39,11 @@ export interface NodeDescription {
    * nodes the same value.
    */
   readonly continueAfterMs?: number
+  // Figures: AUTO_UNHEARD_MS
   /**
    * Sets `totem.remove_slow_nodes`: a majority usually continues without a stalled node within a second. That node
-   * keeps its locks for a lease, but its groups and channels miss messages. Give all nodes the same value. Default:
-   * false.
+   * keeps its locks for a lease, but its groups and channels miss messages. Give all nodes the same value. By
+   * default, a large cluster does so only after a silence of 3.3 s, and not at all if you set a timeout.
    */
   readonly removeSlowNodes?: boolean
   /**
@@ -110,8 +111,13 @@ function timers({ token, continueAfterMs, totem }: NodeDescription): Record<stri
   return { token: tokenMs, token_coefficient: 0, consensus: continueAfterMs - tokenMs }
 }
 
-function slowNodeRemoval({ removeSlowNodes, totem }: NodeDescription): Record<string, string> {
-  if (removeSlowNodes === undefined) return {}
+function slowNodeRemoval({ removeSlowNodes, token, continueAfterMs, totem }: NodeDescription): Record<string, string> {
+  if (removeSlowNodes === undefined) {
+    // An explicit timeout also says how long a node may be silent. The older wires cannot remove a node early.
+    const given = [token, continueAfterMs, totem?.token, totem?.token_coefficient, totem?.consensus]
+    const isDefault = given.every(value => value === undefined || value === null) && `${totem?.wire ?? 3}` === '3'
+    return isDefault ? { remove_slow_nodes: 'auto' } : {}
+  }
   if (totem?.remove_slow_nodes !== undefined) {
     throw new ClusterError(CsError.INVALID_PARAM, 'removeSlowNodes sets totem.remove_slow_nodes: omit that key')
   }

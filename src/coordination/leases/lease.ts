@@ -9,8 +9,8 @@ import { NoQuorumError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
 import {
   DEFAULT_RING_CHANGE_MS,
-  readRemovesSlowNodes,
   readRingChangeMs,
+  readSlowNodeRemoval,
 } from '../../connection/core/ring-change-time.js'
 import { LOOP_STALL_MS, type Timer, type Timers } from '../../connection/core/timers.js'
 
@@ -40,7 +40,7 @@ export class LeaseLength {
   #ms = SLACK_MS
   #readAt = Number.NEGATIVE_INFINITY
   #isGiven = false
-  #coversRemovals = false
+  #removal: 'yes' | 'auto' | 'no' = 'no'
   /** The lease duration before it was last shortened, and the time until which a holder may still rely on it. */
   #former = { ms: 0, until: 0 }
 
@@ -67,7 +67,12 @@ export class LeaseLength {
   /** True if ownership outlasts a ring without a majority, because this node may only have been removed as slow. */
   get coversRemovals(): boolean {
     this.#refresh()
-    return this.#coversRemovals
+    return this.#removal !== 'no'
+  }
+
+  /** True if a holder in a minority gives up early, so that it has as long to stop as without the removal. */
+  get keepsTimeToStop(): boolean {
+    return this.#removal === 'auto'
   }
 
   /** A failed read is repeated after a tick. */
@@ -88,11 +93,8 @@ export class LeaseLength {
   async read(): Promise<number> {
     this.#readAt = this.#cluster.context.timers.now()
     this.#isGiven = false
-    const [changeMs, removes] = await Promise.all([
-      readRingChangeMs(this.#cluster),
-      readRemovesSlowNodes(this.#cluster),
-    ])
-    this.#coversRemovals = removes
+    const [changeMs, removal] = await Promise.all([readRingChangeMs(this.#cluster), readSlowNodeRemoval(this.#cluster)])
+    this.#removal = removal
     const before = this.#ms
     const now = this.#cluster.context.timers.now()
     if (changeMs !== undefined || before === SLACK_MS) this.#ms = (changeMs ?? DEFAULT_RING_CHANGE_MS) + SLACK_MS
@@ -156,7 +158,9 @@ export class Lease {
 
   /** When the lease ends, on the monotonic clock. */
   get end(): number {
-    return this.#confirmedAt + this.#length.ms
+    // rule: minority-leaves-time-to-stop
+    const endsEarly = this.#length.keepsTimeToStop && this.#holder.removal?.() === 'in minority'
+    return this.#confirmedAt + this.#length.ms - (endsEarly ? LEASE_REST_MS : 0)
   }
 
   /**

@@ -1,6 +1,7 @@
 // Computes derived values: token timers, heartbeat timeout and frame size (spec: config 11, totem 4.14 and 6.3). Also
 // runs the checks of 12.1 step 13, in the same order as the C engine.
 
+import { removesUnheardNodes } from '../../base/unheard-nodes.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import { schemaOf } from './keys.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
@@ -40,6 +41,7 @@ export interface TotemTimers {
   readonly removesDeadDaemons: boolean
   readonly removesSilentHosts: boolean
   readonly removesSlowNodes: boolean
+  readonly removesUnheardNodes: boolean
 }
 
 const U32_MAX = 0xffffffff
@@ -68,6 +70,8 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
   const tokenTimeoutMs = bounded(nodes > 2 ? base + (nodes - 2) * coefficient : base)
   const retransmits = number('token_retransmits_before_loss_const')
   const tokenRetransmitMs = given('token_retransmit') ?? Math.trunc(tokenTimeoutMs / (retransmits + 0.2))
+  // The C engine computes the default consensus timeout in single-precision floating point.
+  const consensusMs = given('consensus') ?? bounded(Math.trunc(Math.fround(1.2 * tokenTimeoutMs)))
   return {
     tokenTimeoutMs,
     tokenWarningPercent: number('token_warning'),
@@ -76,8 +80,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     holdMs: given('hold') ?? Math.max(0, Math.trunc(tokenRetransmitMs * 0.8 - 10)),
     joinMs: number('join'),
     sendJoinMs: number('send_join'),
-    // The C engine computes the default consensus timeout in single-precision floating point.
-    consensusMs: given('consensus') ?? bounded(Math.trunc(Math.fround(1.2 * tokenTimeoutMs))),
+    consensusMs,
     mergeMs: number('merge'),
     downcheckMs: number('downcheck'),
     failRecvConst: number('fail_recv_const'),
@@ -97,6 +100,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     removesDeadDaemons: yes('remove_dead_daemons'),
     removesSilentHosts: yes('remove_silent_hosts'),
     removesSlowNodes: yes('remove_slow_nodes'),
+    removesUnheardNodes: removesUnheardNodes(settings.text('totem.remove_slow_nodes'), tokenTimeoutMs + consensusMs),
   }
 }
 
@@ -170,13 +174,12 @@ export function warnAboutHeartbeat(settings: Settings, timers: TotemTimers): voi
   )
 }
 
-const SLOW_NODES_WARNING =
-  'totem.remove_slow_nodes removes a node that pauses for 0.3 s. Do not use it with Pacemaker, DLM, sbd or Proxmox, ' +
-  'which would fence that host.'
-
 export function warnAboutSlowNodes(settings: Settings, timers: TotemTimers): void {
-  if (timers.removesSlowNodes)
-    settings.warn(SLOW_NODES_WARNING, 'totem.remove_slow_nodes', { isForResourceManagers: true })
+  if (!timers.removesSlowNodes && !timers.removesUnheardNodes) return
+  const warning =
+    `totem.remove_slow_nodes removes a node that pauses for ${timers.removesSlowNodes ? 0.3 : 3.3} s. ` +
+    'Do not use it with Pacemaker, DLM, sbd or Proxmox, which would fence that host.'
+  settings.warn(warning, 'totem.remove_slow_nodes', { isForResourceManagers: true })
 }
 
 /** Returns the netmtu. `isLocal` means that the ring uses loopback addresses, so all its nodes are on this host. */
@@ -239,6 +242,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     removesDeadDaemons: timers.removesDeadDaemons,
     removesSilentHosts: timers.removesSilentHosts,
     removesSlowNodes: timers.removesSlowNodes,
+    removesUnheardNodes: timers.removesUnheardNodes,
     netMtu,
   }
 }
@@ -306,7 +310,7 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
   settings.note('totem.fast_path', timers.usesFastPath ? 'yes' : 'no')
   settings.note('totem.ring_forwarding', timers.ringForwarding)
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
-  settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : 'no')
+  settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : timers.removesUnheardNodes ? 'auto' : 'no')
   u32('knet_pmtud_interval', settings.number('totem.knet_pmtud_interval'))
   u32('knet_mtu', settings.number('totem.knet_mtu'))
   u32('knet_compression_threshold', settings.number('totem.knet_compression_threshold'))

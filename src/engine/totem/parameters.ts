@@ -53,6 +53,8 @@ export interface TotemParameters {
   readonly removesSilentHosts: boolean
   /** If true on all members, a majority removes a node that stalls the ring. */
   readonly removesSlowNodes: boolean
+  /** If true on all members, a majority removes such a node only after seconds of silence. It excludes the former. */
+  readonly removesUnheardNodes: boolean
   /**
    * If true on all members, a failed node must answer steadily before it is readmitted (see membership/readmission.ts).
    */
@@ -88,6 +90,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   removesDeadDaemons: false,
   removesSilentHosts: false,
   removesSlowNodes: false,
+  removesUnheardNodes: false,
   delaysReadmission: false,
   netMtu: 1500,
 }

@@ -254,7 +254,7 @@ export class SingleRing {
    */
   setParameters(now: number, parameters: TotemParameters): void {
     this.#timers.now = now
-    const { netMtu, heartbeatMs, removesSlowNodes } = this.#timers.parameters
+    const { netMtu, heartbeatMs, removesSlowNodes, removesUnheardNodes } = this.#timers.parameters
     this.#timers.parameters = { ...parameters, netMtu, heartbeatMs }
     this.#ordering.setLimits(parameters)
     if (!this.#running) return
@@ -264,8 +264,9 @@ export class SingleRing {
     // the old rate would look like a pause.
     this.#membership.restartPauses()
     // The other members learn the setting from this node's joins.
-    if (parameters.removesSlowNodes !== removesSlowNodes && this.#wire.behaviour.hasNotes)
-      this.#membership.enterGather('settingChanged')
+    const hasChanged =
+      parameters.removesSlowNodes !== removesSlowNodes || parameters.removesUnheardNodes !== removesUnheardNodes
+    if (hasChanged && this.#wire.behaviour.hasNotes) this.#membership.enterGather('settingChanged')
   }
 
   /** Whether another ring has kept this node out within the last membership round. */

@@ -27,7 +27,8 @@ export class SlowRemovalChecker {
     const { nodeIds, totem } = this.#scenario
     const members = view?.ring.members ?? []
     const what = `removes {${slow.join(' ')}} as slow from {${members.join(' ')}}`
-    const unset = members.find(id => !configurationOf(this.#scenario, nodeIds.indexOf(id)).totem.removesSlowNodes)
+    const setting = totem.removesUnheardNodes ? 'removesUnheardNodes' : 'removesSlowNodes'
+    const unset = members.find(id => !configurationOf(this.#scenario, nodeIds.indexOf(id)).totem[setting])
     if (unset !== undefined) return `${what}, although node ${unset} lacks the setting`
     const size = Math.max(0, ...[...views.keys()].map(ring => ring.members.length))
     // Nodes that are joining count too. The reports of a node may arrive a while after it has stopped.

@@ -18,6 +18,18 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],
     'that is sending bulk data over a slow': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
   }),
+  ...caughtIn('sim/unheard-nodes', {
+    'pauses for 3 s': [['a short silence counts', set('auto-tolerates-short-silence', 'pausesMs')]],
+    'on a busy host too': [['each gap restarts the silence', set('auto-outlasts-own-gaps', 'false')]],
+    'returns at once': [['it is kept out as slow', set('unheard-node-returns-at-once', 'false')]],
+  }),
+  ...caughtIn('integration/coordination/leases/large-cluster', {
+    'pauses the writes': [
+      ['only the representative knows the setting', set('representative-confirms-setting', 'false')],
+    ],
+    'keeps its lock': [['a removal ends the ownership', set('auto-covers-removals', "'no'")]],
+    'has as long to stop': [['the lease runs to its end', set('minority-leaves-time-to-stop', 'false')]],
+  }),
   ...caughtIn('unit/engine/totem/membership/connectivity', {
     'sends joins with the next ring sequence': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
   }),

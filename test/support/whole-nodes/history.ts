@@ -2,6 +2,7 @@
 // Each seed draws its own settings and a few kinds of faults (swarm testing), within the conditions of the guarantees
 // in docs/choosing.md. In: a seed. Out: counts. Throws an AssertionError when a guarantee is broken.
 
+import { removesUnheardNodes } from '../../../src/base/unheard-nodes.js'
 import { FEATURE_LEVEL, LOWEST_RUNNING_LEVEL } from '../../../src/replication/consensus/feature-rules.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { testSetup } from '../../../src/testing/test-node.js'
@@ -28,6 +29,8 @@ const RECOVERIES = 0.25
 const TARGETED = 0.3
 /** The share of the others in which a service fails over. */
 const FAILOVER = 0.1
+/** The share of those with `remove_slow_nodes` and long timeouts in which its value is `auto`. */
+const AUTO_REMOVALS = 0.4
 /** The default of `totem.token_coefficient`. */
 const TOKEN_PER_NODE_MS = 650
 /** The time in which a slow link carries a large state to all other nodes. */
@@ -94,7 +97,9 @@ export class WholeNodeHistory {
     const hasFailover = !hasSessions && !isTargeted && focus.faults === undefined && standby.chance(FAILOVER)
     const wanted = hasFailover ? focusOnFailover(standby, focus) : focus
     const drawn = isTargeted ? drawTargetedSetup(aim, focus) : drawSetup(prng, hasSessions, wanted)
-    const setup = { ...drawn, ...focus }
+    const mayBeAuto =
+      isUnfocused && drawn.removesSlowNodes === true && removesUnheardNodes('auto', 2.2 * drawn.tokenMs!)
+    const setup = { ...drawn, isRemovalAuto: mayBeAuto && new Prng(seed, 'auto').chance(AUTO_REMOVALS), ...focus }
     this.#history = hasSessions ? new SessionHistory(seed, tell, setup) : new SharingHistory(seed, tell, setup)
   }
 
@@ -122,7 +127,8 @@ function drawDefaultSetup(prng: Prng, focus: Focus): Focus {
     : ['addDirectory', 'addDirectory', 'stopAll', 'stopAll', 'closeAll']
   return {
     ...{ kind: 'embedded', nodes, voters: nodes, services, isDurable, hasWrongClocks: false, isAgreedOnly: false },
-    ...{ changesVoters: false, removesSlowNodes: totem.removesSlowNodes, tokenMs: totem.tokenTimeoutMs },
+    ...{ changesVoters: false, tokenMs: totem.tokenTimeoutMs },
+    ...{ removesSlowNodes: totem.removesUnheardNodes, isRemovalAuto: totem.removesUnheardNodes },
     engine: {
       ...{ ...drawn, directories, usesFastPath, triggers, faultsMax: 8, heldLevel: undefined, largeState: undefined },
       ...focus.engineFocus,

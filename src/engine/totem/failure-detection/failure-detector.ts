@@ -109,7 +109,7 @@ export class FailureDetector {
   /** Restarts the probe timer, because there may be nodes to monitor again. */
   resume(): void {
     const { timers } = this.#environment
-    if ((this.#signs !== undefined || this.stalls.isActive) && !timers.isRunning(RingTimer.probe))
+    if ((this.#signs !== undefined || this.stalls.needsProbes) && !timers.isRunning(RingTimer.probe))
       timers.startIn(RingTimer.probe, PROBE_MS)
   }
 
@@ -202,18 +202,18 @@ export class FailureDetector {
     if (!this.#cooperates) return
     // Probe back any member that probes this node, because it treats missing probes as evidence of failure.
     const watched = this.#watched().filter(
-      processor => this.#isEnabled || this.stalls.isActive || this.#peers.get(processor)?.watches,
+      processor => this.#isEnabled || this.stalls.needsProbes || this.#peers.get(processor)?.watches,
     )
     if (state === 'operational') {
       if (watched.length === 0) return
       for (const processor of watched) messages.sendProbe(ring, processor, Probe.routine)
       this.examineNeighbours()
-      if (this.stalls.isActive && timers.now - this.#lastVisit < PROBE_MISSED_MS)
+      if (this.stalls.needsProbes && timers.now - this.#lastVisit < PROBE_MISSED_MS)
         this.stalls.measured(Math.max(this.#samples.rotationMs, this.#samples.currentRotationMs))
     }
     timers.startIn(RingTimer.probe, PROBE_MS)
     if (!timers.isRunning(RingTimer.examine)) this.examine()
-    if (this.stalls.isActive) this.#gaps.examine(timers.now)
+    if (this.stalls.needsProbes) this.#gaps.examine(timers.now)
   }
 
   /** Handles the 'examine' timer: re-evaluates the suspects. */
@@ -350,7 +350,7 @@ export class FailureDetector {
   examineNeighbours(): void {
     const { timers } = this.#environment
     const { state, ring, messages } = this.#membership
-    if (!this.stalls.isActive || state !== 'operational') return
+    if (!this.stalls.needsProbes || state !== 'operational') return
     const probedAt = Math.min(...this.#watched().map(neighbour => this.#peer(neighbour).probedAt))
     const missedAt = Math.max(probedAt, this.#lastVisit) + PROBE_MISSED_MS
     if (timers.now < missedAt) timers.start(RingTimer.probeMissed, missedAt)
@@ -365,8 +365,8 @@ export class FailureDetector {
   }
 
   get #cooperates(): boolean {
-    const { usesDeathNotices, removesSlowNodes } = this.#environment.timers.parameters
-    return this.#isEnabled || usesDeathNotices || removesSlowNodes
+    const { usesDeathNotices, removesSlowNodes, removesUnheardNodes } = this.#environment.timers.parameters
+    return this.#isEnabled || usesDeathNotices || removesSlowNodes || removesUnheardNodes
   }
 
   /** The transport's liveness information, or undefined if both detectors are disabled. */
@@ -385,7 +385,7 @@ export class FailureDetector {
     return neighboursOf(
       self,
       membership.members,
-      member => this.stalls.isActive || this.#peers.get(member)?.watches === true,
+      member => this.stalls.needsProbes || this.#peers.get(member)?.watches === true,
     )
   }
 

@@ -2,6 +2,8 @@
 // probes find a silent neighbour and request the token. While the token is late, every node acts as a relay: its probes
 // go to all others, and report which nodes it does not hear. In: token visits, such reports and the 'stall' timer. Out:
 // this node's reports, and verdicts. It works in every state, because a node can also freeze while a ring is forming.
+//
+// With `auto`, only seconds of silence count. That needs no probes and few reports, and a healthy ring sends none.
 
 import { Feature, Probe, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
@@ -42,6 +44,14 @@ const BALANCE_KEPT_MS = 5000
 /** A cut must be reported this many times in a row. When an outage ends, the last reports look like a cut. */
 const CUT_REPORTS = 3
 
+// The times of `auto`. They do not follow the rotation: a node reports long before it could count as unheard.
+const AUTO_LATE_MS = 500
+const AUTO_REPORT_MS = 100
+/** With the new ring and the election after it, writes pause for about as long as the timeouts of three nodes. */
+export const AUTO_UNHEARD_MS = 3300
+/** A node reports a peer as unheard only if it has listened without a gap for this many report intervals. */
+const AUTO_ATTENTIVE_REPORTS = 3
+
 interface Stall {
   /** When each peer became a member or candidate in this stall. */
   readonly expectedSince: Map<Processor, number>
@@ -65,11 +75,13 @@ interface Peer {
 }
 
 export class SlowNodes {
-  /** True if every member of the installed ring has the setting. */
-  isActive = false
   readonly #environment: RingEnvironment
   readonly #membership: Membership
   readonly #peers = new Map<Processor, Peer>()
+  /** True if every member of the installed ring has this node's setting. */
+  #isActive = false
+  /** True until this node, as the representative of a new ring, has told the others so. */
+  #mustConfirm = false
   #rotationMs = 0
   /** The number of reports that this node has sent. */
   #reportNumber = 0
@@ -87,9 +99,15 @@ export class SlowNodes {
     this.#membership = membership
   }
 
+  /** True if the detector must probe the neighbours, and look for dropped messages. */
+  get needsProbes(): boolean {
+    return this.#isActive && !this.#isAuto
+  }
+
   /** Updates the rotation time. An idle ring measures 0, and keeps the last value. */
   measured(rotationMs: number): void {
-    if (rotationMs > 0) this.#rotationMs = rotationMs
+    if (this.#isAuto) this.#rotationMs = 0
+    else if (rotationMs > 0) this.#rotationMs = rotationMs
   }
 
   ringInstalled(): void {
@@ -107,16 +125,25 @@ export class SlowNodes {
     for (const processor of this.#peers.keys()) if (!members.includes(processor)) this.#peers.delete(processor)
     this.#stoppedAt = undefined
     timers.cancel(RingTimer.stall)
-    const without = features.without(members, Feature.slowNodes)
-    this.isActive = features.allHave(members, Feature.slowNodes)
-    if (without.length > 0 && !without.includes(self))
+    const without = features.without(members, this.#feature)
+    this.#isActive = features.allHave(members, this.#feature)
+    // Only the representative is sure to have all joins. If it fell silent, no other member might start the reports.
+    // rule: representative-confirms-setting
+    this.#mustConfirm = this.#isAuto && membership.isRepresentative
+    if (!this.#isAuto && without.length > 0 && !without.includes(self))
       event({ kind: 'slowNodesUnsupported', nodeIds: membership.nodeIds(without) })
   }
 
   /** Called at the end of a token visit. `isHeld` is true if the ring is idle. */
   tokenPassed(isHeld: boolean): void {
-    if (!this.isActive) return
+    if (!this.#isActive) return
     const { now, parameters } = this.#environment.timers
+    const membership = this.#membership
+    // Once the token has returned to the representative, all members have installed the ring.
+    if (this.#mustConfirm && membership.state === 'operational' && membership.isInstalledByAll) {
+      this.#mustConfirm = false
+      this.#sendEmptyReport()
+    }
     this.#stall = undefined
     this.#expectToken(isHeld ? now + parameters.holdMs : now)
   }
@@ -124,7 +151,7 @@ export class SlowNodes {
   /** Called when any member asks for a held token. */
   tokenRequested(): void {
     const { now } = this.#environment.timers
-    if (this.isActive && this.#dueAt > now) this.#expectToken(now)
+    if (this.#isActive && this.#dueAt > now) this.#expectToken(now)
   }
 
   gatherEntered(): void {
@@ -140,7 +167,7 @@ export class SlowNodes {
     const { timers, stats } = this.#environment
     const membership = this.#membership
     const end = stats.token_last_received + timers.roundMs
-    if (!this.isActive || timers.now >= end) return false
+    if (!this.#isActive || timers.now >= end) return false
     const responsive = membership.responsiveCandidates()
     if (membership.members.every(member => !membership.expects(member) || responsive.includes(member))) return false
     timers.start(RingTimer.consensus, end)
@@ -150,8 +177,8 @@ export class SlowNodes {
   /** Called for a report from this ring. It shows that all members have the setting, even one whose joins were lost. */
   confirm(): void {
     const { features, members, isInstalled } = this.#membership
-    if (this.isActive || !isInstalled || features.without(members, Feature.slowNodes).length > 0) return
-    this.isActive = true
+    if (this.#isActive || !isInstalled || features.without(members, this.#feature).length > 0) return
+    this.#isActive = true
     this.#stall = undefined
     this.#expectToken(this.#environment.timers.now)
   }
@@ -159,7 +186,7 @@ export class SlowNodes {
   reportCame(sender: Processor, [number = 0, ...values]: readonly number[]): void {
     const { now } = this.#environment.timers
     const peer = this.#peer(sender)
-    const lost = Math.max(0, Math.min(GAP_REPORTS_MAX, number - peer.reportNumber - 1))
+    const lost = this.#isAuto ? 0 : Math.max(0, Math.min(GAP_REPORTS_MAX, number - peer.reportNumber - 1))
     // rule: lost-reports-add-up
     peer.lossBalance = Math.max(0, Math.min(2 * LOSSY_BALANCE, lossBalanceOf(peer, now) + lost - 1))
     peer.reportNumber = number
@@ -180,13 +207,20 @@ export class SlowNodes {
     const membership = this.#membership
     const { messages, ring } = membership
     const nodes = membership.candidates()
-    timers.startIn(RingTimer.stall, reportIntervalMs(nodes.length))
-    if (!nodes.includes(self) || membership.features.without(nodes, Feature.slowNodes).length > 0) return
+    timers.startIn(RingTimer.stall, this.#intervalMs(nodes))
+    if (!nodes.includes(self) || membership.features.without(nodes, this.#feature).length > 0) return
     if (this.#stall === undefined) {
       const expectedSince = new Map(membership.members.map(member => [member, this.#dueAt]))
       this.#stall = { expectedSince, cut: '', cutReports: 0, isLogged: false, majorityAt: this.#dueAt }
       // The request for the token may have come from a member that is cut from the representative.
       if (membership.state === 'operational') messages.sendHoldCancel(ring)
+    }
+    // A busy host often stalls for a second, and a full exchange of reports would only prolong that.
+    if (this.#isAuto && timers.now < this.#dueAt + AUTO_UNHEARD_MS - AUTO_LATE_MS) {
+      this.#stall.majorityAt = timers.now
+      this.#sendEmptyReport()
+      timers.startIn(RingTimer.stall, AUTO_LATE_MS)
+      return
     }
     doubt.checkSocket(timers.now)
     membership.majority.noteSize(nodes.length)
@@ -210,20 +244,37 @@ export class SlowNodes {
     this.#abstainsUntil = Math.max(this.#abstainsUntil, now + Math.min(2 * gapMs, parameters.tokenTimeoutMs / 2))
   }
 
+  #sendEmptyReport(): void {
+    const { messages, ring } = this.#membership
+    messages.multicastProbe(ring, Probe.stallReport, [++this.#reportNumber])
+  }
+
   #expectToken(dueAt: number): void {
     this.#dueAt = dueAt
     this.#environment.timers.start(RingTimer.stall, dueAt + this.#lateMs)
   }
 
   get #lateMs(): number {
-    return LATE_MS + 1.5 * this.#rotationMs
+    return this.#isAuto ? AUTO_LATE_MS : LATE_MS + 1.5 * this.#rotationMs
+  }
+
+  #intervalMs(nodes: readonly Processor[]): number {
+    return Math.max(reportIntervalMs(nodes.length), this.#isAuto ? AUTO_REPORT_MS : 0)
+  }
+
+  get #isAuto(): boolean {
+    return this.#environment.timers.parameters.removesUnheardNodes
+  }
+
+  get #feature(): number {
+    return this.#isAuto ? Feature.unheardNodes : Feature.slowNodes
   }
 
   /** Returns the valid reports, with a new one of this node. */
   #collect({ expectedSince }: Stall, nodes: readonly Processor[]): Reports {
     const { timers, doubt, lower, wire, self } = this.#environment
     const { now } = timers
-    const intervalMs = reportIntervalMs(nodes.length)
+    const intervalMs = this.#intervalMs(nodes)
     // rule: slow-limit-follows-network
     const networkMs = REPORT_ROTATIONS * this.#rotationMs
     const quietMs = Math.max(QUIET_MS, 2 * intervalMs) + networkMs
@@ -236,13 +287,18 @@ export class SlowNodes {
     }
     // A node that pauses allows the others the same, so that none is removed if all are slow.
     // rule: slow-node-tolerates-pauses
-    const toleratedMs = quietMs + 2 * doubt.recentPauseMs(now)
+    const pausesMs = quietMs + 2 * doubt.recentPauseMs(now)
+    // rule: auto-tolerates-short-silence
+    const toleratedMs = Math.max(pausesMs, this.#isAuto ? AUTO_UNHEARD_MS : 0)
     const unheardMs = Math.max(toleratedMs, quietMs + UNHEARD_MS - QUIET_MS)
+    // A busy host never listens for seconds without a gap, but a running peer would have been heard since the last one.
+    // rule: auto-outlasts-own-gaps
+    const hasListened = this.#isAuto && doubt.attentiveMs(now) >= AUTO_ATTENTIVE_REPORTS * intervalMs
     for (const node of nodes.filter(other => !reports.has(other))) {
       const peer = this.#peer(node)
       const since = Math.max(peer.reportAt, expectedSince.get(node) as number)
       const heardAt = Math.max(since, lower.signs?.heardAt(wire.nodeIdOf(node), 'exceptPings') ?? since)
-      const silentMs = Math.min(now - heardAt, doubt.attentiveMs(now))
+      const silentMs = hasListened ? now - heardAt : Math.min(now - heardAt, doubt.attentiveMs(now))
       // A reply on a spare link shows that only one link has failed.
       if (now - since >= quietMs) lower.signs?.ping?.(wire.nodeIdOf(node))
       if (silentMs >= unheardMs) own.set(node, PeerState.unheard)
@@ -304,7 +360,7 @@ export class SlowNodes {
     }
     stall.cutReports = stall.cut === excluded.join() ? stall.cutReports + 1 : 1
     stall.cut = excluded.join()
-    const needed = CUT_REPORTS + Math.floor(this.#rotationMs / reportIntervalMs(nodes.length))
+    const needed = CUT_REPORTS + Math.floor(this.#rotationMs / this.#intervalMs(nodes))
     // Only one node decides, or both ends of the cut could be removed.
     return connected[0] === self && stall.cutReports >= needed ? excluded : []
   }

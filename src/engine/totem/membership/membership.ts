@@ -198,6 +198,11 @@ export class Membership {
     return sameRingId(this.ring, this.#oldRing)
   }
 
+  /** True once the token has returned since the installation. */
+  get isInstalledByAll(): boolean {
+    return this.#outsiders.isInstalledByAll
+  }
+
   /** Whether this node id is a member of the ring whose token is circulating. */
   hasMember(nodeId: number): boolean {
     return (this.#state === 'recovery' ? this.#newMemberIds : this.#memberIds).includes(nodeId)
@@ -900,8 +905,11 @@ export class Membership {
       // A candidate that was running, and only disagreed, has not failed.
       const timedOut = this.#sets.failed.has(processor) && (left.includes(processor) || !heard.includes(processor))
       const cause = this.#restarts.has(processor) ? 'restarted' : this.evidence.get(processor)
+      // A removal for a long silence only replaces the timeouts, so the node returns as soon as after those.
+      // rule: unheard-node-returns-at-once
+      const isEarlyTimeout = cause === 'slow' && this.#environment.timers.parameters.removesUnheardNodes
       if ((timedOut || cause !== undefined) && !this.#announcedLeave.has(processor))
-        failures.set(processor, cause ?? 'timeout')
+        failures.set(processor, cause === undefined || isEarlyTimeout ? 'timeout' : cause)
     }
     return failures
   }

@@ -70,6 +70,10 @@ export class Outsiders {
     }
   }
 
+  get isInstalledByAll(): boolean {
+    return this.#installedByAll
+  }
+
   /** Called when a token of the installed ring arrives. */
   tokenReceived(): void {
     this.#installedByAll = true

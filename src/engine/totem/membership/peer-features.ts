@@ -70,10 +70,10 @@ export class PeerFeatures {
   get #own(): number {
     const { wire, timers } = this.#environment
     if (!wire.behaviour.hasNotes) return 0
-    const { removesSlowNodes, delaysReadmission, parksToken, repeatsEarly } = timers.parameters
+    const { removesSlowNodes, removesUnheardNodes, delaysReadmission, parksToken, repeatsEarly } = timers.parameters
     // Parking needs more hold cancels, so a lost one must be repeated.
     const parking = parksToken && repeatsEarly ? Feature.tokenParking : 0
     if (removesSlowNodes) return parking | Feature.probation | Feature.slowNodes
-    return parking | (delaysReadmission ? Feature.probation : 0)
+    return parking | (delaysReadmission ? Feature.probation : 0) | (removesUnheardNodes ? Feature.unheardNodes : 0)
   }
 }

@@ -6,6 +6,7 @@ import { HAND_OVER_MS } from '../../../../src/connection/core/departure.js'
 import { ClosedError, ClusterError } from '../../../../src/connection/core/errors.js'
 import { RING_TIMER_KEYS, SLOW_NODES_KEY } from '../../../../src/connection/core/ring-change-time.js'
 import { COORDINATION_CALLS } from '../../../../src/coordination/calls/table.js'
+import { LEASE_REST_MS } from '../../../../src/coordination/leases/lease.js'
 import { CoordinationServer } from '../../../../src/coordination/server/server.js'
 import { storageOf } from '../../../../src/coordination/storage/service-storage.js'
 import type { Cluster } from '../../../../src/node/cluster/cluster.js'
@@ -69,10 +70,11 @@ export class Client {
   }
 
   /** True if it was cut off since that time, and that may cost what it owns. A short removal does not. */
-  mayHaveLost(since: number, { removesSlowNodes, leaseMs }: Setup): boolean {
+  mayHaveLost(since: number, { removesSlowNodes, isRemovalAuto, leaseMs }: Setup): boolean {
     if (this.cutOff.last < since) return false
     if (!removesSlowNodes || this.isEnding || this.interrupted.last >= since) return true
-    return this.stalled.msSince(since - RENEWAL_MS) + this.blocked.msSince(since - RENEWAL_MS) >= leaseMs - RENEWAL_MS
+    const keptMs = leaseMs - RENEWAL_MS - (isRemovalAuto ? LEASE_REST_MS : 0)
+    return this.stalled.msSince(since - RENEWAL_MS) + this.blocked.msSince(since - RENEWAL_MS) >= keptMs
   }
 
   /** Its node is alone on its ring, and it has had time to notice. */
@@ -444,8 +446,11 @@ export function describe(
   return {
     nodes: setup.nodes.map(nodeId => ({ nodeId, sharedState: setup.voters.includes(nodeId) })),
     token: setup.tokenMs,
-    removeSlowNodes: setup.removesSlowNodes,
-    totem: { token_coefficient: 0, fast_path: usesFastPath ? 'yes' : 'no' },
+    totem: {
+      remove_slow_nodes: setup.isRemovalAuto ? 'auto' : setup.removesSlowNodes ? 'yes' : 'no',
+      token_coefficient: 0,
+      fast_path: usesFastPath ? 'yes' : 'no',
+    },
     ...(Object.keys(quorum).length > 0 && { quorum }),
   }
 }

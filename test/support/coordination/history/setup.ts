@@ -103,6 +103,8 @@ export interface Setup {
   readonly reusesPids: boolean
   /** `totem.remove_slow_nodes` is set. */
   readonly removesSlowNodes: boolean
+  /** Its value is `auto`, the default of a large cluster. It needs the real engine, and long timeouts. */
+  readonly isRemovalAuto?: boolean
   readonly tokenMs: number
   readonly consensusMs: number
   /** The documented lease duration. */

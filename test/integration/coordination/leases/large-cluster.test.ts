@@ -1,0 +1,96 @@
+// Writes and locks beside a silent node, with `totem.remove_slow_nodes: auto`, on real engines in virtual time.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { LEASE_MARGIN_MS, LEASE_REST_MS, SLACK_MS } from '../../../../src/coordination/leases/lease.js'
+import { describe as descriptionOf } from '../../../support/coordination/history/deployment.js'
+import { Fixture, PLAIN_ENGINE } from '../../../support/coordination/history/fixture.js'
+import type { Setup } from '../../../support/coordination/history/setup.js'
+
+/** The default timeouts of five embedded nodes. */
+const TOKEN_MS = 2950
+const ROUND_MS = 2.2 * TOKEN_MS
+const LEASE_MS = ROUND_MS + SLACK_MS
+const THREE_NODES_MS = 3630
+
+class FiveNodes extends Fixture {
+  constructor(service: Setup['services'][number]) {
+    const ring = { nodes: [1, 2, 3, 4, 5], engine: PLAIN_ENGINE, tokenMs: TOKEN_MS }
+    super(service, { ...ring, kind: 'embedded', isDurable: true, removesSlowNodes: true, isRemovalAuto: true })
+  }
+
+  cut(...nodeIds: number[]): void {
+    this.stage.deployment.ring.partition(nodeIds.length === 0 ? [] : [nodeIds])
+  }
+
+  /** Gives all nodes but the first the settings of the previous release. */
+  mixReleases(): void {
+    const { setup, deployment } = this.stage
+    const description = descriptionOf({ ...setup, removesSlowNodes: false, isRemovalAuto: false }, PLAIN_ENGINE)
+    for (const nodeId of setup.nodes.slice(1)) deployment.engines!.configure({ ...description, nodeId })
+  }
+}
+
+describe('a silent node of a large cluster', () => {
+  it('pauses the writes of the others for no longer than in a cluster of three', () => {
+    const fixture = new FiveNodes('maps')
+    const write = () => fixture.on(fixture.hosts[1], cluster => cluster.map('m').increment('n'))
+    return fixture.play(async () => {
+      // The writer borrows the token, or finds the ring idle.
+      for (const [nodeId, idleMs] of [
+        [1, 0],
+        [1, 5000],
+        [5, 0],
+        [5, 5000],
+      ] as const) {
+        await write()
+        await fixture.sleep(idleMs)
+        const cutAt = fixture.stage.now
+        fixture.cut(nodeId)
+        await write()
+        assert.ok(fixture.stage.now - cutAt < THREE_NODES_MS, `${fixture.stage.now - cutAt} ms`)
+        fixture.cut()
+        await fixture.sleep(5000)
+      }
+    })
+  })
+
+  it('keeps its lock through every silence that the timeouts would have outlasted', () => {
+    const fixture = new FiveNodes('locks')
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(fixture.hosts[0])
+      for (const ms of [5000, ROUND_MS - 200]) {
+        fixture.cut(1)
+        await fixture.sleep(ms)
+        assert.equal(fixture.hosts[1].daemon!.ringMembers.length, 4)
+        fixture.cut()
+        await fixture.sleep(2 * ROUND_MS)
+        assert.equal(lock.isHeld, true, `${ms} ms`)
+      }
+    })
+  })
+
+  for (const isMixed of [false, true]) {
+    it(`has as long to stop before the next grant as without the removal${isMixed ? ', beside nodes that lack it' : ''}`, async () => {
+      // The partition begins at different ages of the last heartbeat.
+      for (const ageMs of [100, 900, 1400]) {
+        const fixture = new FiveNodes('locks')
+        if (isMixed) fixture.mixReleases()
+        await fixture.play(async () => {
+          const { lock, lostAt } = await fixture.lock(fixture.hosts[0])
+          const next = fixture.lock(fixture.hosts[1])
+          await fixture.sleep(ageMs)
+          const cutAt = fixture.stage.now
+          fixture.cut(1)
+          const { grantedAt } = await next
+          assert.equal(lock.isHeld, false)
+          assert.ok(grantedAt - lostAt() >= LEASE_REST_MS + LEASE_MARGIN_MS - 50, `${grantedAt - lostAt()} ms to stop`)
+          assert.ok(
+            grantedAt - cutAt <= (isMixed ? ROUND_MS : THREE_NODES_MS) + LEASE_MS + 2 * LEASE_MARGIN_MS,
+            `${grantedAt - cutAt} ms`,
+          )
+        })
+      }
+    })
+  }
+})
