@@ -179,6 +179,13 @@ export const TABLES: readonly BenchTable[] = [
     runsInCheckout: true,
   },
   {
+    name: 'embedded-ring',
+    what: 'the start of 3 and 16 embedded nodes, and their writes while nodes restart or freeze',
+    program: 'embedded-ring',
+    quick: ['--nodes', '3'],
+    places: ['embedded-ring'],
+  },
+  {
     name: 'large-state',
     what: 'pauses, memory and writes with a large map, beside etcd',
     program: 'large-state',
