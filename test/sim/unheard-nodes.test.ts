@@ -71,7 +71,9 @@ describe('with remove_slow_nodes: auto, a silent node', () => {
 
   it('returns at once, however often it was removed', () => {
     for (const fault of [pause(2, 4000), partition([[2], [0, 1, 3, 4, 5, 6]], 4000)]) {
-      const returns = timesOf(run({ nodes: 7 }, repeat(fault, 3, 7000), 21_000), 'joined', 3)
+      const seen = run({ nodes: 7 }, repeat(fault, 3, 7000), 21_000)
+      assert.deepEqual([...eventsOf(seen, 'readmissionDelayed'), ...eventsOf(seen, 'keptOut')], [])
+      const returns = timesOf(seen, 'joined', 3)
       assert.equal(returns.length, 3)
       for (const [i, ms] of returns.entries()) assertBetween(ms - i * 7000, 4000, 4600)
     }

@@ -71,26 +71,27 @@ describe('a silent node of a large cluster', () => {
   })
 
   for (const isMixed of [false, true]) {
-    it(`has as long to stop before the next grant as without the removal${isMixed ? ', beside nodes that lack it' : ''}`, async () => {
-      // The partition begins at different ages of the last heartbeat.
-      for (const ageMs of [100, 900, 1400]) {
-        const fixture = new FiveNodes('locks')
-        if (isMixed) fixture.mixReleases()
-        await fixture.play(async () => {
+    it(`has as long to stop before the next grant as without the removal${isMixed ? ', beside nodes that lack it' : ''}`, () => {
+      const fixture = new FiveNodes('locks')
+      if (isMixed) fixture.mixReleases()
+      return fixture.play(async () => {
+        // The partition begins at different ages of the last heartbeat.
+        for (const ageMs of [100, 3000, 3600]) {
           const { lock, lostAt } = await fixture.lock(fixture.hosts[0])
-          const next = fixture.lock(fixture.hosts[1])
+          const waiting = fixture.lock(fixture.hosts[1])
           await fixture.sleep(ageMs)
           const cutAt = fixture.stage.now
           fixture.cut(1)
-          const { grantedAt } = await next
+          const { grantedAt, lock: next } = await waiting
           assert.equal(lock.isHeld, false)
           assert.ok(grantedAt - lostAt() >= LEASE_REST_MS + LEASE_MARGIN_MS - 50, `${grantedAt - lostAt()} ms to stop`)
-          assert.ok(
-            grantedAt - cutAt <= (isMixed ? ROUND_MS : THREE_NODES_MS) + LEASE_MS + 2 * LEASE_MARGIN_MS,
-            `${grantedAt - cutAt} ms`,
-          )
-        })
-      }
+          const latestMs = (isMixed ? ROUND_MS : THREE_NODES_MS) + LEASE_MS + 2 * LEASE_MARGIN_MS
+          assert.ok(grantedAt - cutAt <= latestMs, `${grantedAt - cutAt} ms`)
+          await fixture.on(fixture.hosts[1], () => next.release())
+          fixture.cut()
+          await fixture.sleep(3000)
+        }
+      })
     })
   }
 })
