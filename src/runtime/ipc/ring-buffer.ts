@@ -35,6 +35,11 @@ export const MIN_RING_BYTES = 1024
 export const MAX_RING_BYTES = 1 << 30
 /** A reassembly buffer of up to this size is kept for the next long message. */
 const KEPT_ASSEMBLY_BYTES = 1 << 20
+/**
+ * V8 copies into shared memory byte by byte, unless both sides are aligned alike. `Buffer.fill` calls memcpy, which is
+ * up to 25 times as fast, but costs more for each call.
+ */
+export const FILLED_BYTES_MIN = 8 << 10
 
 export function ringBytes(dataBytes: number): number {
   if (dataBytes < MIN_RING_BYTES || dataBytes > MAX_RING_BYTES || (dataBytes & (dataBytes - 1)) !== 0) {
@@ -56,6 +61,8 @@ export class RingWriter {
   #control!: Int32Array
   #words!: Uint32Array
   #bytes!: Uint8Array
+  /** The same bytes, if they are shared. */
+  #shared: Buffer | undefined
   #size = 0
   /** Longest run of message bytes that one chunk carries. */
   maxChunk = 0
@@ -70,6 +77,7 @@ export class RingWriter {
     this.#control = new Int32Array(memory, offset, CONTROL_BYTES / 4)
     this.#words = new Uint32Array(memory, offset + CONTROL_BYTES, dataBytes / 4)
     this.#bytes = new Uint8Array(memory, offset + CONTROL_BYTES, dataBytes)
+    this.#shared = memory instanceof ArrayBuffer ? undefined : Buffer.from(memory, offset + CONTROL_BYTES, dataBytes)
     this.#size = dataBytes
     this.maxChunk = dataBytes / 4 - CHUNK_HEADER_BYTES
   }
@@ -105,7 +113,10 @@ export class RingWriter {
       words[word + A] = a
       words[word + B] = b
       words[word + C] = c
-      copyBytes(buf, off + done, this.#bytes, at + CHUNK_HEADER_BYTES, length)
+      const start = at + CHUNK_HEADER_BYTES
+      if (length < FILLED_BYTES_MIN || this.#shared === undefined)
+        copyBytes(buf, off + done, this.#bytes, start, length)
+      else this.#shared.fill(buf.subarray(off + done, off + done + length), start, start + length)
       this.#publish(align8(CHUNK_HEADER_BYTES + length))
       done += length
       progress = done

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Worker } from 'node:worker_threads'
-import { MIN_RING_BYTES, RingReader, RingWriter, ringBytes } from '../../../../src/runtime/ipc/ring-buffer.js'
+import {
+  FILLED_BYTES_MIN,
+  MIN_RING_BYTES,
+  RingReader,
+  RingWriter,
+  ringBytes,
+} from '../../../../src/runtime/ipc/ring-buffer.js'
 import { fc } from '../../../support/properties.js'
 
 const MAX_MESSAGE = 1 << 20
@@ -40,6 +46,20 @@ describe('an IPC ring buffer', () => {
     assert.deepEqual(taken(reader), bytes.slice(10, 60))
     assert.equal(reader.peek(), false)
     assert.equal(writer.empty, true)
+  })
+
+  it('carries long messages from any offset through shared memory', () => {
+    const dataBytes = 16 * FILLED_BYTES_MIN
+    const memory = new SharedArrayBuffer(ringBytes(dataBytes))
+    const [writer, reader] = [new RingWriter(memory, 0, dataBytes), new RingReader(memory, 0, dataBytes, MAX_MESSAGE)]
+    const bytes = pattern(dataBytes, 1)
+    for (const length of [FILLED_BYTES_MIN - 1, FILLED_BYTES_MIN, writer.maxChunk + FILLED_BYTES_MIN + 1]) {
+      for (let off = 0; off < 8; off++) {
+        assert.equal(writer.write(1, 0, 0, 0, bytes, off, length, 0), length)
+        assert.ok(reader.peek())
+        assert.deepEqual(taken(reader), bytes.slice(off, off + length))
+      }
+    }
   })
 
   it('returns the same message until it is consumed', () => {
