@@ -6,8 +6,11 @@ import { withHeader } from '../../base/pooled-bytes.js'
 import type { FieldReader, FieldWriter } from '../../connection/codecs/fields.js'
 import { type ReplicaId, replicaNumber } from './replica-id.js'
 
-/** The maximum size of a part. Unprivileged clients cannot send much larger messages to a daemon. */
-export const PART_BYTES = 128 * 1024
+/**
+ * The maximum size of a part. Unprivileged clients cannot send much larger messages to a daemon. With all headers, it
+ * fits two frames of knet: a third one for a few bytes would count as a whole frame in the window of the ring.
+ */
+export const PART_BYTES = 127 * 1024
 
 /** First byte of an entry. BOOKKEEPING is a whole command that stores no data; it needs feature level 4. */
 const Part = { WHOLE: 0, FIRST: 1, NEXT: 2, LAST: 3, BOOKKEEPING: 4 } as const
