@@ -15,6 +15,8 @@ export const BUSY_WINDOW_MS = 1000
  * then spend half of the CPU in full collections. Two of those within BUSY_WINDOW_MS move the limit this far away.
  */
 export const BUFFER_ROOM_BYTES = 64 << 20
+/** A node with less than 2 GiB gives this share of its memory instead. */
+export const BUFFER_ROOM_SHARE = 1 / 32
 /** That room makes full collections rare, so it lasts until there has been none for this long. */
 export const BUFFER_ROOM_MS = 5000
 const FRUGAL_PERCENT = 30
@@ -29,6 +31,7 @@ function flagsOf(oldPercent: number, growsYoung: boolean): readonly string[] {
 
 export class HeapGrowth {
   readonly #setFlags: (flags: readonly string[]) => void
+  readonly #roomBytes: number
   #flags = FRUGAL_FLAGS
   /** The times of the latest minor collections. */
   readonly #times: number[] = []
@@ -37,8 +40,9 @@ export class HeapGrowth {
   /** The growth that gives buffers their room; undefined while they need none. */
   #roomPercent: number | undefined
 
-  constructor(setFlags: (flags: readonly string[]) => void) {
+  constructor(setFlags: (flags: readonly string[]) => void, memoryBytes: number) {
     this.#setFlags = setFlags
+    this.#roomBytes = Math.min(BUFFER_ROOM_BYTES, BUFFER_ROOM_SHARE * memoryBytes)
     setFlags(FRUGAL_FLAGS)
   }
 
@@ -52,7 +56,7 @@ export class HeapGrowth {
 
   collectedAll(atMs: number, heapBytes: number): void {
     const isFrequent = atMs - this.#fullAtMs <= (this.#roomPercent === undefined ? BUSY_WINDOW_MS : BUFFER_ROOM_MS)
-    const percent = Math.round((100 * BUFFER_ROOM_BYTES) / heapBytes)
+    const percent = Math.round((100 * this.#roomBytes) / heapBytes)
     this.#roomPercent = isFrequent && percent > FRUGAL_PERCENT ? percent : undefined
     this.#fullAtMs = atMs
     this.#update()
@@ -70,11 +74,11 @@ export class HeapGrowth {
 }
 
 /** It has the restrictions of `optimiseSooner` in jit.ts. Calls `onQuiet` after collections without load. */
-export function growHeapOnlyUnderLoad(onQuiet: () => void = () => {}): void {
+export function growHeapOnlyUnderLoad(memoryBytes: number, onQuiet: () => void = () => {}): void {
   if (!isNodeJs()) return
   const { constants, PerformanceObserver } = process.getBuiltinModule('node:perf_hooks')
   const { getHeapStatistics } = process.getBuiltinModule('node:v8')
-  const growth = new HeapGrowth(setV8Flags)
+  const growth = new HeapGrowth(setV8Flags, memoryBytes)
   new PerformanceObserver(list => {
     for (const entry of list.getEntries()) {
       const { kind } = (entry as typeof entry & { readonly detail: { readonly kind: number } }).detail

@@ -20,7 +20,7 @@ const M_MMAP_THRESHOLD = -3
 export function tuneForMemory(bytes: number, hasNativeCode: boolean): void {
   const isSmall = bytes < AMPLE_BYTES
   if (isSmall && bytes < memoryKnownToV8()) setV8Flags(FRUGAL_FLAGS)
-  else growHeapOnlyUnderLoad(hasNativeCode ? freePageReturner() : undefined)
+  else growHeapOnlyUnderLoad(bytes, hasNativeCode ? freePageReturner() : undefined)
   if (isSmall && hasNativeCode) returnLargeBlocks()
 }
 

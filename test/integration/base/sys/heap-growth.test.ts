@@ -9,7 +9,7 @@ import { growHeapOnlyUnderLoad } from '../../../../src/base/sys/heap-growth.js'
 const youngMib = () => getHeapSpaceStatistics().find(space => space.space_name === 'new_space')!.space_size / 2 ** 20
 
 it("V8's young generation stays small under a light load, even if the allocated objects survive", async () => {
-  growHeapOnlyUnderLoad()
+  growHeapOnlyUnderLoad(2 ** 34)
   const survivors: object[] = []
   // The pauses set the rate of the load. A slower host only makes it lighter.
   for (let round = 0; round < 100; round++) {

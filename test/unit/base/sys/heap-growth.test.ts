@@ -5,16 +5,19 @@ import { describe, it } from 'node:test'
 import {
   BUFFER_ROOM_BYTES,
   BUFFER_ROOM_MS,
+  BUFFER_ROOM_SHARE,
   BUSY_COLLECTIONS,
   BUSY_WINDOW_MS,
   FRUGAL_FLAGS,
   HeapGrowth,
 } from '../../../../src/base/sys/heap-growth.js'
 
+const AMPLE_BYTES = 2 ** 34
+
 describe('the heap growth policy', () => {
   it('lets the V8 heap grow while minor garbage collections are frequent', () => {
     const areFrugal: boolean[] = []
-    const growth = new HeapGrowth(flags => areFrugal.push(flags.join() === FRUGAL_FLAGS.join()))
+    const growth = new HeapGrowth(flags => areFrugal.push(flags.join() === FRUGAL_FLAGS.join()), AMPLE_BYTES)
     let now = 0
     const collect = (count: number, intervalMs: number) => {
       for (let i = 0; i < count; i++) {
@@ -33,9 +36,9 @@ describe('the heap growth policy', () => {
     assert.deepEqual(areFrugal, [true, false, true])
   })
 
-  function observed() {
+  function observed(memoryBytes = AMPLE_BYTES) {
     const percents: number[] = []
-    return { percents, growth: new HeapGrowth(([old]) => percents.push(Number(old!.split('=')[1]))) }
+    return { percents, growth: new HeapGrowth(([old]) => percents.push(Number(old!.split('=')[1])), memoryBytes) }
   }
 
   it('gives buffers a fixed room while full collections are frequent', () => {
@@ -50,6 +53,13 @@ describe('the heap growth policy', () => {
     assert.deepEqual(percents, [30, 200, 100])
     growth.collectedYoung(start + 2 * BUFFER_ROOM_MS + 1)
     assert.deepEqual(percents, [30, 200, 100, 30])
+  })
+
+  it('gives buffers less room on a node with little memory', () => {
+    const heapBytes = BUFFER_ROOM_BYTES / 4
+    const { percents, growth } = observed(heapBytes / 2 / BUFFER_ROOM_SHARE)
+    for (let atMs = 0; atMs < 3; atMs++) growth.collectedAll(atMs, heapBytes)
+    assert.deepEqual(percents, [30, 50])
   })
 
   it('leaves the limit of a large heap alone, because it already has that room', () => {
