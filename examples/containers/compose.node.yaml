@@ -10,6 +10,8 @@ x-environment: &environment
   COROSYNC_NODE_STATUS_TOKEN_FILE: /etc/corosync-node/status.token
   # mem_limit must be 256 MiB plus six times this.
   COROSYNC_NODE_QUOTA: 128MiB
+  # In seconds. stop_grace_period must be a few seconds longer.
+  COROSYNC_NODE_HAND_OVER: "45"
 
 # The whole folder, so that the nodes see a renewed certificate.
 x-secrets: &secrets

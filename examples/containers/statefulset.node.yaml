@@ -119,6 +119,9 @@ spec:
             # The memory must be 256 MiB plus six times this, and the volume 64 MiB plus four times this.
             - name: COROSYNC_NODE_QUOTA
               value: 128MiB
+            # In seconds. terminationGracePeriodSeconds must cover it, preStop, and a few more.
+            - name: COROSYNC_NODE_HAND_OVER
+              value: "45"
           ports:
             - name: ring
               containerPort: 5405

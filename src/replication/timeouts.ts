@@ -80,12 +80,16 @@ export class ReplicaTimeouts {
     this.#trouble = undefined
     const { blockingReason } = this.#core
     if (blockingReason === undefined || this.#isReported) return
-    if (this.#options.isInUse?.() === false) {
+    const isUnused = this.#options.isInUse?.() === false
+    if (isUnused && !blockingReason.isUnused) {
       this.#watchTrouble()
       return
     }
     this.#isReported = true
-    this.#options.report('warning', `wait: ${blockingReason.text}`)
+    this.#options.report(
+      'warning',
+      `${isUnused ? 'have no data that any node knows of, but would make calls wait' : 'wait'}: ${blockingReason.text}`,
+    )
   }
 
   get #answerMs(): number {

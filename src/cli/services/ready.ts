@@ -10,9 +10,10 @@ import type { CallClient } from '../../connection/call-protocol/client.js'
 import type { ServedHistory } from '../../connection/call-protocol/served-history.js'
 import { ClusterError, ConnectionLostError, WaitTimeoutError } from '../../connection/core/errors.js'
 import { ConfiguredNodes } from '../../connection/core/nodelist/configured-nodes.js'
+import { warningLines } from '../../coordination/service/service-status.js'
 import type { Cluster } from '../../node/cluster/cluster.js'
 import type { HealthCheck } from '../../node/health/api.js'
-import { serverUsage } from '../../node/health/replicas.js'
+import { serverReadings, serverUsage } from '../../node/health/replicas.js'
 import { isHeldByOthers, statusOnServer, untilReady, whatIsMissing } from '../../node/operations/readiness.js'
 import { type UncoveredReplica, uncoveredLine, uncoveredReplicas } from '../../replication/uncovered.js'
 import { resultUnlessLate } from '../time-limit.js'
@@ -36,6 +37,7 @@ interface Notes {
   pauseEndsAt: number
   /** The replicas that no check has covered. Undefined before the first check of a round. */
   uncovered?: readonly UncoveredReplica[] | undefined
+  warnings?: readonly string[] | undefined
 }
 
 export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
@@ -52,6 +54,7 @@ export async function waitUntilReady(target: Target | undefined, waitMs: number,
   terminal.out(line)
   // Scripts compare the output, so this goes to standard error.
   for (const replica of notes.uncovered ?? []) terminal.err(`corosync-services: ${uncoveredLine(replica)}`)
+  for (const warning of notes.warnings ?? []) terminal.err(`corosync-services: warning: ${warning}`)
   const pauseMs = notes.pauseEndsAt - performance.now()
   if (pauseMs > 0) terminal.err(`corosync-services: ${grantPauseLine(pauseMs)}; maps and queues are not affected`)
 }
@@ -82,6 +85,7 @@ async function waitForDaemon(waitMs: number, notes: Notes): Promise<void> {
     const missing = await findMissing(cluster)
     if (missing !== undefined) return missing
     notePause(notes, (await serverUsage(cluster.context.serverSocket))?.grantPauseMs)
+    notes.warnings = warningLines((await serverReadings(cluster.context.serverSocket)) ?? [])
     notes.uncovered = await uncoveredReplicas(cluster)
     return undefined
   }
@@ -97,6 +101,7 @@ export function whyServersAreUnready(settings: ClientSettings): Promise<string |
 async function findMissingOnServers(settings: ClientSettings, notes: Notes): Promise<string | undefined> {
   const histories = new Map<string, ServedHistory>()
   notes.uncovered = undefined
+  notes.warnings = undefined
   const check = async (server: CallClient): Promise<string | undefined> => {
     const missing = await askServer(server, notes)
     if (server.history !== undefined) histories.set(server.name, server.history)
@@ -131,7 +136,8 @@ async function askServer(server: CallClient, notes: Notes): Promise<string | und
   if (!hasStarted) return 'the node is starting'
   const check = await server.call<HealthCheck>('node.checkRestart')
   if (!check.isOk) return reasonOf(check)
-  const { uncovered = [] } = check
+  const { uncovered = [], warnings } = check
+  notes.warnings ??= warnings
   notes.uncovered = notes.uncovered?.filter(({ name }) => uncovered.some(other => other.name === name)) ?? uncovered
   // The pause may have begun during the check.
   notePause(notes, (await nodeStatusOf(server)).grantPauseMs)

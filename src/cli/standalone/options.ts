@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { localSocketPath } from '../../client/local-socket.js'
+import { HAND_OVER_MS } from '../../connection/core/departure.js'
 import { checkWord } from '../../connection/core/validation/arguments.js'
 import { HOLD_VARIABLE } from '../../coordination/upgrade/level-hold.js'
 import { isLoopback } from '../../engine/config/ip.js'
@@ -16,7 +17,7 @@ import type { CredentialDecision } from '../../node/startup/restored-credentials
 import type { StartOptions } from '../../node/startup/start.js'
 import { getopt, wholeNumber } from '../getopt.js'
 import { credentialDecisionOf } from '../restore-credentials.js'
-import { integerOption, type OptionValues } from '../services/options.js'
+import { durationOption, integerOption, type OptionValues } from '../services/options.js'
 import { LISTEN_FLAGS, listenOptionsOf, sizeOption } from '../services/serve-options.js'
 import { Failure } from '../tool.js'
 import { environmentOptions, type OptionEnvironment, variableOf } from './environment.js'
@@ -60,6 +61,7 @@ this node:
   --force                  with --set-aside: do not ask the cluster
   --quota SIZE             the most data that all services may store, such as 256MiB (what fits the memory)
   --total-memory SIZE      the memory from which all limits for clients follow (that of the container or host)
+  --hand-over SECONDS      the time limit for handing over the state after a signal (${HAND_OVER_MS / 1000})
   --status [IP:]PORT       serve the status page, health checks and metrics (on 127.0.0.1)
   --status-names           show the names of locks, queues, maps and clients there
   --status-token-file FILE the token for that port, which is required beyond loopback
@@ -94,7 +96,7 @@ const STATUS_FILES = ['status-token-file', 'status-cert-file', 'status-key-file'
 const SWITCHES = ['verbose', 'status-names', 'no-fast-path', 'keep-credentials']
 const VALUE_OPTIONS = [
   ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
-  ...['state-dir', 'restore', 'revoke', 'quota', 'total-memory', 'status', ...STATUS_FILES, 'engine'],
+  ...['state-dir', 'restore', 'revoke', 'quota', 'total-memory', 'hand-over', 'status', ...STATUS_FILES, 'engine'],
 ]
 
 const OPTION_NAMES = { withValue: VALUE_OPTIONS, switches: SWITCHES }
@@ -267,6 +269,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
   checkWord('--engine', engine, ['auto', 'native', 'dgram'])
   const quotaBytes = sizeOption(options, 'quota')
   const memoryBytes = sizeOption(options, 'total-memory')
+  const handOverMs = durationOption(options, 'hand-over')
   const keyFile = listen.secretsDir && resolve(listen.secretsDir, 'ring.key')
   const status = statusOptionsOf(options)
   return {
@@ -277,6 +280,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
     logLevel: options.has('verbose') ? 'info' : 'notice',
     ...(quotaBytes && { quotaBytes }),
     ...(memoryBytes && { memoryBytes }),
+    ...(handOverMs !== undefined && { handOverMs }),
     ...(keyFile && { encryption: { keyFile, nextKeyFile: options.get('next-key-file') } }),
     ...(status && { status }),
     ...(options.has('no-fast-path') && { withoutFastPath: true }),

@@ -22,9 +22,15 @@ export interface ListenerReading {
   readonly certificateExpiresAt: number | undefined
 }
 
-const LISTENER = new FeatureKey<{ read?: () => ListenerReading }>()
+interface ListenerSource {
+  /** Undefined if this process does not listen. */
+  read?: () => ListenerReading
+  /** Why no client can authenticate, although the services count as ready. */
+  credentialProblem?: () => string | undefined
+}
 
-/** `read` is undefined if this process does not listen. */
-export function listenerSourceOf(cluster: ClusterHandle): { read?: () => ListenerReading } {
+const LISTENER = new FeatureKey<ListenerSource>()
+
+export function listenerSourceOf(cluster: ClusterHandle): ListenerSource {
   return cluster.context.feature(LISTENER, () => ({}))
 }

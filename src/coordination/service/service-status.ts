@@ -12,10 +12,15 @@ import type { ServiceBackend } from './service-backend.js'
 export interface ServiceStatus {
   /** The name of the service, such as `locks`, `maps` or `queues`. */
   readonly service: string
-  /** True if this node has the state and its vote, and the service would survive the stop of another node. */
+  /**
+   * True if this node has the state and its vote, and the service would survive the stop of another node. Also true
+   * with a `warning`.
+   */
   readonly isReady: boolean
   /** Why `isReady` is false, as text for an operator. */
   readonly notReadyReason?: string
+  /** Set if the service needs a forced recovery, but no voter knows of data in it. Its calls wait. */
+  readonly warning?: string
   /** `disk`: acknowledged writes survive a power cut of all nodes. `unknown`: this node does not have the state. */
   readonly storage: 'disk' | 'memory only' | 'unknown'
   /** Why `storage` is `memory only`, as text for an operator. */
@@ -57,16 +62,29 @@ export function replicaStatus(
   expected: ReplicaExpectations,
 ): ServiceStatus {
   const { isDurable, memoryOnlyReason, stateId } = driver.status
-  const notReadyReason = whyNotReady(driver, expected) ?? whyNoNodeMayStop(driver, expected)
-  const readiness = notReadyReason === undefined ? { isReady: true } : { isReady: false, notReadyReason }
+  const own = replicaReadiness(driver, expected)
+  const notReadyReason = own.notReadyReason ?? (own.warning ? undefined : whyNoNodeMayStop(driver, expected))
+  const readiness = notReadyReason === undefined ? { isReady: true, ...own } : { isReady: false, notReadyReason }
   if (isDurable) return { service, ...readiness, storage: 'disk' }
   if (stateId === undefined) return { service, ...readiness, storage: 'unknown' }
   const reason = [memoryOnlyReason, expected.failure].filter(text => text !== undefined).join(': ')
   return { service, ...readiness, storage: 'memory only', memoryOnlyReason: reason }
 }
 
-/** The definition of a ready replica, for health checks, metrics and `ready()` alike. Undefined if it is ready. */
-export function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {
+/** The definition of a ready replica, for health checks, metrics and `ready()` alike. Empty if all is well. */
+export function replicaReadiness(
+  driver: ReplicaDriver<unknown>,
+  expected: ReplicaExpectations,
+): Pick<ServiceStatus, 'notReadyReason' | 'warning'> {
+  const reason = whyNotReady(driver, expected)
+  if (reason === undefined) return {}
+  const hasDiskError = expected.failure !== undefined || driver.diskError !== undefined
+  if (hasDiskError || !driver.algorithm.blockingReason?.isUnused) return { notReadyReason: reason }
+  const effects = 'calls wait, and no node is ready while a voter is down'
+  return { warning: `no node knows of data, but until a forced recovery, ${effects}: ${reason}` }
+}
+
+function whyNotReady(driver: ReplicaDriver<unknown>, expected: ReplicaExpectations): string | undefined {
   const { nodeId, mustStore } = expected
   const { state, blockingReason, control, voters = [] } = driver.algorithm
   const { isReady, isDurable, missingVoters, settledVoters } = driver.status
@@ -115,6 +133,13 @@ export function servicesInWords(names: readonly string[], all: readonly string[]
   const rare = names.filter(name => all.includes(name) && !SESSION_SERVICES.includes(name))
   if (rare.length < 2 || !names.some(name => SESSION_SERVICES.includes(name))) return names.join(', ')
   return `${names.filter(name => !rare.includes(name)).join(', ')} and ${rare.length} other services`
+}
+
+/** One line for each warning, with the services that have it. */
+export function warningLines(
+  services: readonly { readonly name: string; readonly warning?: string }[],
+): readonly string[] {
+  return linesByText(services.flatMap(({ name, warning }) => (warning === undefined ? [] : [[name, warning] as const])))
 }
 
 /** One line for each text, with the services that it is about: `locks, maps: TEXT`. */

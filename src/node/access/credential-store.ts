@@ -98,6 +98,13 @@ export class CredentialStore {
     return this.ageMs < TRUST_MS
   }
 
+  /** Maps without data fail no readiness check while they need a forced recovery, but new connections wait for them. */
+  get problem(): string | undefined {
+    const { maps, hasCopy } = this.#sources
+    if (hasCopy || !maps.driver?.algorithm.blockingReason?.isUnused) return undefined
+    return `this server cannot check credentials without the maps: ${maps.blockingReason}`
+  }
+
   /** Looks in this node's copy, which may be stale. Without a copy, nothing is found: anything may be revoked. */
   find(sha256: string): HashedCredential | undefined {
     if (this.#view !== undefined) return this.#byHash.get(sha256)

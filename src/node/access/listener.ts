@@ -151,6 +151,7 @@ export class ClientListener {
       throw error
     }
     listenerSourceOf(cluster).read = () => listener.reading
+    if (hasNetwork) listenerSourceOf(cluster).credentialProblem = () => CredentialStore.of(cluster).problem
     setStartCheck(cluster, 'the certificate and the credentials', () => checkSecretFiles(options))
     departure.dismissClients = () => listener.close()
     cluster.once('end', () => listener.close(0))

@@ -39,6 +39,7 @@ export async function findRestartProblems(cluster: ClusterHandle, mayWrite: bool
  */
 export async function findStopVerdicts(cluster: ClusterHandle, nodeId: number): Promise<readonly StopVerdict[]> {
   const judge = async ({ name: service, status, probed }: CheckedReplica): Promise<StopVerdict> => {
+    if (status?.warning !== undefined) return { service, majority: 'kept' }
     if (probed === undefined)
       return { service, majority: 'unknown', reason: status?.notReadyReason ?? 'this node has no replica yet' }
     const verdict = await probeStop(probed, nodeId)
@@ -114,9 +115,9 @@ async function findVoterProblems(
   const replicas = await list()
   const missing = missingOf(replicas)
   if (missing.length > 0) return missing
-  const probes = replicas.map(async ({ name, probed }) => ({
+  const probes = replicas.map(async ({ name, status, probed }) => ({
     name,
-    notReadyReason: probed && (await probeVoters(probed, mayWrite)),
+    notReadyReason: probed && !status?.warning ? await probeVoters(probed, mayWrite) : undefined,
   }))
   const unconfirmed = reasonLines(await Promise.all(probes))
   // A voter may have stopped after it has confirmed.

@@ -9,6 +9,7 @@ import { ClusterError } from '../../connection/core/errors.js'
 import { checkWord } from '../../connection/core/validation/arguments.js'
 import type { Strictness } from '../../connection/core/validation/ignored-input.js'
 import { checkOptions } from '../../connection/core/validation/options.js'
+import { warningLines } from '../../coordination/service/service-status.js'
 import type { UncoveredReplica } from '../../replication/uncovered.js'
 import { type AvailabilityReading, lacksFencing } from '../../runtime/observe/availability-reading.js'
 import {
@@ -44,6 +45,8 @@ export interface HealthCheck {
   readonly reasons: readonly string[]
   /** The replicas of `replicate` that a passed restart check could not cover, if there are any. */
   readonly uncovered?: readonly UncoveredReplica[]
+  /** The unused services that a passed restart check has skipped, because they need a forced recovery. */
+  readonly warnings?: readonly string[]
 }
 
 /** The options of `cluster.health.metrics()`. */
@@ -137,8 +140,12 @@ export class Health {
   async checkRestart(): Promise<HealthCheck> {
     const check = await this.restartFindings(true)
     if (!check.isOk) return check
-    return nodeReply(this.#source.uncovered?.() ?? Promise.resolve([])).then(
-      uncovered => (uncovered.length === 0 ? check : { ...check, uncovered }),
+    return nodeReply(Promise.all([this.#source.uncovered?.() ?? [], this.#source.replicas().then(warningLines)])).then(
+      ([uncovered, warnings]) => ({
+        ...check,
+        ...(uncovered.length > 0 && { uncovered }),
+        ...(warnings.length > 0 && { warnings }),
+      }),
       ({ message }: Error) => checkOf(message),
     )
   }

@@ -73,8 +73,9 @@ export class ClusterHealthSource implements HealthSource {
   }
 
   get listenerProblem(): string | undefined {
-    const expiresAt = listenerSourceOf(this.#cluster).read?.().certificateExpiresAt
-    if (expiresAt === undefined || expiresAt > Date.now()) return undefined
+    const { read, credentialProblem } = listenerSourceOf(this.#cluster)
+    const expiresAt = read?.().certificateExpiresAt
+    if (expiresAt === undefined || expiresAt > Date.now()) return credentialProblem?.()
     return `the server certificate expired at ${new Date(expiresAt).toISOString()}`
   }
 

@@ -14,7 +14,11 @@ import {
 import { askServerStatus, queryServer } from '../../coordination/server-connection/server-requests.js'
 import { listReplicas, votersNeverSeen } from '../../coordination/service/application-replicas.js'
 import { loadedReplicas } from '../../coordination/service/service-replica.js'
-import { type ReplicaExpectations, type ServiceStatus, whyNotReady } from '../../coordination/service/service-status.js'
+import {
+  type ReplicaExpectations,
+  replicaReadiness,
+  type ServiceStatus,
+} from '../../coordination/service/service-status.js'
 import { storageOf } from '../../coordination/storage/service-storage.js'
 import { FEATURE_LEVEL } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
@@ -161,7 +165,7 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Repli
   const diskError = expected.failure ?? driver.diskError?.message
   return {
     name,
-    notReadyReason: whyNotReady(driver, expected),
+    ...replicaReadiness(driver, expected),
     isDurable: driver.status.isDurable,
     diskError,
     ...((driver.algorithm.state !== 'active' || driver.algorithm.blockingReason !== undefined) && { isBlocked: true }),

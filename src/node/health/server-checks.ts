@@ -5,6 +5,7 @@ import { serverSocket } from '../../connection/daemon-ipc/connect.js'
 import { NEARLY_FULL } from '../../coordination/quota/service-space.js'
 import { SERVER_VERSION, STOP_QUERY } from '../../coordination/server-connection/server-frames.js'
 import { askServer } from '../../coordination/server-connection/server-requests.js'
+import { warningLines } from '../../coordination/service/service-status.js'
 import { REPLICA_PREFIX, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import type { ServiceChecks, ServiceProblems, StopVerdict } from './check/service-findings.js'
 import { absentServerReadings, RESTART_REPLY_MS, serverReadings, serverRestartProblems } from './replicas.js'
@@ -41,7 +42,8 @@ export function serviceProblems(all: readonly ReplicaReading[], reasons: readonl
       readings: all.filter(({ name }) => isOfApplication(name)),
       restartProblems: reasons.filter(isOfApplication),
     },
-    isBlocked: readings.some(({ name, isBlocked }) => isBlocked || name === SERVER_READING),
+    isBlocked: readings.some(({ name, isBlocked, warning }) => (isBlocked && !warning) || name === SERVER_READING),
+    warnings: warningLines(readings),
     shortages: shortagesOf(readings),
     isProbed: readings.length > 0,
   }

@@ -8,6 +8,11 @@ export class UsedState {
   /** NO_FINGERPRINT if the id is unknown. */
   #stateId: Fingerprint | undefined
 
+  /** True if this replica has heard of a used state since it last started to follow a log. */
+  get isKnown(): boolean {
+    return this.#stateId !== undefined
+  }
+
   /** A member has reported this state as used. */
   reported(stateId: Fingerprint): void {
     this.#stateId = stateId

@@ -29,6 +29,8 @@ export interface ReplicaObstacle {
   readonly nodes: readonly number[]
   /** The reason as text, with the remedy if that is not obvious. */
   readonly text: string
+  /** @internal See `BlockingReason`. */
+  readonly isUnused?: true
 }
 
 interface BlockingAdvice {
@@ -67,7 +69,7 @@ interface BlockingAdvice {
  * replica is left to start or to wait for.
  */
 export function toBlockingReason(
-  { kind, nodes: votes, silent = [], stored }: BlockingReason,
+  { kind, nodes: votes, silent = [], stored, isUnused }: BlockingReason,
   advice: BlockingAdvice,
 ): ReplicaObstacle {
   const nodes = [...new Set(votes)]
@@ -82,7 +84,7 @@ export function toBlockingReason(
   const isLone = ring.length === 1 && nodes.length === 1 && !ring.includes(nodes[0]!) && keptOut === undefined
   const reason = stored ? unopened(nodes, stored) : textOf(kind, nodes, advice)
   const text = isLone && loneNodeAdvice !== undefined ? `${reason}. ${loneNodeAdvice}` : reason
-  return { kind, nodes, text }
+  return { kind, nodes, text, ...(isUnused && { isUnused }) }
 }
 
 function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: BlockingAdvice): string {

@@ -24,6 +24,8 @@ export interface ReplicaReading {
   readonly name: string
   /** Why this replica has not caught up or has no vote. It says nothing about the replicas of other nodes. */
   readonly notReadyReason?: string | undefined
+  /** Replaces `notReadyReason` for a service that needs a forced recovery, but has no data. */
+  readonly warning?: string
   readonly isDurable: boolean
   readonly diskError?: string | undefined
   /** True if no command is committed through this replica. */
@@ -238,7 +240,7 @@ function healthMetrics(out: Writer, { ring, hasMajority, isReady, replicas }: He
   family(
     'corosync_replica_ready',
     '1 when the replica has caught up and votes.',
-    each => each.notReadyReason === undefined,
+    each => (each.notReadyReason ?? each.warning) === undefined,
   )
   family(
     'corosync_replica_durable',

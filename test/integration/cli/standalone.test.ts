@@ -161,6 +161,9 @@ describe('corosync-node', () => {
     assert.throws(() => parse({}, '--no-token-pacing'), /--no-token-pacing was removed, and had no effect; omit it/)
     assert.equal(Object(parse({ NO_FAST_PATH: 'yes' })).node.withoutFastPath, true)
     assert.throws(() => parse({ QUOTA: 'much' }), /must be a size.*COROSYNC_NODE_QUOTA sets --quota/)
+    assert.equal(Object(parse({ HAND_OVER: '45' })).node.handOverMs, 45_000)
+    assert.equal(Object(parse({}, '--hand-over=0')).node.handOverMs, 0)
+    assert.throws(() => parse({ HAND_OVER: '45s' }), /must be a number of seconds.*COROSYNC_NODE_HAND_OVER sets/)
     assert.throws(() => parse({ VERBOSE: 'maybe' }), /COROSYNC_NODE_VERBOSE must be true or false/)
   })
 

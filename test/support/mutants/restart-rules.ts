@@ -4,7 +4,7 @@
 import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { set, skip } from './edits.js'
 
-export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integration/node/health/restart-check', {
+const CHECK_MUTATIONS = caughtIn('integration/node/health/restart-check', {
   'fails and names the frozen voter': [
     ['an old report counts', set('probe-needs-new-entry', '0')],
     ['a bare majority is enough', set('probe-needs-spare-voter', 'true')],
@@ -17,6 +17,14 @@ export const RESTART_MUTATIONS: readonly TestedMutation[] = caughtIn('integratio
   ],
   'names each file': [['another key is accepted', skip('restart-needs-running-key')]],
 })
+
+export const RESTART_MUTATIONS: readonly TestedMutation[] = [
+  ...CHECK_MUTATIONS,
+  ...caughtIn('unit/replication/consensus/election/unused-state', {
+    'needs the report of every': [['an absent voter counts as empty', set('unused-needs-all-reports', 'true')]],
+    'if any report may know': [['a service with data is ready', set('unused-needs-no-data', 'true')]],
+  }),
+]
 
 export const APPLICATION_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('integration/node/health/application-replicas', {

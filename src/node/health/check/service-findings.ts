@@ -24,6 +24,8 @@ export interface ServiceProblems {
   readonly problems: readonly string[]
   /** The replicas of `replicate` in the queried process. */
   readonly applications?: ApplicationProblems
+  /** The unused services that need a forced recovery. */
+  readonly warnings?: readonly string[]
   /** Limits on the stored data that are nearly reached. */
   readonly shortages: readonly string[]
   /** True if a service of this node commits nothing. */
@@ -74,7 +76,7 @@ export async function stoppedServiceFindings(session: ExplainSession, view: Clus
 
 export function serviceFindings(
   view: ClusterView,
-  { problems, shortages, isBlocked }: ServiceProblems,
+  { problems, warnings = [], shortages, isBlocked }: ServiceProblems,
   replicas: ReadonlyMap<string, readonly number[]>,
 ): Finding[] {
   const kind = 'services'
@@ -117,8 +119,18 @@ export function serviceFindings(
     const remedy = 'check the mount, owner, mode and attributes of that folder'
     return folder === undefined ? [] : [{ status: 'warning', kind: 'storage', nodeIds: [nodeId], summary, remedy }]
   })
+  const unused = warnings.map(
+    (summary): Finding => ({ status: 'warning', kind, nodeIds: [], summary, remedy: 'force a recovery' }),
+  )
   const named = others.flatMap(({ nodeIds }) => nodeIds)
-  return [...own, ...others, ...unwritable, ...withoutReplica(view, [...replicas.values()].flat(), named), ...unknown]
+  return [
+    ...own,
+    ...unused,
+    ...others,
+    ...unwritable,
+    ...withoutReplica(view, [...replicas.values()].flat(), named),
+    ...unknown,
+  ]
 }
 
 export function fencingFindings({ reports }: ClusterView, own: ServiceProblems): Finding[] {

@@ -10,6 +10,7 @@ import { durabilityConflict, unlessDurabilityDiffers } from './durability.js'
 import type { BlockingReason, ChoiceInput } from './input.js'
 import { recoveryRefusal } from './recovery-refusal.js'
 import { termRequestOf, type WinningChoice } from './term-request.js'
+import { needsRecoveryWithoutData } from './unused-state.js'
 
 /**
  * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
@@ -133,7 +134,7 @@ export class Election {
       return
     }
     const choice = unlessDurabilityDiffers(chosen, conflict, input)
-    this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
+    this.#blockingReason = choice.kind === 'none' ? this.#withUsage(choice.blockingReason, input) : undefined
     if (choice.kind === 'none') return
     this.#winner = choice.best.replica
     if (compareAddresses(this.#winner, options.self) !== 0) return
@@ -149,6 +150,11 @@ export class Election {
       this.#hasAsked = true
       this.#context.reportStatus({ asks: true })
     }
+  }
+
+  #withUsage(reason: BlockingReason, input: ChoiceInput): BlockingReason {
+    const isUnused = !this.#context.usedState.isKnown && needsRecoveryWithoutData(reason, input)
+    return isUnused ? { ...reason, isUnused } : reason
   }
 
   #win(choice: WinningChoice, input: ChoiceInput): void {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { replicaStatus, whyNotReady } from '../../../../src/coordination/service/service-status.js'
+import { replicaReadiness, replicaStatus } from '../../../../src/coordination/service/service-status.js'
 import type { ReplicaDriver } from '../../../../src/replication/driver.js'
 
 /** The reasons of the health check and of `ready()`, on a node that has the state. Nodes 1 to 3 must vote. */
@@ -23,7 +23,7 @@ function reasons(
     },
   } as unknown as ReplicaDriver<unknown>
   const expected = { nodeId, voters: [1, 2, 3], mustStore: true }
-  return `${whyNotReady(driver, expected) ?? 'ok'}; ${replicaStatus('maps', driver, expected).notReadyReason ?? 'ok'}`
+  return `${replicaReadiness(driver, expected).notReadyReason ?? 'ok'}; ${replicaStatus('maps', driver, expected).notReadyReason ?? 'ok'}`
 }
 
 describe('the readiness of a coordination service', () => {
