@@ -212,9 +212,9 @@ export class DiskFile {
     }
   }
 
-  /** Returns fewer bytes only at the end of the file. */
-  async read(at: number | null, length: number): Promise<Uint8Array> {
-    const bytes = new Uint8Array(length)
+  /** Returns fewer bytes only at the end of the file. They are a view of `buffer`, if there is one. */
+  async read(at: number | null, length: number, buffer?: Uint8Array): Promise<Uint8Array> {
+    const bytes = buffer?.subarray(0, length) ?? new Uint8Array(length)
     for (let done = 0; done < length; ) {
       const part = bytes.subarray(done, done + DISK_CALL_BYTES)
       const offset = at === null ? null : at + done

@@ -48,7 +48,7 @@ export class StateLoader {
     return this.#decoder !== undefined && this.#decoder.install === undefined
   }
 
-  /** Requests the next part, unless one is pending. */
+  /** Requests the next part, unless one is pending. It overwrites the last chunk, so the decoder must have no steps. */
   read(): void {
     if (this.#readSeconds !== undefined || this.#isDone) return
     this.#readSeconds = 0

@@ -202,7 +202,7 @@ function timedFiles(
   })
   const timedReader = (reader: StorageReader): StorageReader => ({
     size: reader.size,
-    read: (at, length) => time(reader.read(at, length)),
+    read: (...args) => time(reader.read(...args)),
     close: () => time(reader.close()),
   })
   return {

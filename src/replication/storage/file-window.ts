@@ -9,6 +9,8 @@ const WINDOW_BYTES = 256 << 10
 
 export class FileWindow {
   readonly reader: StorageReader
+  /** Reused, because V8 may start a full collection after every 8 MB of dropped buffers. */
+  #buffer: Uint8Array = new Uint8Array()
   #bytes: Uint8Array = new Uint8Array()
   #start = 0
 
@@ -17,8 +19,8 @@ export class FileWindow {
   }
 
   /**
-   * Returns the bytes from `at` on, which stay valid. Unless the file is too short, they include one block, with
-   * `marginBytes` before and after it.
+   * Returns the bytes from `at` on, which are valid until the next call. Unless the file is too short, they include
+   * one block, with `marginBytes` before and after it.
    */
   async blockAt(at: number, marginBytes = 0): Promise<Uint8Array> {
     const left = this.reader.size - at
@@ -26,10 +28,9 @@ export class FileWindow {
       const bytes = this.#bytes.subarray(at - this.#start)
       const needed = blockEnd(bytes, marginBytes) + marginBytes
       if (bytes.length >= Math.min(needed, left)) return bytes
-      this.#bytes = await this.reader.read(
-        at,
-        Math.min(left, Math.max(needed + marginBytes + BLOCK_HEADER_BYTES, WINDOW_BYTES)),
-      )
+      const length = Math.min(left, Math.max(needed + marginBytes + BLOCK_HEADER_BYTES, WINDOW_BYTES))
+      if (this.#buffer.length < length) this.#buffer = new Uint8Array(Math.min(left, length + WINDOW_BYTES))
+      this.#bytes = await this.reader.read(at, length, this.#buffer)
       this.#start = at
     }
   }

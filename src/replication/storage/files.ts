@@ -24,8 +24,8 @@ export interface StorageFile {
 /** A file that is open for reading. It stays readable after the same StorageFiles has removed it. */
 export interface StorageReader {
   readonly size: number
-  /** Returns exactly these bytes in a new buffer, or rejects. */
-  read(at: number, length: number): Promise<Uint8Array>
+  /** Returns exactly these bytes, or rejects. It may put them into `buffer`, which must be large enough. */
+  read(at: number, length: number, buffer?: Uint8Array): Promise<Uint8Array>
   close(): Promise<void>
 }
 
@@ -168,8 +168,8 @@ export class DirectoryFiles implements StorageFiles {
     opening.catch(forget)
     const file = await opening
     const close = (): Promise<void> => file.close().finally(forget)
-    const read = async (at: number, length: number): Promise<Uint8Array> => {
-      const bytes = await file.read(at, length)
+    const read = async (at: number, length: number, buffer?: Uint8Array): Promise<Uint8Array> => {
+      const bytes = await file.read(at, length, buffer)
       if (bytes.length < length) throw new Error(`${this.#at(name)} was truncated`)
       return bytes
     }

@@ -12,6 +12,7 @@ import type { StateStart } from './state-file.js'
 
 /** Reads the verified files again. */
 export interface SavedFiles {
+  /** Each chunk is valid until the next one is requested. */
   state(): AsyncIterable<Uint8Array>
   batches(): AsyncIterable<readonly StoredEntry[]>
 }

@@ -82,7 +82,7 @@ async function* encodeImage(
   }
 }
 
-/** Yields the chunks of the state. Throws Damage if the file is incomplete or damaged. */
+/** Yields the chunks of the state, each valid until the next. Throws Damage if the file is incomplete or damaged. */
 export function readStateChunks(files: StorageFiles, number: number): AsyncGenerator<Uint8Array, StateStart> {
   const damage = (): Damage => new Damage(`${stateFile(number)} is damaged`)
   return readParts(files, stateFile(number), async function* (window) {
@@ -122,7 +122,7 @@ export async function readImage(
   let bytes = 0
   const start = await eachPart(readStateChunks(files, number), chunk => {
     bytes += chunk.length
-    if (bytes <= inlineBytes) chunks.push(chunk)
+    if (bytes <= inlineBytes) chunks.push(chunk.slice())
     else chunks.length = 0
   })
   return { ...start, state: bytesOf(viewOf(...chunks)) }

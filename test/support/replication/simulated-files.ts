@@ -165,9 +165,11 @@ export class SimulatedFiles implements StorageFiles {
 
   async openReader(name: string): Promise<StorageReader> {
     const bytes = await this.read(name)
-    const read = async (at: number, length: number): Promise<Uint8Array> => {
+    const read = async (at: number, length: number, buffer: Uint8Array = new Uint8Array(length)) => {
       if (at + length > bytes.length) throw new Error(`${name} has become shorter`)
-      return new Uint8Array(bytes.subarray(at, at + length))
+      // Spoils all that a caller has kept of an earlier read into this buffer.
+      buffer.fill(0xee).set(bytes.subarray(at, at + length))
+      return buffer.subarray(0, length)
     }
     return { size: bytes.length, read, close: async () => {} }
   }
