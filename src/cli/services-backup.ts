@@ -3,6 +3,7 @@
 
 import { join } from 'node:path'
 import { REPLICATED_SERVICES } from '../base/service-traits.js'
+import { withDiskPool } from '../base/sys/disk-pool.js'
 import { U32_MAX } from '../connection/core/validation/arguments.js'
 import { ALL_SERVICES } from '../coordination/service/service-status.js'
 import { configurationModulePath, mainFilePath } from '../engine/config/default-files.js'
@@ -26,6 +27,11 @@ const PROGRAM = 'corosync-services'
 const RESTORE_OPTIONS = ['config', 'state-dir', 'cluster-name', 'node-id', 'revoke', 'secrets-dir', 'credentials-file']
 
 type WrittenBackup = BackupInfo & Partial<BackupOmissions>
+
+/** The thread pool starts faster than the workers that would otherwise make the disk calls. */
+function writingFiles<Result>(command: () => Promise<Result>): Promise<Result> {
+  return withDiskPool(() => withoutPartialFiles(command))
+}
 
 /** Runs the `backup` or `restore` subcommand. `usage` is printed for `--help`, and after an invalid argument. */
 export async function backupCommand(
@@ -57,7 +63,7 @@ export async function backupCommand(
   if (!path) throw wrong(`${command} needs the name of a file`)
   if (path === '-') throw wrong(`${command} needs a regular file, and cannot use standard input or output`)
   if (extra !== undefined) throw wrong(`unexpected argument: '${extra}'`)
-  if (command === 'restore') return terminal.out(await withoutPartialFiles(() => restore(path, values, wrong)))
+  if (command === 'restore') return terminal.out(await writingFiles(() => restore(path, values, wrong)))
   const stateDir = values.get('stopped-node')
   if (stateDir !== undefined && given !== undefined)
     throw wrong('--stopped-node cannot be combined with --server or --credential-file')
@@ -69,7 +75,7 @@ export async function backupCommand(
     replicas,
     uncovered,
     unused = [],
-  } = await withoutPartialFiles<WrittenBackup>(() =>
+  } = await writingFiles<WrittenBackup>(() =>
     stateDir === undefined
       ? backup(path, diverged, chooseTarget(given), terminal)
       : backupStopped(path, stateDir, terminal),

@@ -13,7 +13,6 @@ import { isSyncDue, renameFile, syncDirectory } from '../../base/sys/durable-fil
 import { markUnfinished } from '../../base/sys/unfinished-files.js'
 import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../../connection/codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../../connection/codecs/fields.js'
-import { STEP_BYTES } from '../../connection/codecs/snapshot-view.js'
 import type { SnapshotOrigin, SnapshotSink } from '../../coordination/snapshots/backup-snapshots.js'
 import { dateOf } from '../../coordination/time/clock.js'
 import type { UncoveredReplica } from '../../replication/uncovered.js'
@@ -24,6 +23,8 @@ const MAGIC = Buffer.from('CSBACKUP')
 const VERSION = 1
 const HEADER_BYTES = 24
 const CHECKSUM_BYTES = 32
+/** Hashing this much takes about a millisecond. */
+const CHUNK_BYTES = 512 << 10
 
 const INDEX = recordOf({
   takenAt: U53,
@@ -48,7 +49,7 @@ type WrittenFile = Omit<BackupInfo, 'uncovered'>
 
 type IndexEntry = SnapshotOrigin & { readonly bytes: number }
 
-/** Its chunks can be read once, while the file is open. */
+/** Its chunks can be read once, while the file is open. Each is valid until the next one is requested. */
 export type SavedSnapshot = IndexEntry & { readonly chunks: AsyncIterable<Uint8Array> }
 
 /** Passes the snapshots to the sink, and resolves with their time in microseconds since 1970. */
@@ -141,13 +142,31 @@ async function checksumOf(file: DiskFile, path: string, end: number): Promise<Bu
   return hash.digest()
 }
 
+/** A chunk is valid until the next one is requested. The disk reads that one meanwhile, into a second buffer. */
 async function* readChunks(file: DiskFile, path: string, start: number, end: number): AsyncGenerator<Uint8Array> {
-  for (let at = start; at < end; at += STEP_BYTES)
-    yield await readExactly(file, path, at, Math.min(STEP_BYTES, end - at))
+  const buffers = [0, 1].map(() => new Uint8Array(Math.min(CHUNK_BYTES, end - start)))
+  const readFrom = (at: number): Promise<Uint8Array> => {
+    const chunk = readExactly(file, path, at, Math.min(CHUNK_BYTES, end - at), buffers.reverse()[0])
+    // The caller may stop before it gets this chunk.
+    chunk.catch(() => {})
+    return chunk
+  }
+  for (let at = start, next = readFrom(at); at < end; ) {
+    const chunk = await next
+    at += chunk.length
+    next = readFrom(at)
+    yield chunk
+  }
 }
 
-async function readExactly(file: DiskFile, path: string, at: number, length: number): Promise<Uint8Array> {
-  const bytes = await withFileErrors(`cannot read the backup ${path}`, () => file.read(at, length))
+async function readExactly(
+  file: DiskFile,
+  path: string,
+  at: number,
+  length: number,
+  buffer?: Uint8Array,
+): Promise<Uint8Array> {
+  const bytes = await withFileErrors(`cannot read the backup ${path}`, () => file.read(at, length, buffer))
   if (bytes.length < length) throw invalid(path, 'was truncated while it was read')
   return bytes
 }

@@ -98,7 +98,8 @@ async function restoreContent(
     }
     const level = restoredLevel(path, services, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
-      for (const service of RESTORED_SERVICES) {
+      // Most services are empty, and their time is that of their syncs.
+      const writes = RESTORED_SERVICES.map(async service => {
         const saved = services.find(each => each.service === service)
         const restored = restoredState(service, saved, restoredAt, content.takenAt, visitMaps)
         const { state, histories } = await readable(restored, service, path)
@@ -108,7 +109,10 @@ async function restoreContent(
           identity,
           restoredImage(state, restoredAt, level, histories),
         ).finally(() => state.close())
-      }
+      })
+      // After a failure the folder is removed, so no write may still be running.
+      await Promise.allSettled(writes)
+      for (const write of writes) await write
       for (const { name, saved } of replicas) {
         const image = restoredApplicationImage({ ...(await readable(readSavedReplica(saved), name, path)), restoredAt })
         await writeRestoredDirectory(defaultFolderIn(folder, name), { name, nodeId }, image)

@@ -1,5 +1,5 @@
 // Both ends of a backup by calls, which also works over the network (spec: calls 6). In: the replicas of the server.
-// Out: a file at the client. Neither end holds more than one part of a snapshot in memory.
+// Out: a file at the client. Neither end holds more than a few parts of a snapshot in memory.
 
 import { CsError } from '../../base/cs-errors.js'
 import { traitsOf } from '../../base/service-traits.js'
@@ -29,6 +29,8 @@ import { isServiceUnused } from './services.js'
 
 /** A backup that is not read for this long is dropped, because its views retain old data. */
 const UNREAD_MS = 60_000
+/** The parts that a client requests beyond the one that it writes. */
+export const PARTS_AHEAD = 2
 
 export interface BackupOmissions {
   readonly omitted: readonly string[]
@@ -95,16 +97,20 @@ class ServedBackup {
 
 async function* partsOf(snapshots: readonly ServiceSnapshot[]): AsyncGenerator<BackupPart> {
   for (const { state } of snapshots) {
-    const chunks: Uint8Array[] = []
+    let leftBytes = state.byteLength
+    let part = new Uint8Array()
     let size = 0
     for await (const chunk of pacedChunks(state)) {
-      chunks.push(Buffer.from(chunk))
+      if (size + chunk.length > part.length) {
+        if (size > 0) yield { bytes: part.subarray(0, size), isLast: false }
+        part = new Uint8Array(Math.max(chunk.length, Math.min(leftBytes, REPLY_PART_BYTES)))
+        size = 0
+      }
+      part.set(chunk, size)
       size += chunk.length
-      if (size < REPLY_PART_BYTES) continue
-      size = 0
-      yield { bytes: Buffer.concat(chunks.splice(0)), isLast: false }
+      leftBytes -= chunk.length
     }
-    yield { bytes: Buffer.concat(chunks), isLast: true }
+    yield { bytes: part.subarray(0, size), isLast: true }
   }
 }
 
@@ -159,15 +165,30 @@ export async function backupByCalls(
     const start = await server.call<BackupStart>('backup.start', diverged ? { diverged } : {})
     omissions = { omitted: start.omitted, unused: start.unused, uncovered: start.uncovered ?? [] }
     sink.start(start.snapshots.map(({ service }) => service))
-    for (const origin of start.snapshots) await sink.add(origin, readSnapshot(server))
+    const nextPart = partReader(server)
+    for (const origin of start.snapshots) await sink.add(origin, readSnapshot(nextPart))
     return start.takenAtMicros
   })
   return { ...info, ...omissions }
 }
 
-async function* readSnapshot(server: Pick<CallClient, 'call'>): AsyncGenerator<Uint8Array> {
+/** Asks for parts ahead, so that the server, the network and the disk work at the same time. */
+function partReader(server: Pick<CallClient, 'call'>): () => Promise<BackupPart> {
+  const requested: Promise<BackupPart>[] = []
+  return (): Promise<BackupPart> => {
+    while (requested.length <= PARTS_AHEAD) {
+      const part = server.call<BackupPart>('backup.read')
+      // The calls beyond the last part fail, and are never awaited.
+      part.catch(() => {})
+      requested.push(part)
+    }
+    return requested.shift()!
+  }
+}
+
+async function* readSnapshot(nextPart: () => Promise<BackupPart>): AsyncGenerator<Uint8Array> {
   for (;;) {
-    const { bytes, isLast } = await server.call<BackupPart>('backup.read')
+    const { bytes, isLast } = await nextPart()
     if (bytes.length > 0) yield bytes
     if (isLast) return
   }

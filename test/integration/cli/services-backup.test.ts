@@ -2,17 +2,22 @@
 // With servers, they run in test/interop/operations.test.ts.
 
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { isDeepStrictEqual } from 'node:util'
 import { servicesTool } from '../../../src/cli/services.js'
 import { backupCommand } from '../../../src/cli/services-backup.js'
+import { REPLY_PART_BYTES } from '../../../src/coordination/calls/long-results.js'
 import { connect, replicate, startNode } from '../../../src/index.js'
+import { PARTS_AHEAD } from '../../../src/node/operations/backup-calls.js'
 import { makeSecrets } from '../../support/access/secrets.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { newStateFolder } from '../../support/library/loopback.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { copyStateFiles } from '../../support/replication/copy-files.js'
 import { unless } from '../../support/requirements.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
@@ -24,6 +29,16 @@ function counter() {
     apply: () => ++count,
     snapshot: () => `${count}`,
     restore: (bytes: Uint8Array) => (count = Number(`${Buffer.from(bytes)}`)),
+  }
+}
+
+/** Keeps the bytes that it gets without copying them. */
+function keeper() {
+  let parts: Uint8Array[] = []
+  return {
+    apply: (command: Uint8Array) => parts.push(command),
+    snapshot: () => Buffer.concat(parts),
+    restore: (bytes: Uint8Array) => (parts = [bytes]),
   }
 }
 
@@ -70,6 +85,38 @@ describe('corosync-services backup over the network', () => {
     assert.ok(lines.at(-1)!.includes(`The replica 'seats' is in ${join(stateDir, 'services-shop-1/replica-seats')}`))
     node = await startNode({ ...options, stateDir })
     assert.equal(await (await replicate(node, 'seats', counter())).submit(''), 2)
+  })
+
+  it('keeps every byte of states that take many parts and many reads, also in the start after a crash', async t => {
+    const folder = newStateFolder('corosync-backup-')
+    const [secrets, port, path] = [makeSecrets(join(folder, 'secrets')), await freePort(), join(folder, 'backup')]
+    const config = { nodeId: 1, clusterName: 'shop', nodes: [{ nodeId: 1, address: '127.0.0.1' }], port }
+    const options = { config, engine: 'dgram', encryption: { keyFile: secrets.ringKeyFile }, log: () => {} } as const
+    const address = `127.0.0.1:${port}`
+    let node = await startNode({ ...options, memoryOnly: true, listen: { ...secrets.listen, address } })
+    t.after(() => node.close().finally(() => rmSync(folder, { recursive: true })))
+    const values = Array.from({ length: 4 * (PARTS_AHEAD + 2) }, (_, i) => randomBytes(REPLY_PART_BYTES / 8 + i))
+    const entries = new Map(values.map((value, i) => [`${i}`, value.toString('hex')]))
+    for (const [key, value] of entries) await node.map('large').set(key, value)
+    const first = await replicate(node, 'kept', keeper())
+    for (const value of values) await first.submit(value)
+    const terminal = { out: () => {}, err: assert.fail }
+    await backupCommand('backup', [path], '', terminal, { servers: [address], credentialFile: secrets.admin.file })
+    await node.close()
+
+    const [stateDir, crashed] = [join(folder, 'restored'), join(folder, 'crashed')]
+    await backupCommand('restore', [path, '--cluster-name=shop', '--node-id=1', '--state-dir', stateDir], '', terminal)
+    node = await startNode({ ...options, stateDir })
+    assert.ok(isDeepStrictEqual(new Map(await node.map('large').entries()), entries))
+    const second = await replicate(node, 'kept', keeper())
+    for (const value of values) await second.submit(value)
+    copyStateFiles(join(stateDir, 'services-shop-1/replica-kept'), crashed)
+    await node.close()
+
+    node = await startNode({ ...options, stateDir })
+    const machine = keeper()
+    await (await replicate(node, 'kept', machine, { directory: crashed })).submit('')
+    assert.ok(machine.snapshot().equals(Buffer.concat([...values, ...values])))
   })
 })
 

@@ -28,7 +28,7 @@ export function readBackupFile(path: string): Promise<BackupContent> {
     const whole = snapshots.map(async saved => {
       const { bytes: _, chunks, ...origin } = (await splitHistories(saved)).snapshot
       const parts: Uint8Array[] = []
-      for await (const chunk of chunks) parts.push(chunk)
+      for await (const chunk of chunks) parts.push(chunk.slice())
       return { ...origin, state: new Uint8Array(Buffer.concat(parts)) }
     })
     return { takenAt, snapshots: await Promise.all(whole) }
