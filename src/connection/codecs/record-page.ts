@@ -90,10 +90,10 @@ export class RecordPage {
     if (spares.get(capacity)?.push(this) === undefined) spares.set(capacity, [this])
   }
 
-  /** Returns a page with the same records and room for more. It replaces this one. */
-  grown(bytes: number, count: number): RecordPage {
+  /** Returns a page with the same records and room for more, with a reserve if it is new. It replaces this one. */
+  grown(bytes: number, count: number, reserveBytes = 0): RecordPage {
     const isEnough = this.usedBytes + bytes + (this.count + count) * RECORD_OFFSET_BYTES <= this.capacity
-    return isEnough ? this : this.#moved(bytes, count)
+    return isEnough ? this : this.#moved(bytes + reserveBytes, count)
   }
 
   /** Returns a page with the same records, of which at most a quarter is unused. It replaces this one. */
@@ -101,10 +101,12 @@ export class RecordPage {
     return 4 * capacityFor(this.usedBytes, this.count) > 3 * this.capacity ? this : this.#moved(0, 0)
   }
 
-  /** Returns a page with the same records and their longest prefix. It replaces this one. */
+  /** Returns a page with the same records, their longest prefix and no reserve. It replaces this one. */
   compressed(): RecordPage {
-    if (this.count < 2) return this
-    return this.#withPrefix(commonBytes(this.keyAt(0), this.keyAt(this.count - 1), PREFIX_BYTES_MAX))
+    const { count } = this
+    const page =
+      count < 2 ? this : this.#withPrefix(commonBytes(this.keyAt(0), this.keyAt(count - 1), PREFIX_BYTES_MAX))
+    return capacityFor(page.usedBytes, count) < page.capacity ? page.#moved(0, 0) : page
   }
 
   /** Returns a page with the same records, whose prefix this key has. It replaces this one. */

@@ -65,7 +65,7 @@ export class RecordTree {
     if (this.#size === 0) this.#root.branches.push([RecordPage.allocate(0, 1)])
     const hasSplit = this.#makeRoom(key, valueBytes, added)
     const growth = this.#growthOf(key, valueBytes, added)
-    const page = this.#page.grown(growth, added)
+    const page = this.#page.grown(growth, added, exists ? 0 : this.#reserveBytes)
     if (!exists) page.insert(++place.index)
     page.write(place.index, key, value, tail)
     this.#page = page
@@ -132,6 +132,14 @@ export class RecordTree {
     this.#root.branches[this.#place.branch]![this.#place.page] = page
   }
 
+  /** A load appends in key order, so the last of several pages doubles instead of moving for every few records. */
+  get #reserveBytes(): number {
+    const { branches } = this.#root
+    const { branch, page } = this.#place
+    const isLast = page > 0 && page === branches[branch]!.length - 1 && branch === branches.length - 1
+    return isLast ? Math.min(this.#page.usedBytes, PAGE_BYTES_MAX) : 0
+  }
+
   #beforeChange(key: Uint8Array, exists: boolean): void {
     this.#root.changes++
     if (this.#views.size === 0) return
@@ -147,12 +155,15 @@ export class RecordTree {
       place.index = -1
       return false
     }
-    if (!this.#isAtPageOf(key, isPrefix)) this.#seekPage(key, isPrefix)
+    // Searches in key order end at the previous record or at the next, so those are tried first.
+    let guesses = this.#isAtPageOf(key, isPrefix) ? 2 : 0
+    if (guesses === 0) this.#seekPage(key, isPrefix)
     const page = this.#page
     let low = -1
     let isEqual = false
     for (let high = page.count - 1; low < high && (isPrefix || !isEqual); ) {
-      const middle = (low + high + 1) >> 1
+      const guess = guesses-- > 0 ? place.index++ : -1
+      const middle = guess > low && guess <= high ? guess : (low + high + 1) >> 1
       const order = page.compareAt(middle, key, isPrefix)
       if (order > 0) high = middle - 1
       else low = middle

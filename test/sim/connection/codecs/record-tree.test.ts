@@ -84,4 +84,12 @@ describe('the sorted record tree', () => {
     for (let id = 0; id < 10_000; id += 20) tree.delete(keyOf(id))
     assert.equal(tree.allocatedBytes, 0)
   })
+
+  for (const valueBytes of [100, 3000, 10_000])
+    it(`keeps no reserve in the full pages of a load in key order, with values of ${valueBytes} bytes`, () => {
+      const tree = new RecordTree()
+      const count = Math.ceil(4_000_000 / valueBytes)
+      for (let id = 0; id < count; id++) tree.set(Buffer.from(`${id}`.padStart(8, '0')), new Uint8Array(valueBytes))
+      assert.ok(tree.allocatedBytes < 1.08 * count * (valueBytes + 8), `${tree.allocatedBytes} bytes`)
+    })
 })
