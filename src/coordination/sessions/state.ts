@@ -363,7 +363,11 @@ function repetitionOf({ number, results, forgotten }: Session, sequence: number)
 function encodeResult(result: object): string {
   // A replacer makes every call several times slower.
   if (!Object.values(result).some(value => value instanceof Map)) return JSON.stringify(result)
-  return JSON.stringify(result, (_, value) => (value instanceof Map ? { $map: [...value] } : value))
+  const fields = Object.entries(result).map(([name, value]) => [
+    name,
+    value instanceof Map ? { $map: [...value] } : value,
+  ])
+  return JSON.stringify(Object.fromEntries(fields))
 }
 
 function decodeResult(json: string): unknown {
