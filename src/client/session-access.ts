@@ -137,6 +137,16 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
     return this.session.write(name, args, terms) as ReturnType<Writes[Name]>
   }
 
+  together<Result>(act: () => Result): Result {
+    const { socket } = this.#connection!.server.client
+    socket.cork()
+    try {
+      return act()
+    } finally {
+      socket.uncork()
+    }
+  }
+
   /** The only argument of a release is a list. */
   async writeIfOpen(name: string, args: object): Promise<void> {
     if (!this.session.mayOwn) return

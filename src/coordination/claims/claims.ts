@@ -36,6 +36,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** Claims that are no longer wanted, and may still be in the replicated state. */
   readonly #abandoned = new Set<number>()
   #flushing: Promise<void> | undefined
+  /** Resolves when the latest claims to be released or cancelled are free, or cannot be released now. */
+  lastRelease: Promise<void> = Promise.resolve()
   /** True while this node can commit commands. */
   protected isActive = false
   /** Tickets up to this number belong to an earlier process with the same id, and appear when a log is replayed. */
@@ -438,6 +440,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** Resolves when all claims abandoned so far are released, or cannot be released now. */
   #flush(): Promise<void> {
     this.#flushing ??= this.#releaseAbandoned()
+    this.lastRelease = this.#flushing
     return this.#flushing
   }
 

@@ -27,7 +27,7 @@ const CONCURRENCY_MAX = 10_000
 const DEFAULT_CONCURRENCY = 1
 /** The pause after a request for a job has failed. */
 const RETRY_MS = 1000
-/** How long a stop waits for the release of aborted jobs, which needs a majority. */
+/** How long a stop waits for the release of aborted or unseen jobs, which needs a majority. */
 const RELEASE_MS = 2000
 /** The interval between the warnings of a worker grows to this. */
 const WARNING_INTERVAL_MS = 60_000
@@ -87,10 +87,16 @@ export class QueueWorker {
   readonly #requests = new Set<AbortController>()
   /** A job counts until its handler has finished, even if it is lost. */
   readonly #running = new Set<JobClaim>()
+  /** How many of them only wait for the result of `done`. Their slots may already request the next job. */
+  #acknowledging = 0
+  /** Resolves with whether the latest of those has succeeded. Undefined once it has ended. */
+  #acknowledgement: Promise<boolean> | undefined
   /** Their handlers throw because they were asked to, which is no failure. */
   readonly #postponed = new WeakSet<JobClaim>()
   #pause: Timer | undefined
   #isStopping = false
+  /** The stop has cancelled requests that followed a `done`, and so have probably got jobs. */
+  #hasUnseenJobs = false
   #isAborting = false
   #failure: unknown
   #finish: () => void = () => {}
@@ -153,6 +159,8 @@ export class QueueWorker {
   }
 
   #stopRequests(): void {
+    // rule: stop-awaits-unseen-release
+    if (this.#acknowledging > 0 && this.#requests.size > 0) this.#hasUnseenJobs = true
     this.#isStopping = true
     this.#pause?.cancel()
     for (const request of this.#requests) request.abort()
@@ -180,11 +188,22 @@ export class QueueWorker {
   #advance(): void {
     const running = this.#running.size
     if (this.#isStopping) {
-      if (running + this.#requests.size === 0 && !this.#isAborting) this.#finish()
+      if (running + this.#requests.size === 0 && !this.#isAborting) this.#finishAfterRelease()
       return
     }
-    const wanted = Math.min(running + 1, (this.#options.concurrency ?? DEFAULT_CONCURRENCY) - running)
+    const free = (this.#options.concurrency ?? DEFAULT_CONCURRENCY) - running + this.#acknowledging
+    const wanted = Math.min(running + Math.max(1, this.#acknowledging), free)
     while (this.#pause === undefined && this.#requests.size < wanted) this.#request()
+  }
+
+  /** If the process exited before the release of an unseen job, that job would lose an attempt. */
+  async #finishAfterRelease(): Promise<void> {
+    if (this.#hasUnseenJobs) {
+      const timer = this.#jobs.context.timers.after(RELEASE_MS, this.#finish)
+      await this.#jobs.lastRelease
+      timer.cancel()
+    }
+    this.#finish()
   }
 
   async #request(): Promise<void> {
@@ -192,18 +211,22 @@ export class QueueWorker {
     const { signal } = request
     const { ttlMs } = this.#options
     const options: TakeOptions = ttlMs ? { signal, ttlMs } : { signal }
+    const acknowledgement = this.#acknowledgement
     this.#requests.add(request)
     try {
       const { claim, value } = await this.#jobs.take(this.#queue, options, (claim, bytes) => ({
         claim,
         value: this.#format.decode(bytes),
       }))
+      // If `done` has failed, its job is redelivered, and this newer one must not overtake it.
+      // rule: next-job-awaits-done
+      const isInOrder = (await acknowledgement) !== false
       const jobs = this.#jobs
       const job = new Job(jobs, claim, value)
       const renew = async (): Promise<unknown> =>
         jobs.isHeld(claim) && unlessAborted(signal, Promise.all([jobs.lease.renew(), ttlMs && job.renew()]))
       const start = (): void => {
-        if (this.#isStopping || !jobs.isHeld(claim)) jobs.end(claim, UNSEEN)
+        if (this.#isStopping || !isInOrder || !jobs.isHeld(claim)) jobs.end(claim, UNSEEN)
         else this.#run(claim, job)
         this.#requestEnded(request)
       }
@@ -235,12 +258,14 @@ export class QueueWorker {
 
   async #run(claim: JobClaim, job: Job<unknown>): Promise<void> {
     const handler = this.#handler
+    const { access } = this.#jobs
     this.#running.add(claim)
     try {
       checkNoGenerator(await handler(job))
       if (claim.state === 'held' && this.#jobs.handBacks.has(claim)) await this.#jobs.handBacks.get(claim)
       // The handler may have finished the attempt itself.
-      if (claim.state === 'held') await job.done()
+      if (claim.state === 'held')
+        await (access.together?.(() => this.#acknowledge(claim, job)) ?? this.#acknowledge(claim, job))
       else job.signal.throwIfAborted()
     } catch (error) {
       if (!this.#postponed.has(claim)) this.#report(error, job)
@@ -248,6 +273,26 @@ export class QueueWorker {
     }
     this.#running.delete(claim)
     this.#advance()
+  }
+
+  /** The request for the next job follows `done` in the log, so both can share a commit. */
+  async #acknowledge(claim: JobClaim, job: Job<unknown>): Promise<void> {
+    const done = job.done()
+    // It waits for the job's pending writes, and a request would overtake it.
+    if (claim.state === 'held') return done
+    const acknowledgement = done.then(
+      () => true,
+      () => false,
+    )
+    this.#acknowledgement = acknowledgement
+    this.#acknowledging++
+    this.#advance()
+    try {
+      await done
+    } finally {
+      this.#acknowledging--
+      if (this.#acknowledgement === acknowledgement) this.#acknowledgement = undefined
+    }
   }
 
   /** `fail` rejects if the error cannot be converted to text. */

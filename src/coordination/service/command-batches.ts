@@ -28,7 +28,6 @@ export class CommandBatches {
   #calls: Call[] = []
   #hiddenCommands = 0
 
-  /** Commands of sessions arrive on many sockets, so their batch waits for the end of the event loop's turn. */
   constructor(send: BatchSender, isOfSessions = false) {
     this.#isOfSessions = isOfSessions
     this.#send = send
@@ -39,12 +38,15 @@ export class CommandBatches {
     return this.#hiddenCommands
   }
 
-  /** Adds a command to the batch, which is sent when it is full or after the microtasks that are already queued. */
-  add(command: Uint8Array): Promise<unknown> {
+  /**
+   * Adds a command to the batch, which is sent when it is full or after the microtasks that are already queued. With
+   * `awaitsTurn`, a new batch waits for the end of the event loop's turn instead.
+   */
+  add(command: Uint8Array, awaitsTurn = false): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#hiddenCommands++
       const count = this.#calls.push({ command, resolve, reject })
-      if (count === 1 && this.#isOfSessions) setImmediate(() => this.flush())
+      if (count === 1 && awaitsTurn) setImmediate(() => this.flush())
       else if (count === 1) queueMicrotask(() => this.flush())
       if (count === BATCH_COMMANDS_MAX) this.flush()
     })

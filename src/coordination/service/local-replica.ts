@@ -403,9 +403,10 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   #batchForSessions(command: SessionCommand): Promise<unknown> {
     const batches = this.#sessionBatches
     const bytes = encodeWith(SESSION_COMMAND, command)
-    const isAlone = bytes.length > BATCHED_BYTES_MAX || this.driver.algorithm.pending === 0
-    if (bytes.length > BATCHED_BYTES_MAX) batches.flush()
-    const result = batches.add(bytes)
+    const isAlone = bytes.length > BATCHED_BYTES_MAX
+    if (isAlone) batches.flush()
+    // Commands of sessions arrive on many sockets. An idle replica waits only for the rest of this socket's data.
+    const result = batches.add(bytes, this.driver.algorithm.pending > 0)
     if (isAlone) batches.flush()
     return result
   }

@@ -54,6 +54,8 @@ export interface ServiceView {
    * it must not hold one.
    */
   prepareToHold?(): Promise<void> | undefined
+  /** Sends the writes that `act` makes at once in one packet, so that they can share a commit. */
+  together?<Result>(act: () => Result): Result
   /** Called before the application learns of the loss. `isAlone`: the other claims of this process are unaffected. */
   claimLost?(error: Error, isAlone: boolean): void
 }

@@ -12,6 +12,7 @@ import { lockBehaviour } from './locks/behaviour.js'
 import { lockSetBehaviour } from './locks/set-behaviour.js'
 import { mapBehaviour } from './maps/behaviour.js'
 import { queueBehaviour } from './queues/behaviour.js'
+import { workerBehaviour } from './queues/worker-behaviour.js'
 
 it('a call that waits for several locks fails when its node closes, and leaves no lock held', async () => {
   await using cluster = await createTestCluster()
@@ -38,6 +39,7 @@ for (const kind of STORE_KINDS) {
 
     describe('locks', () => lockBehaviour(stores))
     describe('queues', () => queueBehaviour(stores))
+    describe('queue workers', () => workerBehaviour(stores))
     describe('maps', () => mapBehaviour(stores))
     describe('channels', () => channelBehaviour(stores))
     describe('abort signals', () => signalBehaviour(stores))

@@ -121,6 +121,21 @@ describe("a queue worker's session that has lost its connection", () => {
       assert.equal(await scene.stateOf(id), 'pending after 0')
     }))
 
+  for (const delayMs of [0, 1, 2, 4, 8]) {
+    it(`runs each job once and in order if its server dies ${delayMs} ms after a handler has returned`, () =>
+      play(async scene => {
+        const ids = [await scene.put(), await scene.put(), await scene.put()]
+        const started: number[] = []
+        await scene.inWorker(queue => queue.work(job => started.push(job.id)))
+        while (started.length === 0) await scene.scheduler.sleep(1)
+        await scene.scheduler.sleep(delayMs)
+        scene.deployment.killKeeper(scene.server)
+        await scene.scheduler.sleep(LEASE_MS)
+        assert.deepEqual(started, ids)
+        for (const id of ids) assert.equal(await scene.stateOf(id), 'done')
+      }))
+  }
+
   it('keeps an already delivered job until the lease expires, which uses up one delivery attempt', () =>
     play(async scene => {
       const id = await scene.put()

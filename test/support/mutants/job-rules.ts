@@ -16,6 +16,10 @@ export const JOB_MUTATIONS: readonly TestedMutation[] = [
       ['a job is postponed before the switch', force('postponing-begins-at-switch', true)],
     ],
   }),
+  ...caughtIn('integration/coordination/stores', {
+    'repeats a job whose': [['the next job overtakes a failed done', set('next-job-awaits-done', 'true')]],
+    'has returned the next job': [['stop leaves an unseen job', skip('stop-awaits-unseen-release')]],
+  }),
   ...caughtIn('integration/sim/session-workers', {
     'its worker has exited': [['a closed connection gets jobs', skip('closed-connection-gets-no-job')]],
     'its server has died with it': [

@@ -46,6 +46,8 @@ export class TcpSocket extends EventEmitter {
     return true
   }
 
+  cork(): void {}
+
   uncork(): void {}
 
   pause(): void {}

@@ -5,7 +5,6 @@ import { it } from 'node:test'
 import { DURATION_MAX_MS } from '../../../../src/connection/core/validation/wait-options.js'
 import { JOB_ERROR_LENGTH_MAX } from '../../../../src/coordination/queues/options.js'
 import type { StoreCluster } from '../../../support/coordination/store-cluster.js'
-import { workerBehaviour } from './worker-behaviour.js'
 
 const NO_JOB = { code: 'CS_ERR_TIMEOUT' }
 
@@ -226,6 +225,4 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await jobs.counts(), { pending: 0, delayed: 0, taken: 0, dead: 1 })
     await assert.rejects(jobs.cancel('1' as never), /id must be/)
   })
-
-  workerBehaviour(stores)
 }
