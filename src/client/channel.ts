@@ -15,6 +15,7 @@ import { checkFunction } from '../connection/core/validation/arguments.js'
 import { type CallOptions, signalIn } from '../connection/core/validation/call-options.js'
 import { checkOptions } from '../connection/core/validation/options.js'
 import type { ValueFormat } from '../connection/core/validation/values.js'
+import { allAccepted, sizeOfPublication } from '../coordination/channels/batches.js'
 import {
   PUBLISH_CHECKS,
   type PublishOptions,
@@ -25,6 +26,7 @@ import {
 import type { ServerCaller } from '../coordination/server-connection/server-caller.js'
 import { ServerStreamReader } from '../coordination/server-connection/stream-reader.js'
 import { isInterruption } from '../coordination/sessions/protocol.js'
+import type { PublishBatcher } from './publish-batcher.js'
 import type { SessionAccess } from './session-access.js'
 
 const RESUBSCRIBE_MS = 50
@@ -43,11 +45,20 @@ export interface ClientEvent<Value> extends ReceivedEvent<Value> {
 
 type ServedEvent = ReceivedEvent<Uint8Array> | { readonly isGap: true }
 
+/** The reply to `channel.open`. */
+interface OpenedChannel {
+  readonly handle: number
+  /** The server accepts `values` and `push`, which that of 0.5.0 does not. */
+  readonly sharesFrames?: true
+}
+
 /** The server's handle for all instances of one channel. */
 interface SharedHandle {
   users: number
-  opened?: { readonly server: ServerCaller; readonly reply: Promise<{ readonly handle: number }> } | undefined
+  opened?: { readonly server: ServerCaller; readonly reply: Promise<OpenedChannel> } | undefined
 }
+
+type ChannelAction<Result> = (server: ServerCaller, channel: OpenedChannel) => Promise<Result>
 
 /** The state that all channels of a client share. */
 export interface ChannelAccess {
@@ -55,6 +66,7 @@ export interface ChannelAccess {
   /** The calls in flight that cannot be repeated. */
   readonly unrepeatable: Set<Promise<unknown>>
   readonly handles: Map<string, SharedHandle>
+  readonly batcher: PublishBatcher
 }
 
 /**
@@ -103,12 +115,26 @@ export class ClientChannel<Value> {
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
     checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#shared.access.cluster.context)
     const retainMs = options.retainMs === Number.POSITIVE_INFINITY ? 'forever' : options.retainMs
-    await this.#callOnce(
-      'channel.publish',
-      { value: this.#format.encode(value), retainMs },
-      options.signal ?? undefined,
-    )
+    const signal = options.signal ?? undefined
+    const bytes = this.#format.encode(value)
+    if ((retainMs ?? signal) === undefined && !this.#isClosed) await this.#shared.batcher.add(this.#publishAll, bytes)
+    else
+      await this.#callOnce(
+        (server, { handle }) => server.call('channel.publish', { handle, value: bytes, retainMs }),
+        signal,
+        sizeOfPublication(bytes),
+      )
   }
+
+  readonly #publishAll = (values: readonly Uint8Array[], bytes: number): Promise<void> =>
+    this.#callOnce(
+      (server, { handle, sharesFrames }) =>
+        sharesFrames
+          ? server.call('channel.publish', { handle, values })
+          : allAccepted(values.map(value => server.call('channel.publish', { handle, value }))),
+      undefined,
+      bytes,
+    )
 
   /**
    * Subscribes to the channel. The subscription continues on the next server, without the retained events, and reports
@@ -137,17 +163,17 @@ export class ClientChannel<Value> {
       if ('isGap' in event) {
         isAfterGap = true
         invokeCallback(() => options.onGap?.())
-      } else if (this.#push(stream, { ...event, isAfterGap }, options.filter)) isAfterGap = false
+      } else if (this.#push(stream, event, isAfterGap, options.filter)) isAfterGap = false
     }
     const start = (retained: boolean): Promise<void> =>
       this.#withHandle(async (server, channel) => {
         const { handle } = await server.call<{ handle: number }>('channel.subscribe', {
-          handle: channel,
+          handle: channel.handle,
           retained,
           gaps: true,
         })
         if (!this.#streams.has(stream) || reader !== undefined) return server.closeHandles({ handle })
-        reader = new ServerStreamReader(server, handle, ({ events }) => events.forEach(deliver))
+        reader = new ServerStreamReader(server, handle, ({ events }) => events.forEach(deliver), channel.sharesFrames)
       }, signal)
     const follow = async (): Promise<void> => {
       for (;;) {
@@ -175,12 +201,14 @@ export class ClientChannel<Value> {
   /** The same without options, so that the method can be passed as a callback. */
   clear(): Promise<void>
   async clear(options?: CallOptions): Promise<void> {
-    await this.#callOnce('channel.clear', {}, signalIn(options, 'channel.clear', this.#shared.access.cluster.context))
+    const signal = signalIn(options, 'channel.clear', this.#shared.access.cluster.context)
+    await this.#callOnce((server, { handle }) => server.call('channel.clear', { handle }), signal)
   }
 
   /** Closes this handle, and ends its subscriptions. */
   async close(): Promise<void> {
     if (this.#isClosed) return
+    this.#shared.batcher.flush()
     this.#isClosed = true
     await Promise.all([...this.#streams].map(stream => stream.stop()))
     this.#release()
@@ -204,14 +232,22 @@ export class ClientChannel<Value> {
   /** Returns false if the event is filtered out, or cannot be decoded. */
   #push(
     stream: EventStream<ClientEvent<Value>>,
-    served: ClientEvent<Uint8Array>,
+    { nodeId, pid, value, publishedAt, isRetained }: ReceivedEvent<Uint8Array>,
+    isAfterGap: boolean,
     filter: SubscribeOptions<Value>['filter'],
   ): boolean {
     let event: ClientEvent<Value> | undefined
     try {
-      event = { ...served, value: this.#format.decode(served.value), publishedAt: new Date(served.publishedAt) }
+      event = {
+        nodeId,
+        pid,
+        value: this.#format.decode(value),
+        publishedAt: new Date(publishedAt),
+        isRetained,
+        isAfterGap,
+      }
       if (!(filter?.(event.value, event) ?? true)) return false
-      stream.push(event, served.value.length)
+      stream.push(event, value.length)
       return true
     } catch (error) {
       const { context } = this.#shared.access.cluster
@@ -225,22 +261,18 @@ export class ClientChannel<Value> {
     }
   }
 
-  async #callOnce(
-    name: string,
-    args: { readonly value?: Uint8Array; readonly retainMs?: unknown },
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
+  async #callOnce(send: ChannelAction<unknown>, signal: AbortSignal | undefined, requestBytes?: number): Promise<void> {
     const { access, unrepeatable } = this.#shared
     let sending: Promise<unknown> | undefined
     let isOver = false
     const { period } = access
     try {
       const failure = await this.#withHandle(
-        async (server, handle) => {
+        async (server, channel) => {
           if (isOver || signal?.aborted) return undefined
           if (sending === undefined) access.session.checkConnected()
           if (sending === undefined && period.loss !== undefined) return withFate(period.loss, 'no')
-          sending ??= server.call(name, { handle, ...args })
+          sending ??= send(server, channel)
           const sent = sending
           unrepeatable.add(sent)
           try {
@@ -255,7 +287,7 @@ export class ClientChannel<Value> {
           }
         },
         signal,
-        args.value?.length,
+        requestBytes,
       )
       if (failure !== undefined) throw failure
     } catch (error) {
@@ -266,12 +298,9 @@ export class ClientChannel<Value> {
     }
   }
 
-  #withHandle<Result>(
-    action: (server: ServerCaller, handle: number) => Promise<Result>,
-    signal?: AbortSignal,
-    requestBytes?: number,
-  ): Promise<Result> {
+  #withHandle<Result>(action: ChannelAction<Result>, signal?: AbortSignal, requestBytes?: number): Promise<Result> {
     if (this.#isClosed) return Promise.reject(withFate(new ClosedError(`the channel '${this.name}'`), 'no'))
+    this.#shared.batcher.flush()
     return this.#shared.access.read(
       async server => {
         const shared = this.#handle
@@ -283,7 +312,7 @@ export class ClientChannel<Value> {
             if (shared.opened?.server === server) shared.opened = undefined
           })
         }
-        return action(server, (await shared.opened.reply).handle)
+        return action(server, await shared.opened.reply)
       },
       signal,
       requestBytes,

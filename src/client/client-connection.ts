@@ -17,6 +17,7 @@ import {
   withFate,
 } from '../connection/core/errors.js'
 import { ArgumentError } from '../connection/core/validation/arguments.js'
+import { deliverPushed } from '../coordination/server-connection/stream-reader.js'
 import type { WriteTable } from '../coordination/service/store-access.js'
 import { NO_SESSIONS_SERVED, type SessionEvent } from '../coordination/sessions/protocol.js'
 import { type ClientEnvironment, Connector } from './connector.js'
@@ -279,8 +280,11 @@ export class ClientConnection {
     this.#client = client
     this.#server = server
     this.#positions.follow(client, (service, message) => this.#stateLost(service, message))
-    client.onEvent = event =>
-      event.event === 'closing' ? this.#leave(client, 'the server is stopping') : this.#handle(event as SessionEvent)
+    client.onEvent = message => {
+      if (message.event === 'events') deliverPushed(client, message)
+      else if (message.event === 'closing') this.#leave(client, 'the server is stopping')
+      else this.#handle(message as SessionEvent)
+    }
     for (const access of this.#services.values()) access.connected(client)
     this.context.log('info', `Connected to ${client.name}.`)
     if (isFirst) this.#opened()

@@ -38,6 +38,7 @@ import { type ChannelAccess, ClientChannel } from './channel.js'
 import { ClientConnection, type ClientEvents } from './client-connection.js'
 import { SYSTEM_ENVIRONMENT } from './connector.js'
 import { LEASE_THREAD } from './lease-worker.js'
+import { PublishBatcher } from './publish-batcher.js'
 import { type ClientOptions, clientSettingsOf } from './settings.js'
 
 /**
@@ -419,7 +420,10 @@ function mapServiceOn(connection: ClientConnection): MapService {
 }
 
 function channelAccessOn(connection: ClientConnection): ChannelAccess {
+  const batcher = new PublishBatcher()
+  connection.context.departure.requesters.add(batcher)
   return {
+    batcher,
     access: connection.use('events', ({ server }) => server),
     unrepeatable: connection.unrepeatable,
     handles: new Map(),

@@ -32,6 +32,14 @@ export interface CallFailure {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
+const lastDate = { time: Number.NaN, text: '' }
+
+/** The events of a burst, and the copies of one event for all subscribers, have the same time. */
+function textOfDate(date: Date): string {
+  if (date.getTime() !== lastDate.time) Object.assign(lastDate, { time: date.getTime(), text: date.toJSON() })
+  return lastDate.text
+}
+
 /** Returns the frame, with its length. Fields that are undefined are omitted. Throws above `bytesMax`. */
 export function encodeCallMessage(
   message: object,
@@ -42,7 +50,8 @@ export function encodeCallMessage(
   let dataBytes = 0
   const marked = (value: unknown): unknown => {
     if (typeof value === 'bigint') return { $int: `${value}` }
-    if (typeof value !== 'object' || value === null || value instanceof Date) return value
+    if (typeof value !== 'object' || value === null) return value
+    if (value instanceof Date) return textOfDate(value)
     if (Array.isArray(value)) return value.map(marked)
     if (value instanceof Uint8Array) {
       parts.push(value)

@@ -5,8 +5,9 @@ import { CsError } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
 import { GATED_BYTES_MIN } from '../../connection/call-protocol/request-gate.js'
 import type { CallSession, CallTable } from '../../connection/call-protocol/session.js'
+import { onAbort } from '../../connection/core/abortable.js'
 import { ClusterError } from '../../connection/core/errors.js'
-import { unlessAborted } from '../../connection/core/validation/wait-options.js'
+import { checkBoolean } from '../../connection/core/validation/arguments.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import type { CreateSink, EventSink } from './event-sink.js'
 import { listCharge, REPLY_PART_BYTES, sizeOfItem } from './long-results.js'
@@ -15,6 +16,11 @@ import { type Backlog, ConnectionShare } from './share.js'
 
 /** The memory of a watch or subscription with its waiting `next`, without names. */
 const WATCH_BYTES = 8192
+/** The limit on events that one `next` sends ahead of its reply. The rest stays in the backlog until the next call. */
+export const PUSHED_EVENT_BYTES_MAX = 16 << 10
+
+/** Sends events without ending the call. Returns false if they must be its reply instead. */
+type PushEvents = (events: readonly object[]) => boolean
 
 export class CallStream implements EventSink<object>, Backlog {
   readonly watchBytes: number
@@ -79,14 +85,27 @@ export class CallStream implements EventSink<object>, Backlog {
     this.#wake?.()
   }
 
-  /** Waits for at least one event, a revision or the end. */
-  async next(signal: AbortSignal): Promise<EventBatch<object>> {
+  /** Waits for at least one event, a revision or the end. Events that `push` takes do not end the wait. */
+  async next(signal: AbortSignal, push?: PushEvents): Promise<EventBatch<object>> {
     if (this.#wake !== undefined)
       throw new ClusterError(CsError.BUSY, `the events of ${this.#what} are already being read`)
-    for (;;) {
+    const ignoreSignal = signal.aborted ? undefined : onAbort(signal, () => this.#wake?.())
+    try {
+      return await this.#next(signal, push)
+    } finally {
+      ignoreSignal?.()
+    }
+  }
+
+  async #next(signal: AbortSignal, push: PushEvents | undefined): Promise<EventBatch<object>> {
+    for (let pushedBytes = 0; ; ) {
       if (this.#bytes >= GATED_BYTES_MIN) await this.#awaitTurn()
-      const events = this.#takeBatch()
-      if (events.length > 0) return { events }
+      const events: object[] = []
+      pushedBytes += this.#takeBatch(events)
+      if (events.length > 0) {
+        if (pushedBytes > PUSHED_EVENT_BYTES_MAX || !push?.(events)) return { events }
+        continue
+      }
       if (this.#over?.error !== undefined) throw this.#over.error
       if (this.#over !== undefined) return { events, done: true }
       const revision = this.#revision
@@ -95,14 +114,11 @@ export class CallStream implements EventSink<object>, Backlog {
         return { events, revision }
       }
       signal.throwIfAborted()
-      const woken = new Promise<void>(resolve => {
+      await new Promise<void>(resolve => {
         this.#wake = resolve
       })
-      try {
-        await unlessAborted(signal, woken)
-      } finally {
-        this.#wake = undefined
-      }
+      this.#wake = undefined
+      signal.throwIfAborted()
     }
   }
 
@@ -113,8 +129,8 @@ export class CallStream implements EventSink<object>, Backlog {
     this.#wake = undefined
   }
 
-  #takeBatch(): readonly object[] {
-    const events: object[] = []
+  /** Moves a batch into `events`, and returns its size. */
+  #takeBatch(events: object[]): number {
     let size = 0
     while (this.#first !== undefined && size < REPLY_PART_BYTES) {
       const { done, value } = this.#first.events.next()
@@ -126,13 +142,14 @@ export class CallStream implements EventSink<object>, Backlog {
         size += sizeOfItem(value)
       }
     }
+    const firstBytes = size
     while (this.#events.length > 0 && size < REPLY_PART_BYTES) {
       const { event, bytes } = this.#events.shift()!
       events.push(event)
       size += bytes
-      this.#charge(-bytes)
     }
-    return events
+    if (size > firstBytes) this.#charge(firstBytes - size)
+    return size
   }
 
   #charge(growth: number): void {
@@ -167,11 +184,27 @@ export class CallStream implements EventSink<object>, Backlog {
   }
 }
 
+function pusherOf(session: CallSession, handle: number): PushEvents {
+  return events => {
+    // If the credential may have been revoked, the client must call again, and that call waits for the check.
+    let isValid = false
+    session.whenValid(() => {
+      isValid = true
+    })
+    // rule: push-needs-valid-credential
+    if (!isValid) return false
+    session.notify({ event: 'events', handle, events })
+    return true
+  }
+}
+
 export const STREAM_CALLS: CallTable = {
-  ...defineCall<HandleArguments>('next', {
+  ...defineCall<HandleArguments & { readonly push?: boolean }>('next', {
     required: HANDLE_CHECKS,
+    optional: { push: checkBoolean },
     kind: 'urgent',
-    run: ({ handle }, { session, signal }) => session.get(handle, CallStream).next(signal),
+    run: ({ handle, push }, { session, signal }) =>
+      session.get(handle, CallStream).next(signal, push ? pusherOf(session, handle) : undefined),
   }),
   ...defineCall<HandleArguments>('stop', {
     required: HANDLE_CHECKS,

@@ -26,6 +26,7 @@ import type { CreateSink, EventSink, ScanTurn } from '../calls/event-sink.js'
 import { finiteTtlOf } from '../maps/options.js'
 import type { KeyedValue } from '../maps/watchers.js'
 import { clock, dateOf } from '../time/clock.js'
+import { allAccepted } from './batches.js'
 import { decodePublished, encodePublished, type PublishedEvent } from './message.js'
 import {
   PUBLISH_CHECKS,
@@ -39,15 +40,16 @@ import type { RetainedAccess } from './store.js'
 /** A C daemon may drop a message, and so does a daemon that restarts. */
 const DELIVERY_MS = 5000
 
-type Subscriber = (id: string, from: Member, event: PublishedEvent) => void
+type Subscriber = (from: Member, event: PublishedEvent) => void
+type IsOwnEvent = (from: Member, event: PublishedEvent) => boolean
 
 /** This process's membership in a channel's process group, shared by all local handles of the channel. */
 class ChannelGroup {
   readonly group: Promise<Group>
   readonly subscribers = new Set<Subscriber>()
   readonly streams = new Set<EventSink<never>>()
-  /** By event id: the callbacks that wait for the delivery of this process's events. */
-  readonly awaited = new Map<string, () => void>()
+  /** By event number: the callbacks that wait for the delivery of this process's events. */
+  readonly awaited = new Map<number, () => void>()
   users = 0
   leaving: Promise<unknown> | undefined
   /** Why the group no longer delivers events. */
@@ -55,10 +57,10 @@ class ChannelGroup {
   /** Called when the group stops delivering events. */
   ended: () => void = () => {}
 
-  constructor(join: (options: JoinOptions) => Promise<Group>) {
+  constructor(join: (options: JoinOptions) => Promise<Group>, isOwn: IsOwnEvent) {
     this.group = join({
       onEvent: event => {
-        if (event.type === 'message') this.#received(event)
+        if (event.type === 'message') this.#received(event, isOwn)
       },
       onEnd: error => {
         this.end = error ?? new ClosedError('the channel')
@@ -69,13 +71,12 @@ class ChannelGroup {
     })
   }
 
-  #received({ nodeId, pid, data }: MessageEvent): void {
+  #received({ nodeId, pid, data }: MessageEvent, isOwn: IsOwnEvent): void {
     const event = decodePublished(data)
     if (event === undefined) return
     const from = { nodeId, pid }
-    const id = idOf(from, event)
-    this.awaited.get(id)?.()
-    for (const subscriber of this.subscribers) subscriber(id, from, event)
+    if (isOwn(from, event)) this.awaited.get(event.number)?.()
+    for (const subscriber of this.subscribers) subscriber(from, event)
   }
 }
 
@@ -103,18 +104,18 @@ export class ChannelService {
     return { incarnation: this.#incarnation, number: ++this.#last, time: clock(this.context.timers), value }
   }
 
-  /** Resolves when the next event of this process has been delivered to it, or after DELIVERY_MS. */
-  nextDelivery({ awaited }: ChannelGroup): Promise<void> {
-    const id = idOf(this.self, { incarnation: this.#incarnation, number: this.#last + 1 })
+  /** Resolves when the next `count` events of this process have been delivered to it, or after DELIVERY_MS. */
+  nextDelivery({ awaited }: ChannelGroup, count: number): Promise<void> {
+    const number = this.#last + count
     return new Promise(resolve => {
       const done = (): void => {
         timer.cancel()
-        awaited.delete(id)
+        awaited.delete(number)
         resolve()
       }
       const timer = this.context.timers.after(DELIVERY_MS, done)
       timer.unref()
-      awaited.set(id, done)
+      awaited.set(number, done)
     })
   }
 
@@ -137,8 +138,14 @@ export class ChannelService {
     return known
   }
 
+  readonly #isOwn: IsOwnEvent = ({ nodeId, pid }, { incarnation }) =>
+    incarnation === this.#incarnation && nodeId === this.#cluster.nodeId && pid === process.pid
+
   #join(name: string): ChannelGroup {
-    const joined = new ChannelGroup(options => this.#cluster.cpg.join(`${CHANNEL_GROUP_PREFIX}${name}`, options))
+    const joined = new ChannelGroup(
+      options => this.#cluster.cpg.join(`${CHANNEL_GROUP_PREFIX}${name}`, options),
+      this.#isOwn,
+    )
     this.#groups.set(name, joined)
     joined.ended = () => this.#forget(name, joined)
     joined.group.catch(joined.ended)
@@ -199,6 +206,20 @@ export class EventChannel<Value> {
     )
   }
 
+  /**
+   * Publishes the events in order, and wakes the node once for all of them.
+   * @internal
+   */
+  async publishAll(values: readonly Value[]): Promise<void> {
+    const events = values.map(value => encodePublished(this.#channels.next(this.#format.encode(value))))
+    const group = await this.#open()
+    let sends: Promise<void>[] = []
+    group.together(() => {
+      sends = events.map(bytes => group.send(bytes))
+    })
+    await allAccepted(sends)
+  }
+
   async #send(event: PublishedEvent, retainMs: number | undefined, sending: () => void): Promise<void> {
     const group = await this.#open()
     sending()
@@ -256,11 +277,11 @@ export class EventChannel<Value> {
       early?.splice(0)
     })
     const seen = new Set<string>()
-    const subscriber: Subscriber = (id, from, event) => {
+    const subscriber: Subscriber = (from, event) => {
       if (early !== undefined) {
-        early.push([id, from, event])
+        early.push([from, event])
         stream.reserve?.(event)
-      } else if (!seen.delete(id)) {
+      } else if (seen.size === 0 || !seen.delete(idOf(from, event))) {
         const received = this.#eventOf(from, event, false)
         if (received !== undefined && isWanted(stream, received, options.filter)) {
           stream.push(received, event.value.length)
@@ -281,7 +302,7 @@ export class EventChannel<Value> {
     }
     const waiting = early
     early = undefined
-    for (const [id, from, event] of waiting) subscriber(id, from, event)
+    for (const [from, event] of waiting) subscriber(from, event)
     return stream
   }
 
@@ -338,7 +359,13 @@ export class EventChannel<Value> {
   /** Decodes an event. If that fails, logs a warning and returns undefined, and the event is dropped. */
   #eventOf(from: Member, { time, value }: PublishedEvent, isRetained: boolean): ReceivedEvent<Value> | undefined {
     try {
-      return { ...from, value: this.#format.decode(value), publishedAt: dateOf(time), isRetained }
+      return {
+        nodeId: from.nodeId,
+        pid: from.pid,
+        value: this.#format.decode(value),
+        publishedAt: dateOf(time),
+        isRetained,
+      }
     } catch (error) {
       this.#channels.warn(this.name, from, error)
       return undefined

@@ -6,7 +6,7 @@ import type { CallSession, CallTable } from '../../connection/call-protocol/sess
 import { FeatureKey } from '../../connection/core/context.js'
 import { ClusterError } from '../../connection/core/errors.js'
 import type { ClusterHandle } from '../../connection/core/handle.js'
-import { checkBoolean } from '../../connection/core/validation/arguments.js'
+import { ArgumentError, checkBoolean, wrongArgument } from '../../connection/core/validation/arguments.js'
 import { checkName } from '../../connection/core/validation/values.js'
 import { checkTime } from '../../connection/core/validation/wait-options.js'
 import {
@@ -21,6 +21,7 @@ import { ConnectionShare } from '../calls/share.js'
 import { CallStream } from '../calls/streams.js'
 import { LateHeartbeats } from '../sessions/late-heartbeats.js'
 import { EventChannel } from './api.js'
+import { BATCH_EVENTS_MAX, sizeOfPublication } from './batches.js'
 import { channelsOf } from './replica.js'
 
 const PUBLICATIONS = new FeatureKey<PublicationQueue>()
@@ -41,7 +42,7 @@ function gapStreamsOf(cluster: ClusterHandle): Set<CallStream> {
 class ServedChannel extends EventChannel<CallValue> {
   readonly streams = new Set<CallStream>()
   onClosed: (() => void) | undefined
-  nextDelivery: (() => Promise<void>) | undefined
+  nextDelivery: ((count: number) => Promise<void>) | undefined
   /** A close must not overtake it in the server's queue. */
   lastPublication: Promise<void> | undefined
 
@@ -50,6 +51,18 @@ class ServedChannel extends EventChannel<CallValue> {
     await this.lastPublication
     return super.close().finally(this.onClosed)
   }
+}
+
+interface PublishArguments extends HandleArguments {
+  readonly value?: CallValue
+  readonly values?: readonly CallValue[]
+  readonly retainMs?: number | 'forever'
+}
+
+function checkValues(name: string, values: unknown): void {
+  if (!Array.isArray(values) || values.length === 0 || values.length > BATCH_EVENTS_MAX)
+    throw wrongArgument(name, `a list of 1 to ${BATCH_EVENTS_MAX} values`, values)
+  for (const value of values) checkCallValue(`each of ${name}`, value)
 }
 
 export const CHANNEL_CALLS: CallTable = {
@@ -64,31 +77,38 @@ export const CHANNEL_CALLS: CallTable = {
       })
       const channel = new ServedChannel(service, name, CALL_VALUES, group)
       channel.onClosed = release
-      channel.nextDelivery = () => service.nextDelivery(group)
-      return { handle: session.add(channel) }
+      channel.nextDelivery = count => service.nextDelivery(group, count)
+      return { handle: session.add(channel), sharesFrames: true }
     },
   }),
-  ...defineCall<HandleArguments & { readonly value: CallValue; readonly retainMs?: number | 'forever' }>(
-    'channel.publish',
-    {
-      required: { ...HANDLE_CHECKS, value: checkCallValue },
-      optional: { retainMs: (name, time) => time === 'forever' || checkTime(name, time) },
-      async run({ handle, value, retainMs: time }, { session }) {
-        const retainMs = time === 'forever' ? Number.POSITIVE_INFINITY : time
-        const { context } = session.cluster
-        const channel = session.get(handle, ServedChannel)
-        const publish = (): Promise<void> => channel.publish(value, retainMs === undefined ? {} : { retainMs })
-        // A retained event waits for the disks, which must delay no other.
-        const bytes = retainMs === undefined ? value.length : 0
-        const queued = context
-          .feature(PUBLICATIONS, () => new PublicationQueue())
-          .run(bytes, publish, channel.nextDelivery)
-        channel.lastPublication = queued.catch(() => {})
-        await queued
-        LateHeartbeats.of(context).published()
-      },
+  ...defineCall<PublishArguments>('channel.publish', {
+    required: HANDLE_CHECKS,
+    optional: {
+      value: checkCallValue,
+      values: checkValues,
+      retainMs: (name, time) => time === 'forever' || checkTime(name, time),
     },
-  ),
+    async run({ handle, value, values: batch, retainMs: time }, { session }) {
+      if (batch === undefined && value === undefined)
+        throw new ArgumentError("channel.publish needs the argument 'value' or 'values'")
+      if (batch !== undefined && (value ?? time) !== undefined)
+        throw new ArgumentError("channel.publish takes neither 'value' nor 'retainMs' with 'values'")
+      const values = batch ?? [value!]
+      const retainMs = time === 'forever' ? Number.POSITIVE_INFINITY : time
+      const { context } = session.cluster
+      const channel = session.get(handle, ServedChannel)
+      const publish = (): Promise<void> =>
+        retainMs === undefined ? channel.publishAll(values) : channel.publish(value!, { retainMs })
+      // A retained event waits for the disks, which must delay no other.
+      const bytes = retainMs === undefined ? values.reduce((sum, each) => sum + sizeOfPublication(each), 0) : 0
+      const queued = context
+        .feature(PUBLICATIONS, () => new PublicationQueue())
+        .run(bytes, publish, () => channel.nextDelivery!(values.length))
+      channel.lastPublication = queued.catch(() => {})
+      await queued
+      LateHeartbeats.of(context).published()
+    },
+  }),
   ...defineCall<HandleArguments & { readonly retained?: boolean; readonly gaps?: boolean }>('channel.subscribe', {
     required: HANDLE_CHECKS,
     optional: { retained: checkBoolean, gaps: checkBoolean },

@@ -89,7 +89,7 @@ export class QueueWorker {
   readonly #running = new Set<JobClaim>()
   /** How many of them only wait for the result of `done`. Their slots may already request the next job. */
   #acknowledging = 0
-  /** Resolves with whether the latest of those has succeeded. Undefined once it has ended. */
+  /** Resolves with whether the latest of those has succeeded. Undefined once it has settled. */
   #acknowledgement: Promise<boolean> | undefined
   /** Their handlers throw because they were asked to, which is no failure. */
   readonly #postponed = new WeakSet<JobClaim>()

@@ -1,7 +1,17 @@
 // Reads a stream of the coordination server as fast as this process can (spec: coordination-calls 2).
 
+import type { CallClient } from '../../connection/call-protocol/client.js'
+import type { CallMessage } from '../../connection/call-protocol/messages.js'
 import type { EventBatch } from '../calls/protocol.js'
 import type { ServerCaller } from './server-caller.js'
+
+/** The readers of each connection that accept pushed events, by their handles. */
+const READERS = new WeakMap<CallClient, Map<unknown, (batch: never) => void>>()
+
+/** Passes the message `events` to its reader. */
+export function deliverPushed(client: CallClient, message: CallMessage): void {
+  READERS.get(client)?.get(message.handle)?.(message as never)
+}
 
 export class ServerStreamReader<Event> {
   /** Resolves after `stop`, and when the server has closed the stream or the connection. */
@@ -9,21 +19,27 @@ export class ServerStreamReader<Event> {
   readonly #server: ServerCaller
   readonly #handle: number
 
-  constructor(server: ServerCaller, handle: number, deliver: (batch: EventBatch<Event>) => void) {
+  /** `push` needs a server that supports it, and a connection that calls `deliverPushed`. */
+  constructor(server: ServerCaller, handle: number, deliver: (batch: EventBatch<Event>) => void, push?: true) {
     this.#server = server
     this.#handle = handle
-    this.ended = this.#read(deliver)
+    this.ended = this.#read(batch => {
+      server.onEvents()
+      deliver(batch)
+    }, push)
   }
 
-  async #read(deliver: (batch: EventBatch<Event>) => void): Promise<void> {
-    const args = { handle: this.#handle }
+  async #read(deliver: (batch: EventBatch<Event>) => void, push: true | undefined): Promise<void> {
+    const { client } = this.#server
+    const handle = this.#handle
+    if (push) READERS.set(client, (READERS.get(client) ?? new Map()).set(handle, deliver))
     for (;;) {
-      const batch = await this.#server.client.call<EventBatch<Event>>('next', args).catch(() => undefined)
+      const batch = await client.call<EventBatch<Event>>('next', { handle, push }).catch(() => undefined)
       if (batch === undefined || batch.done) break
-      this.#server.onEvents()
       deliver(batch)
     }
-    this.#server.closeHandles(args)
+    READERS.get(client)?.delete(handle)
+    this.#server.closeHandles({ handle })
   }
 
   /** Resolves when the events from before the call are delivered, or the server is frozen or gone. */

@@ -16,6 +16,9 @@ export const CLIENT_MUTATIONS: readonly TestedMutation[] = [
       ['the main thread keeps its history', force('main-thread-follows-lease-thread', false)],
     ],
   }),
+  ...caughtIn('integration/client/channel', {
+    'cannot rule out': [['events are pushed after a revocation', force('push-needs-valid-credential', false)]],
+  }),
   ...caughtIn('integration/node/access/server-exchange', {
     'without a majority': [['a retired server lists its peers', set('server-list-needs-majority', 'true')]],
   }),
