@@ -51,6 +51,8 @@ export interface PrefixRange {
   readonly totals: EntryTotals
   /** The positions of the ephemeral ones. */
   readonly ephemeral: readonly number[]
+  /** The positions of all, in key order. */
+  readonly positions: readonly number[]
 }
 
 const KeyFlag = { EPHEMERAL: 1, TTL: 2 } as const
@@ -77,6 +79,8 @@ export class EntryStore {
   readonly #pending: PendingChanges = { departed: new Map(), cleared: [], datings: [] }
   /** Each yields the work that it has done. */
   readonly #chores = new Set<Generator<number, void>>()
+  /** It needs the records as they are now, so it precedes all chores and changes. */
+  #reader: Generator<number, void> | undefined
   readonly #localMs: () => number
   #recent: StoredMap | undefined
   #lastMapId = 0
@@ -136,7 +140,7 @@ export class EntryStore {
     return name === undefined ? undefined : unlessDeleted(this.#recordAt(mapId, position, name), this.#pending)
   }
 
-  /** A map's entries, latest first. The store must not change meanwhile. */
+  /** A map's entries, latest first, even after `clear`. The records must not change meanwhile. */
   *backwards({ name, id }: StoredMap): EntryScan {
     const prefix = packKey(id).finish()
     for (const cursor = this.#records.scanBack(prefix); cursor.next(); ) {
@@ -146,14 +150,9 @@ export class EntryStore {
     }
   }
 
-  /** The entries with a prefix, highest key first. The store must not change meanwhile. */
-  *backwardsByKey({ map, prefix }: PrefixRange): EntryScan {
-    const cleared = this.#clearsOf(map, prefix)
-    for (const cursor = this.#keys.scanBack(packPrefix(map.id, prefix)); cursor.next(); ) {
-      const position = new FieldUnpacker(cursor.value).uint()
-      if (!isClearedKey(cursor, position, cleared))
-        yield unlessDeleted(this.#recordAt(map.id, position, map.name), this.#pending)
-    }
+  /** The entries of a range, highest key first. The records must not change meanwhile. */
+  *backwardsByKey({ map, positions }: PrefixRange): EntryScan {
+    for (let i = positions.length - 1; i >= 0; i--) yield this.#recordAt(map.id, positions[i]!, map.name)
   }
 
   /** Walks the key index, and reads the records of ephemeral entries only while a departure is pending. */
@@ -161,6 +160,7 @@ export class EntryStore {
     const cleared = this.#clearsOf(map, prefix)
     const totals = new EntryTotals()
     const ephemeral: number[] = []
+    const positions: number[] = []
     for (const cursor = this.#keys.scan(packPrefix(map.id, prefix)); cursor.next(); ) {
       const fields = new FieldUnpacker(cursor.value)
       const position = fields.uint()
@@ -171,11 +171,11 @@ export class EntryStore {
         if (this.#pending.departed.size > 0 && this.at(map.id, position) === undefined) continue
         ephemeral.push(position)
       }
-      totals.count++
+      totals.count = positions.push(position)
       totals.bytes += bytes
       if ((flags & KeyFlag.TTL) !== 0) totals.withTtl++
     }
-    return { map, prefix, totals, ephemeral }
+    return { map, prefix, totals, ephemeral, positions }
   }
 
   /** The pending clears that may have deleted keys with this prefix. */
@@ -404,10 +404,27 @@ export class EntryStore {
     this.#chores.add(this.#storeDeadlines())
   }
 
+  /** Runs a reader of deleted records in the background. The caller must call `finishReading` before any change. */
+  readLater(reader: Generator<number, void>): void {
+    this.#reader = reader
+  }
+
+  /** Does at most about this much of the reader's work. Returns the work that is left over. */
+  finishReading(work = Number.POSITIVE_INFINITY): number {
+    let left = work
+    while (this.#reader !== undefined && left > 0) {
+      const step = this.#reader.next()
+      if (step.done) this.#reader = undefined
+      else left -= step.value
+    }
+    return left
+  }
+
   /** Does about this much work. Returns true if some remains. */
   tidy(work: number): boolean {
     if (this.#chores.size === 0) return false
-    let left = work
+    let left = this.finishReading(work)
+    if (left <= 0) return true
     for (const chore of this.#chores) {
       for (let step = chore.next(); !step.done; step = chore.next()) {
         left -= step.value

@@ -6,7 +6,7 @@ import type { Owner } from '../claims/tickets.js'
 import { entryWork } from '../state-machine/entry-work.js'
 import { type ChangeReport, copiedValue } from './catch-up.js'
 import { packOwner } from './entry-owners.js'
-import { type EntryTotals, entryBytes, type PlacedEntry } from './entry-record.js'
+import { EntryTotals, entryBytes, type PlacedEntry } from './entry-record.js'
 import type { EntryStore, StoredMap } from './entry-store.js'
 import type { EntryScan, MapView } from './entry-view.js'
 import type { ChangeHistory, StoredChange } from './history.js'
@@ -17,10 +17,11 @@ import type { ChangeHistory, StoredChange } from './history.js'
  */
 export const RUN_SCAN_MAX = 20_000
 
-/** A sequence of at least one entry. The rank of an entry is its index in it. All but `apply` precede the delete. */
+/** A sequence of at least one entry. The rank of an entry is its index in it. `report` precedes `apply`. */
 export interface MassDelete {
   readonly totals: EntryTotals
   readonly maps: Iterable<string>
+  /** That of an owner precedes `apply`. */
   backwards(): EntryScan
   /** Divides the first `count` entries into runs of the same map, and passes the last rank of each. */
   forEachRun(count: number, use: (map: string, lastRank: number) => void): void
@@ -32,7 +33,7 @@ export interface MassDelete {
 /** A map's entries in insertion order. */
 export function deleteOfMap(store: EntryStore, map: StoredMap): MassDelete {
   return {
-    totals: map.totals,
+    totals: new EntryTotals().add(map.totals, 1),
     maps: [map.name],
     backwards: () => store.backwards(map),
     forEachRun: (count, use) => use(map.name, count - 1),
@@ -148,14 +149,14 @@ export class OwnerDelete implements MassDelete {
   }
 }
 
-/** Adds consecutive deletes to the history. It reads only the entries that the history keeps. */
-export function recordMassDeletes(
+/** Adds consecutive deletes to the history, in steps. It reads only the entries that the history keeps. */
+export function* recordMassDeletes(
   history: ChangeHistory,
   deletes: readonly MassDelete[],
   firstRevision: number,
   freeBytes: number,
-): void {
-  const kept = lastThatFit(history, deletes, freeBytes)
+): Generator<number, void> {
+  const kept = yield* lastThatFit(history, deletes, freeBytes)
   let skipped = deletes.reduce((sum, { totals }) => sum + totals.count, -kept.length)
   let revision = firstRevision
   for (const each of deletes) {
@@ -167,16 +168,22 @@ export function recordMassDeletes(
   }
   for (const before of kept.reverse()) {
     history.add({ revision: revision++, map: before.map, key: before.key, before, after: undefined }, freeBytes)
+    yield entryWork(before)
   }
 }
 
 /** Latest first. */
-function lastThatFit(history: ChangeHistory, deletes: readonly MassDelete[], freeBytes: number): PlacedEntry[] {
+function* lastThatFit(
+  history: ChangeHistory,
+  deletes: readonly MassDelete[],
+  freeBytes: number,
+): Generator<number, PlacedEntry[]> {
   const entries: PlacedEntry[] = []
   let bytes = 0
   for (const each of deletes.toReversed()) {
     const end = entries.length + each.totals.count
     for (const entry of each.backwards()) {
+      yield 1
       if (entry === undefined) continue
       bytes += entryBytes(entry.map, entry.key, entry)
       if (!history.fits(entries.length + 1, bytes, freeBytes)) return entries

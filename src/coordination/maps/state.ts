@@ -101,7 +101,8 @@ export class MapTable {
   readonly #wake: MapOutput
   readonly #options: MapTableOptions
   #store: EntryStore
-  #history: ChangeHistory
+  /** It may lack the deletes of the last clear. Use `#history`. */
+  #recorded: ChangeHistory
   #historyBytesMax = HISTORY_BYTES_MAX
   #version = 0
   #isTimed = false
@@ -113,7 +114,14 @@ export class MapTable {
     this.#wake = wake
     this.#options = options
     this.#store = this.#newStore()
-    this.#history = this.#newHistory()
+    this.#recorded = this.#newHistory()
+  }
+
+  /** Every change uses it before it touches the store, so a clear can leave its deletes to the background. */
+  get #history(): ChangeHistory {
+    // rule: history-waits-for-clear
+    this.#store.finishReading()
+    return this.#recorded
   }
 
   #newStore(): EntryStore {
@@ -262,7 +270,7 @@ export class MapTable {
     // same ones.
     if (this.#isTimed) this.#version += deletes[0]!.firstVersion % DEPARTURE_SPREAD
     // rule: delete-ephemeral-entries
-    this.#deleteMany(deletes, 0)
+    this.#deleteMany(deletes, 0, 'now')
   }
 
   prepareRestore(floorMicros: number): void {
@@ -323,7 +331,7 @@ export class MapTable {
     const map = store.mapNamed(command.map)
     const found =
       map && (command.kind === 'clear' ? deleteOfMap(store, map) : deleteOfPrefix(store, map, command.prefix))
-    if (found !== undefined) this.#deleteMany([found], this.#time)
+    if (found !== undefined) this.#deleteMany([found], this.#time, 'later')
     return { isDone: found !== undefined, version: 0 }
   }
 
@@ -336,14 +344,14 @@ export class MapTable {
     return { isDone: this.size < size, version: 0 }
   }
 
-  #deleteMany(deletes: readonly MassDelete[], time: number): void {
+  /** `records` says when the deletes enter the history. */
+  #deleteMany(deletes: readonly MassDelete[], time: number, records: 'now' | 'later'): void {
     const { observer } = this.#options
     const isTimed = this.#isTimed
     for (const { totals } of deletes) this.stored.bytes -= totals.bytes
-    if (isTimed) {
-      this.#version = Math.max(this.#version, time - 1)
-      recordMassDeletes(this.#history, deletes, this.#version + 1, this.#freeBytes)
-    }
+    if (isTimed) this.#version = Math.max(this.#version, time - 1)
+    const recording = isTimed && recordMassDeletes(this.#history, deletes, this.#version + 1, this.#freeBytes)
+    if (recording && records === 'now') Array.from(recording)
     for (const each of deletes) {
       const first = this.#version + 1
       for (const map of each.maps) {
@@ -356,6 +364,7 @@ export class MapTable {
       if (isTimed) this.#version += each.totals.count
       each.apply(this.#version)
     }
+    if (recording && records === 'later') this.#store.readLater(recording)
     this.#wake()
   }
 
@@ -471,7 +480,7 @@ export class MapTable {
       const watched = this.#revisionsOf(observer?.maps ?? [])
       this.#version = lastVersion
       this.#store = store
-      this.#history = history
+      this.#recorded = history
       this.stored.bytes = store.totals.bytes
       if (observer !== undefined) this.#catchUp(observer, old, watched)
       history.limit(this.#historyBytesMax)
