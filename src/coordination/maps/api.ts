@@ -3,6 +3,8 @@
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
+import { CsError } from '../../base/cs-errors.js'
+import { ClusterError, conditionOf, withFate } from '../../connection/core/errors.js'
 import {
   ArgumentError,
   checkFunction,
@@ -52,6 +54,13 @@ const CHECKS = {
 /** A version in the JSON of a transaction's stored result, with its punctuation. */
 const VERSION_BYTES = 20
 const IMPORT_DELETE = "import { DELETE } from 'corosync-ts' or 'corosync-ts/client'"
+
+/** The server's own message would suggest `map.clear`, which deletes all entries. */
+function explainOldServer(error: unknown): never {
+  if (conditionOf(error) !== 'unknown_call') throw error
+  const message = 'the server runs an older release, which cannot count a map or clear a prefix; upgrade all nodes'
+  throw withFate(new ClusterError(CsError.NOT_SUPPORTED, message), 'no')
+}
 
 /** An entry with its metadata, from `map.getEntry`. */
 export interface EntryInfo<Value> {
@@ -152,7 +161,7 @@ export class SharedMap<Value> {
     checkName('prefix', prefix)
     const signal = this.#check('map.size', options, CHECKS.read)
     const mayBeStale = this.#mayBeStale(options)
-    return this.#access.read(store => store.size(this.name, prefix, mayBeStale), signal)
+    return this.#access.read(store => store.size(this.name, prefix, mayBeStale), signal).catch(explainOldServer)
   }
 
   /**
@@ -271,7 +280,7 @@ export class SharedMap<Value> {
   async clear(): Promise<void> {
     const { prefix, signal } = clearOptionsOf(arguments)
     if (prefix === undefined) await this.#access.write('map.clear', { map: this.name }, { signal })
-    else await this.#access.write('map.clearPrefix', { map: this.name, prefix }, { signal })
+    else await this.#access.write('map.clearPrefix', { map: this.name, prefix }, { signal }).catch(explainOldServer)
   }
 
   // Figures: untested: the default is not a named constant
