@@ -263,9 +263,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a cleared prefix is visible until it is freed', skip('prefix-clear-hides-entries')],
       ['freeing a cleared prefix deletes later entries', force('cleared-prefix-keeps-new-entries', true)],
       ['a departure counts the entries of a cleared prefix', skip('prefix-clear-unindexes-owners')],
-      ['a write enters the history before an earlier clear', skip('history-waits-for-clear')],
       ['the history hides that it lacks deletes', skip('mass-delete-leaves-gap')],
     ],
+    'of a prefix read no entries beyond': [['the history lacks the last clear', skip('history-waits-for-clear')]],
     'reach a watch incrementally, and before later': [
       ['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')],
     ],

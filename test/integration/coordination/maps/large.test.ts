@@ -125,6 +125,7 @@ describe('bulk deletes of map entries', () => {
     maps.apply(clearPrefixCommand('m', 'k'))
     assert.ok(mock.callCount() < MANY / 2)
     mock.restore()
+    assert.equal(maps.table.changesAfter('m', maps.table.revision - 1)?.length, 1)
     maps.set('k1', 2)
     assert.deepEqual(maps.content, { a: 1, z: 1, k1: 2 })
     assert.deepEqual(
