@@ -226,6 +226,7 @@ class Cases(unittest.TestCase):
         call("stop", handle=watch)
         self.assertTrue(call("next", handle=watch)["done"])
         self.check_values(call, name)
+        self.check_prefixes(call, f"{name} prefixes")
         channel = call("channel.open", name=name)["handle"]
         call("channel.publish", handle=channel, value="1", retainMs=60_000)
         events = call("channel.subscribe", handle=channel, retained=True)["handle"]
@@ -241,6 +242,19 @@ class Cases(unittest.TestCase):
         self.assertEqual(call("map.get", **at)["version"], version)
         call("map.swap", version=version, value=memoryview(b"12345678").cast("i"), **at)
         self.assertEqual(call("map.get", **at)["value"], b"12345678")
+
+    def check_prefixes(self, call, name: str) -> None:
+        for key in ("a/1", "a/2", "b"):
+            call("map.set", map=name, key=key, value="1")
+        for mistake in ("map.clear", "map.clearPrefix"):
+            self.fails("CS_ERR_INVALID_PARAM", call, mistake, map=name, prefix=None)
+        self.assertEqual(call("map.size", map=name, prefix="a/")["count"], 2)
+        watch = call("map.watch", map=name, entries=False)
+        self.assertNotIn("entries", watch)
+        call("map.clearPrefix", map=name, prefix="a/")
+        self.assertEqual(call("next", handle=watch["handle"])["events"][0]["key"], "a/1")
+        call("close", handle=watch["handle"])
+        self.assertEqual(call("map.size", map=name)["count"], 1)
 
     def check_jobs(self, call, name: str) -> None:
         self.fails("WaitTimeoutError", call, "queue.take", queue=name, waitMs=20)
