@@ -45,11 +45,11 @@ export interface ClientEvent<Value> extends ReceivedEvent<Value> {
 
 type ServedEvent = ReceivedEvent<Uint8Array> | { readonly isGap: true }
 
-/** The reply to `channel.open`. */
+/** A channel on one connection. */
 interface OpenedChannel {
   readonly handle: number
   /** The server accepts `values` and `push`, which that of 0.5.0 does not. */
-  readonly sharesFrames?: true
+  readonly sharesFrames: true | undefined
 }
 
 /** The server's handle for all instances of one channel. */
@@ -307,7 +307,7 @@ export class ClientChannel<Value> {
         if (shared.opened?.server !== server) {
           // A server without a majority would publish to its own side only.
           const probe = server.call('service.probe', { service: 'events' })
-          shared.opened = { server, reply: probe.then(() => server.call('channel.open', { name: this.name })) }
+          shared.opened = { server, reply: probe.then(() => openOn(server, this.name)) }
           shared.opened.reply.catch(() => {
             if (shared.opened?.server === server) shared.opened = undefined
           })
@@ -318,4 +318,10 @@ export class ClientChannel<Value> {
       requestBytes,
     )
   }
+}
+
+async function openOn(server: ServerCaller, name: string): Promise<OpenedChannel> {
+  const { handle } = await server.call<{ handle: number }>('channel.open', { name })
+  const hello = await server.client.ready
+  return { handle, sharesFrames: hello.sharesFrames === true || undefined }
 }

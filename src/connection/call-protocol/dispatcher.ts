@@ -140,6 +140,7 @@ export class CallDispatcher {
       nodeId: options.cluster.nodeId,
       maxLeaseMs: options.sessions?.maxLeaseMs,
       maxRequestBytes: options.memory.shared.requestBytes,
+      sharesFrames: true,
       ...options.directory,
     })
   }

@@ -78,7 +78,7 @@ export const CHANNEL_CALLS: CallTable = {
       const channel = new ServedChannel(service, name, CALL_VALUES, group)
       channel.onClosed = release
       channel.nextDelivery = count => service.nextDelivery(group, count)
-      return { handle: session.add(channel), sharesFrames: true }
+      return { handle: session.add(channel) }
     },
   }),
   ...defineCall<PublishArguments>('channel.publish', {

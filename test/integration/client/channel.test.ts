@@ -5,6 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { CsError } from '../../../src/base/cs-errors.js'
 import { BATCH_BYTES_MAX } from '../../../src/client/publish-batcher.js'
 import { type ClientEvent, connect } from '../../../src/client.js'
+import { CallClient } from '../../../src/connection/call-protocol/client.js'
 import type { CallMessage } from '../../../src/connection/call-protocol/messages.js'
 import type { CallTable } from '../../../src/connection/call-protocol/session.js'
 import { ClusterError, ConnectionLostError, withFate } from '../../../src/connection/core/errors.js'
@@ -25,10 +26,9 @@ async function served(t: TestContext) {
   const server = { isOld: false, sizes: [] as number[], reads: 0, notify: (_: { event: string } & CallMessage) => {} }
   const table: CallTable = {
     ...LISTENER_CALLS,
-    async 'channel.open'(args, call) {
+    'channel.open'(args, call) {
       server.notify = call.session.notify
-      const reply = (await LISTENER_CALLS['channel.open']!(args, call)) as CallMessage
-      return server.isOld ? { handle: reply.handle } : reply
+      return LISTENER_CALLS['channel.open']!(args, call)
     },
     'channel.publish'(args, call) {
       assert.ok(!server.isOld || args.values === undefined)
@@ -119,6 +119,11 @@ describe('concurrent publications of a network client', { timeout: 120_000 }, ()
   it('use a call each after a move to a server of the previous release', async t => {
     const { server, channel, onGap, received } = await served(t)
     server.isOld = true
+    const { send } = CallClient.prototype
+    t.mock.method(CallClient.prototype, 'send', function (this: CallClient, request: never) {
+      this.ready.then(hello => delete hello.sharesFrames)
+      return send.call(this, request)
+    })
     server.notify({ event: 'closing' })
     await eventually(() => onGap.mock.callCount() > 0)
     await Promise.all(numbers(3).map(value => channel.publish(value)))
