@@ -17,6 +17,7 @@ const COSTS = {
   'upgrade-application': [150, 0.5],
   'upgrade-transfers': [15, 1],
   'upgrade-unfinalized': [20, 1],
+  'upgrade-clean-stops': [20, 1],
   'upgrade-splits': [200, 1.2],
   'upgrade-primary': [75, 1.2],
   votequorum: [131, 0.2],

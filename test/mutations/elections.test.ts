@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { BROKEN_CLEAN_STOP_RULES } from '../sim/replica-rules/clean-stop-rules.js'
 import { BROKEN_DIRECT_REPORT_RULES } from '../sim/replica-rules/direct-report-rules.js'
 import { BROKEN_DIVERGENCE_RULES } from '../sim/replica-rules/divergence-rules.js'
 import { ANY_REPLICA_OPENS, BROKEN_JOINING_RULES } from '../sim/replica-rules/joining-rules.js'
@@ -9,6 +10,7 @@ import { BROKEN_LEADER_RULES } from '../sim/replica-rules/leader-rules.js'
 import { BROKEN_SCENARIO_RULES } from '../sim/replica-rules/scenario-rules.js'
 import { mutate } from '../support/mutants/mutate.js'
 import { Violation } from '../support/replication/search/checker.js'
+import { CLEAN_STOP_HISTORIES } from '../support/replication/search/clean-stop-histories.js'
 import { Setup } from '../support/replication/search/cluster.js'
 import { loadCode } from '../support/replication/search/code.js'
 import { DIRECT_REPORT_HISTORIES } from '../support/replication/search/direct-report-histories.js'
@@ -46,6 +48,7 @@ const MODE_TITLES: Readonly<Record<string, string>> = {
   concurrent: 'replicas that write concurrently',
   'memory-voters': 'in-memory replicas with a changing set of voters',
   'first-witness': 'replicas with a witness on node 1',
+  'closing-locks': 'lock service replicas that may all close at once',
   'direct-maps': 'replicas of the key-value store',
   'direct-locks': 'replicas of the lock service',
   'direct-quorum': 'replicas that follow the quorum of corosync',
@@ -161,6 +164,13 @@ describe('a scripted replication test detects an injected bug in which', () => {
       const mutant = await loadCode(undefined, mutate(change))
       // The assertion is the script's, or that of a process about reports that may stay unread.
       assert.throws(() => DIRECT_REPORT_HISTORIES[history](mutant), /AssertionError/)
+    })
+  }
+
+  for (const [words, history, change] of BROKEN_CLEAN_STOP_RULES) {
+    it(words, async () => {
+      const mutant = await loadCode(undefined, mutate(change))
+      assert.throws(() => CLEAN_STOP_HISTORIES[history](mutant), /clean stop: /)
     })
   }
 

@@ -20,14 +20,14 @@ export const FREE_STEP_BYTES = 4 << 20
 /** Each step may wait for a turn of a busy application, and a removal must not look like a hang. */
 const FREE_STEPS_MS_MAX = 700
 
-export interface DiskStats extends Readonly<Pick<Stats, 'dev' | 'ino' | 'size' | 'mode'>> {
+export interface DiskStats extends Readonly<Pick<Stats, 'dev' | 'ino' | 'size' | 'mode' | 'ctimeMs'>> {
   readonly isFile: boolean
   readonly isDirectory: boolean
 }
 
-function statsOf({ dev, ino, size, mode }: Stats): DiskStats {
+function statsOf({ dev, ino, size, mode, ctimeMs }: Stats): DiskStats {
   const type = mode & constants.S_IFMT
-  return { dev, ino, size, mode, isFile: type === constants.S_IFREG, isDirectory: type === constants.S_IFDIR }
+  return { dev, ino, size, mode, ctimeMs, isFile: type === constants.S_IFREG, isDirectory: type === constants.S_IFDIR }
 }
 
 type BlockCounts = Readonly<Pick<StatsFs, 'bavail' | 'blocks' | 'bsize'>> & { readonly frsize?: number }

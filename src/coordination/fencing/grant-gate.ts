@@ -9,7 +9,7 @@
 // After a forced recovery the log may lack later ceilings too, so every recovery continues at the usual lead.
 //
 // The pause. If the lock state is new or was lost, a partitioned client may still believe that it holds a lock.
-// Requests are refused until `resume`, and clients repeat them.
+// Requests are refused until `resume`, and clients repeat them. After a clean stop, `resume` need not wait.
 
 import { CsError } from '../../base/cs-errors.js'
 import { ERROR_SENTENCES, NOT_APPLIED } from '../../base/wire/released-sentences.js'
@@ -22,6 +22,7 @@ import {
   withCondition,
 } from '../../connection/core/errors.js'
 import { BASE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
+import { compareTerms, type Term } from '../../replication/consensus/term.js'
 import type { Owner } from '../claims/tickets.js'
 
 const MINUTE_MICROS = 60_000_000
@@ -100,6 +101,8 @@ export class GrantGate {
   readonly #locks: GatedLocks
   readonly #onRaised: () => void
   #state = OPEN_GATE
+  /** The recovery that has begun the current pause, if it found the state idle. Snapshots do not have it. */
+  #idleAt: Term | undefined
 
   /** `onRaised`: a command of the gate has changed the lock table. */
   constructor(locks: GatedLocks, onRaised: () => void) {
@@ -114,6 +117,29 @@ export class GrantGate {
   set state(state: GateState) {
     this.#state = state
     this.#notify()
+  }
+
+  /** Installs the state of a snapshot, in which grants may have resumed and paused again. */
+  restore(state: GateState): void {
+    // rule: snapshot-ends-idle-state
+    this.#idleAt = undefined
+    this.state = state
+  }
+
+  /** Call it before `recover`, for a recovery of the log. */
+  noteRecovery(term: Term, sessions: number): void {
+    const isIdle =
+      /* rule: unfinished-pause-starts-again */ !this.#state.isPaused &&
+      /* rule: holder-keeps-pause */ this.#locks.tokens?.pending() === 0 &&
+      /* rule: session-keeps-pause */ sessions === 0
+    this.#idleAt = isIdle ? term : undefined
+  }
+
+  /** True if no client can hold a lock, given the term of a recovery that has lost no command. */
+  hasNoHolder(completeRecovery: Term | undefined): boolean {
+    if (this.#idleAt === undefined) return false
+    // rule: idle-state-needs-complete-log
+    return completeRecovery !== undefined && compareTerms(completeRecovery, this.#idleAt) === 0
   }
 
   /** No token is above this, even one that a power cut has removed from the state. */
@@ -191,9 +217,15 @@ export class GrantGate {
     const state = this.#state
     if (command.kind === 'reserve') this.state = { ...state, reserved: Math.max(state.reserved, command.ceiling) }
     else if (/* rule: ignore-earlier-epoch */ command.epoch !== state.epoch) return
-    else if (command.kind === 'resume') this.state = { ...state, isPaused: false }
+    else if (command.kind === 'resume') this.#resume()
     else if (command.kind === 'raise') this.#raise(command.floor)
     else if (this.#isUsable(command.ceiling)) this.state = { ...state, ceiling: command.ceiling }
+  }
+
+  #resume(): void {
+    // rule: grants-end-idle-state
+    this.#idleAt = undefined
+    this.state = { ...this.#state, isPaused: false }
   }
 
   #raise(floor: number): void {

@@ -119,7 +119,7 @@ class GrantKeeper {
 
   get remainingPauseMs(): number {
     const { key, sinceMs, announcedMs, absenceMs } = this.#pause
-    if (!this.#gate.state.isPaused || key !== this.#pauseKey) return 0
+    if (!this.#gate.state.isPaused || key !== this.#pauseKey || this.#hasNoHolder) return 0
     const leaseMs = Math.max(announcedMs, this.#sessions?.maxLeaseMs ?? 0)
     const lengthMs = Math.max(absenceMs, leaseMs === 0 ? 0 : leaseMs + LEASE_MARGIN_MS)
     return Math.max(0, Math.ceil(sinceMs + lengthMs - this.#timers.now()))
@@ -147,6 +147,10 @@ class GrantKeeper {
 
   get #isUsed(): boolean {
     return this.#driver.algorithm.index > 0
+  }
+
+  get #hasNoHolder(): boolean {
+    return this.#gate.hasNoHolder(this.#driver.algorithm.control?.completeRecovery)
   }
 
   get #pauseKey(): string {
@@ -248,27 +252,40 @@ class GrantKeeper {
     // A primary component does not know all nodes that it has left behind.
     const mayBeAbsent = (): boolean => this.#driver.algorithm.control?.primary !== undefined || absent().length > 0
     const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
+    // rule: clean-stop-ends-pause
+    const needsWait = (): boolean => !isOver() && !this.#hasNoHolder
     // A listener may announce a longer lease meanwhile.
     // rule: pause-waits-for-sessions
-    while (!isOver() && (await this.#awaitSessions(isOver)));
+    while (needsWait() && (await this.#awaitSessions(needsWait)));
     const changeMs = !mayBeAbsent() ? 0 : (await LeaseLength.of(cluster).read()) + LEASE_MARGIN_MS
     const ms = Math.ceil(this.#pause.sinceMs + changeMs - this.#timers.now())
     this.#pause.absenceMs = changeMs
     // rule: first-grant-waits
-    if (ms > 0 && mayBeAbsent()) {
+    if (ms > 0 && mayBeAbsent() && needsWait()) {
       const reason = `a client on ${absent().length > 0 ? nodesInWords(absent()) : 'an absent node'} may still hold one`
       cluster.context.log('info', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
-      const until = this.#pause.sinceMs + changeMs
-      const isWaiting = (): boolean => !isOver() && mayBeAbsent() && this.#timers.now() < until
-      // Poll, because no event reports the return of a replica.
-      while (isWaiting()) await untilGate(this.#timers, gate, () => !isWaiting(), RETRY_MS, cluster)
+      await this.#waitWhile(() => needsWait() && mayBeAbsent(), ms)
     }
-    if (!isOver() && !this.#mustRaise && this.#nextCeiling() === undefined)
-      await this.#submit({ kind: 'resume', epoch })
+    if (isOver() || this.#mustRaise || this.#nextCeiling() !== undefined) return
+    if (this.#hasNoHolder) {
+      const reason = 'all voters have stopped cleanly, without a holder or a session'
+      cluster.context.log('notice', `The replicas '${this.#driver.name}' grant locks at once: ${reason}.`)
+    }
+    await this.#submit({ kind: 'resume', epoch })
+  }
+
+  /** Polls, because no event reports the return of a replica, or its report of a clean stop. */
+  async #waitWhile(isNeeded: () => boolean, limitMs: number): Promise<void> {
+    const until = this.#timers.now() + limitMs
+    const isWaiting = (): boolean => isNeeded() && this.#timers.now() < until
+    while (isWaiting()) {
+      const ms = Math.min(RETRY_MS, Math.ceil(until - this.#timers.now()))
+      await untilGate(this.#timers, this.#gate, () => !isWaiting(), ms, this.#cluster)
+    }
   }
 
   /** A client keeps its session's locks without a connection, until its lease ends. Returns true after a wait. */
-  async #awaitSessions(isOver: () => boolean): Promise<boolean> {
+  async #awaitSessions(needsWait: () => boolean): Promise<boolean> {
     if (this.#sessions === undefined) return false
     const leaseMs = Math.max(await this.#readAnnouncedMs(), this.#sessions.maxLeaseMs)
     const ms = Math.ceil(this.#pause.sinceMs + leaseMs + LEASE_MARGIN_MS - this.#timers.now())
@@ -277,7 +294,7 @@ class GrantKeeper {
     const option = this.#cluster.context.wording.nameOf('maxLeaseMs')
     const reason = `${when}, a client may still rely on an earlier one for ${leaseMs} ms (${option})`
     this.#cluster.context.log('notice', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
-    await untilGate(this.#timers, this.#gate, isOver, ms)
+    await this.#waitWhile(needsWait, ms)
     return true
   }
 

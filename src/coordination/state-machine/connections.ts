@@ -4,6 +4,7 @@ import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../conn
 import { bytesOf, type SnapshotView, viewOf } from '../../connection/codecs/snapshot-view.js'
 import { BASE_LEVEL, FEATURE_LEVEL, hasRule } from '../../replication/consensus/feature-rules.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
+import type { Term } from '../../replication/consensus/term.js'
 import type { LogMachine, ReplicasChange } from '../../replication/machine/types.js'
 import { type Owner, ownerKey, type Stake } from '../claims/tickets.js'
 import { GATE_STATE, GrantGate, OPEN_GATE } from '../fencing/grant-gate.js'
@@ -444,8 +445,9 @@ export class ConnectedMachine<Result> implements LogMachine<Result | undefined> 
     this.#left(owners)
   }
 
-  /** A forced recovery. */
-  recovered(): void {
+  /** The log may lack commands, as after a forced recovery. */
+  recovered(term: Term): void {
+    this.gate?.noteRecovery(term, this.sessions.size)
     // Otherwise a worker could confirm a job that a lost part of the log has delivered to another.
     if (hasRule(this.#level, 'holderMarks') && this.#machine.workers !== undefined) this.#left(this.#machine.workers())
     this.#doubtHolders()
@@ -591,7 +593,7 @@ export class ConnectedMachine<Result> implements LogMachine<Result | undefined> 
       this.#advance(time.micros)
       this.#connections.clear()
       for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))
-      if (this.gate !== undefined) this.gate.state = gate
+      this.gate?.restore(gate)
       this.#onReplaced()
       for (const observer of this.observers) observer.membersChanged?.(undefined)
     }

@@ -2,6 +2,7 @@
 
 import type { HostReport } from '../../base/wire/host-report.js'
 import type { SnapshotView } from '../../connection/codecs/snapshot-view.js'
+import type { CleanStops } from './clean-stops.js'
 import type { LogComparison } from './comparison.js'
 import type { PrimaryLineage } from './election/primary-lineage.js'
 import type { SilentHolders } from './election/silent-holders.js'
@@ -295,6 +296,7 @@ export interface ReplicaContext {
   readonly rules: ReplicaQuorum
   readonly journal: Journal
   readonly certainty: Certainty
+  readonly cleanStops: CleanStops
   readonly usedState: UsedState
   readonly group: ReplicaGroup
   readonly pending: PendingCommands

@@ -13,6 +13,7 @@
 // receives the state without interrupting the others. If all holders leave while the ring stays, the remaining replicas
 // choose a log again in a new round. docs/internals/safety.md has the safety argument.
 
+import { CleanStops } from './clean-stops.js'
 import { LogComparison } from './comparison.js'
 import type { ConsensusOptions, HaltReason, OwnRequest, ReplicaContext } from './context.js'
 import { Election } from './election/election.js'
@@ -85,6 +86,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly rules: ReplicaQuorum
   readonly journal: Journal
   readonly certainty = new Certainty()
+  readonly cleanStops: CleanStops = new CleanStops(this)
   readonly usedState = new UsedState()
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
@@ -149,8 +151,10 @@ export class ConsensusCore implements ReplicaContext {
    */
   resume(saved: SavedReplica): void {
     const lackingLevel = this.kernel.resume(saved)
-    if (lackingLevel === undefined) this.comparison.resume(saved)
-    else this.halt('outdated', lackingLevel)
+    if (lackingLevel === undefined) {
+      this.comparison.resume(saved)
+      this.cleanStops.resume(saved)
+    } else this.halt('outdated', lackingLevel)
   }
 
   /** This replica has the log of the open term, and appends to it. */
@@ -345,6 +349,11 @@ export class ConsensusCore implements ReplicaContext {
     const report = this.follows && this.isCertain && !this.#isUnfit ? this.#term!.reports.takeLast() : undefined
     if (report !== undefined) this.#control.push(encodeGroupMessage(report))
     this.#announceDeparture()
+  }
+
+  /** True while the record of a clean stop waits for that announcement, even if no other member does. */
+  get awaitsOwnDeparture(): boolean {
+    return this.#isDeparting && !this.#isUnfit && this.cleanStops.mayRecord
   }
 
   /** True once all members have received this replica's departure announcement. */
@@ -641,6 +650,7 @@ export class ConsensusCore implements ReplicaContext {
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
     if (message.type === GroupMessage.STATUS) this.#status(this.#reportIn(message, sender))
     else if (message.type === GroupMessage.RECOVERIES) this.#recoveries.hear(sender, message)
+    else if (message.type === GroupMessage.CLOSED) this.cleanStops.hear(nodeId, message, ring)
     else if (message.type === GroupMessage.HISTORY) this.lineage.hear(sender, message.root)
     else if (message.type === GroupMessage.CHECKSUM) this.#hearChecksum(sender, message)
     else if (message.type === GroupMessage.CONFLICT) this.#hearConflict(sender, message)
@@ -702,6 +712,7 @@ export class ConsensusCore implements ReplicaContext {
     this.group.termEnded()
     this.comparison.reset()
     this.#electionTimeout.roundBegan()
+    this.cleanStops.roundBegan()
     this.#election = new Election(this, ring)
     this.kernel.startRound(ring)
     this.reportStatus()
@@ -784,6 +795,7 @@ export class ConsensusCore implements ReplicaContext {
     // rule: stale-replica-abstains
     if (!forNode) return
     this.kernel.yieldVote()
+    this.cleanStops.withdraw()
   }
 
   electAgain(): void {
@@ -800,6 +812,7 @@ export class ConsensusCore implements ReplicaContext {
     const reports = this.#election?.reports ?? []
     // rule: forced-recovery-replaces-diverged-log
     if (this.#election?.isForced) this.comparison.overrule()
+    this.cleanStops.opening(message, this.#election?.isForced === true)
     this.#enter(message.term).open(sender, message, reports)
   }
 
@@ -864,5 +877,6 @@ export class ConsensusCore implements ReplicaContext {
     if (recoveries !== undefined) this.send(recoveries)
     if (this.options.versions !== undefined) this.#reportRelease()
     this.send(status)
+    this.cleanStops.report(ring)
   }
 }

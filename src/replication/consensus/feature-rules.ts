@@ -45,6 +45,8 @@ export const RULE_LEVELS = {
   historyLabels: V0_4_LEVEL,
   /** A log and its backups record the histories that forced recoveries and restores have superseded. */
   recordedRecoveries: V0_5_LEVEL,
+  /** A replica of the locks records a clean stop in its directory. */
+  cleanStops: V0_6_LEVEL,
 
   // All coordination services
 

@@ -5,7 +5,7 @@ import type { ReplicaContext } from './context.js'
 import type { ConsensusCore } from './core.js'
 import { awaitsNewDirectories, hasLastNeededDirectory } from './election/new-directories.js'
 import type { LeaveMessage } from './messages.js'
-import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from './replica-id.js'
+import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { hasDirectory, standsAs } from './status/report.js'
 import { compareLogs, sameLog } from './term.js'
 
@@ -81,6 +81,8 @@ export function hearDeparture(core: ConsensusCore, sender: ReplicaId, { isSure, 
   const { copies } = core.certainty
   group.departs(sender)
   copies.remove(sender)
+  // rule: clean-stop-follows-leave
+  if (sameReplica(sender, core.options.self)) core.cleanStops.departed()
   // A replica with the log of a sure sender is sure too. Otherwise, if 1 has just received the state from 3, which
   // leaves, 1 and the empty replica on 2 would wait for a forced recovery.
   // rule: departure-passes-on-certainty

@@ -67,6 +67,8 @@ export interface SavedReplica {
   readonly unreadable?: LogBound | undefined
   /** This directory has replaced a damaged one, and has no image yet. */
   readonly isDamaged?: boolean
+  /** See `ReplicaStorage.markCleanStop`. The record is no longer on disk. */
+  readonly hasStoppedCleanly?: boolean | undefined
   /** See `ReplicaStorage.markDiverged`. */
   readonly hasDiverged?: boolean | undefined
   /** See `ReplicaStorage.markCompared`. */
@@ -95,6 +97,11 @@ export interface ReplicaStorage {
   append(stored: StoredEntry): void
   /** Notes the commit index. It is written at close, for a replica that restarts alone. */
   committed?(length: number): void
+  /**
+   * Records a clean stop at the close, if that log is then synced up to this length. The next start withdraws the
+   * record on disk before it reports it.
+   */
+  markCleanStop?(log: number, length: number): void
   /** Records whether the log must not be replaced. After a restart, its difference may be too old to be found again. */
   markDiverged?(hasDiverged: boolean): void
   /** Records whether the committed writes are known to be those of a majority. */
@@ -247,6 +254,11 @@ export class Journal {
     if (compareTerms(term, this.#lastPromise) < 0) this.#stop('the promised term decreases')
     this.#lastPromise = term
     this.#storage?.promise(term)
+  }
+
+  /** A detached log has a number that the storage does not know, so it gets no record. */
+  markCleanStop(): void {
+    this.#storage?.markCleanStop?.(this.#log, this.#length)
   }
 
   markDiverged(hasDiverged: boolean): void {

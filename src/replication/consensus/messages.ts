@@ -27,6 +27,7 @@
 //   RESUME         54  counter u32, previous counter u32
 //   RESUME_REQUEST 55  counter u32, donor 12
 //   RECOVERIES     56  state id 8, histories (8 each)
+//   CLOSED         57  state id 8, directory 12, term 20 and index f64 of the last command
 //   CLOCK          62  milliseconds since 1970 f64, asks u32, is behind u32
 //   VERIFY         70  request u32
 //
@@ -37,6 +38,7 @@ import { DIRECT_RECEIPT_TYPE } from '../../base/wire/cpg-safety-ipc.js'
 import { FieldReader, FieldWriter } from '../../connection/codecs/fields.js'
 import { BASE_LEVEL, hasRule, isUpgrade } from './feature-rules.js'
 import { readHistories, writeHistories } from './features.js'
+import type { LogBound } from './journal.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
 import { readStatusFields, type StatusFields, writeStatusFields } from './status/codec.js'
@@ -73,6 +75,7 @@ export const GroupMessage = {
   RESUME: 54,
   RESUME_REQUEST: 55,
   RECOVERIES: 56,
+  CLOSED: 57,
   CLOCK: 62,
   VERIFY: 70,
 } as const
@@ -258,6 +261,19 @@ export interface RecoveriesMessage extends Header {
   readonly histories: readonly Fingerprint[]
 }
 
+/** The log in a directory that has the record of a clean stop (clean-stops.ts). */
+export interface ClosedLog {
+  readonly stateId: Fingerprint
+  readonly directoryId: ReplicaId
+  /** No command of the log is later than this. */
+  readonly lastCommand: LogBound
+}
+
+/** The sender has started with that log, and has followed no term since. */
+export interface ClosedMessage extends Header, ClosedLog {
+  readonly type: typeof GroupMessage.CLOSED
+}
+
 /**
  * The sender's release. Unlike a status report, it is repeated for members that join an open term. Its levels include
  * the versions of a state machine, so an application that declares one also sends it before each report.
@@ -292,6 +308,7 @@ export interface VerifyMessage extends Header {
 export type AnyGroupMessage =
   | VerifyMessage
   | ClockMessage
+  | ClosedMessage
   | ChecksumMessage
   | ConflictMessage
   | DiskMessage
@@ -416,6 +433,12 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.fingerprint(message.stateId)
       writeHistories(fields, message.histories)
       break
+    case GroupMessage.CLOSED:
+      fields.fingerprint(message.stateId)
+      writeReplicaId(fields, message.directoryId)
+      writeTerm(fields, message.lastCommand.term)
+      fields.u53(message.lastCommand.length)
+      break
     case GroupMessage.CONFLICT:
       writeReplicaId(fields, message.other)
       break
@@ -481,6 +504,10 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       return { type, ...header, root: fields.u53() }
     case GroupMessage.RECOVERIES:
       return { type, ...header, stateId: fields.fingerprint(), histories: readHistories(fields) }
+    case GroupMessage.CLOSED: {
+      const head = { type, ...header, stateId: fields.fingerprint(), directoryId: readReplicaId(fields) }
+      return { ...head, lastCommand: { term: readTerm(fields), length: fields.u53() } }
+    }
     case GroupMessage.CONFLICT:
       return { type, ...header, other: readReplicaId(fields) }
     case GroupMessage.SYNC:

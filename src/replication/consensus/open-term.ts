@@ -531,10 +531,11 @@ export class OpenTerm {
   }
 
   #begin(historyRoot: number | undefined): void {
-    const { comparison, interrupted, lineage, kernel, options, pending, usedState } = this.#context
+    const { cleanStops, comparison, interrupted, lineage, kernel, options, pending, usedState } = this.#context
     const { self, output } = options
     const { log } = kernel
     kernel.follow()
+    cleanStops.withdraw()
     interrupted.close()
     comparison.reset()
     lineage.follow(historyRoot)

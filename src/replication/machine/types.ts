@@ -292,8 +292,10 @@ export interface MajorityControl {
   requestDigests(number: number): void
   /** Announces that this replica is closing. */
   depart(): void
-  /** True once no other member still waits for this replica's departure announcement. */
+  /** True once no other member, and no record of a clean stop, waits for this replica's departure announcement. */
   readonly hasDeparted: boolean
+  /** The term of a recovery that has lost no command, because all voters had stopped cleanly. */
+  readonly completeRecovery: Term | undefined
   readonly logProgress: LogProgress
   /** The nodes that have reported a log of at least this length: on disk, if the state is durable. */
   nodesReaching(length: number): readonly number[]

@@ -491,7 +491,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { group, hasDeparted } = this.#core
     const isStaying = (member: Member): boolean =>
       !sameMember(member, this.#self) && !group.hasDeparted(member) && !includesMember(this.#nonReplicas, member)
-    return this.#isClosed || hasDeparted || !this.#everyone.some(isStaying)
+    return this.#isClosed || hasDeparted || !(this.#core.awaitsOwnDeparture || this.#everyone.some(isStaying))
+  }
+
+  get completeRecovery(): MajorityControl['completeRecovery'] {
+    return this.#core.cleanStops.completeRecovery
   }
 
   watchStored(): () => boolean | undefined {

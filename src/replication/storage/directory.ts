@@ -19,7 +19,7 @@ import type { KeptFiles } from './kept-files.js'
 import { LogWriter, type ResumableLog } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
 import { writeOutcomes } from './outcomes-file.js'
-import { type FoundFiles, stillUnreadable } from './read-files.js'
+import { type FoundFiles, promiseStamp, stillUnreadable } from './read-files.js'
 import type { Identity, Manifest } from './records.js'
 import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
 import { writeImage } from './state-file.js'
@@ -154,6 +154,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #hasDiverged: boolean
   #isCompared: boolean
   #isOutvoted = false
+  #cleanStop: Pick<Turn, 'log' | 'length'> | undefined
   #isDisputed: boolean
   readonly #kept: KeptFiles
   /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
@@ -240,7 +241,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#promiseRecord = found.promise
     this.#lastPromise = saved.promised
     this.#manifestRecord = manifest
-    this.#manifest = { ...manifest.found, unreadable: saved.unreadable }
+    this.#manifest = { ...manifest.found, unreadable: saved.unreadable, cleanStop: undefined }
     this.#hasDiverged = saved.hasDiverged ?? false
     this.#isDisputed = saved.isDisputed ?? false
     this.#isCompared = !saved.isUncompared
@@ -349,8 +350,13 @@ export class ReplicaDirectory implements ReplicaStorage {
     // If an unwritten log has replaced the one on disk, the commit index refers to other entries.
     const committed = this.#lastLog === this.#goodLog && this.#committed <= length ? this.#committed : 0
     await this.#writer?.sync()
-    await this.#writeManifest({ closed: { length, committed } })
-    if (!(await isNearlyFull(this.#files))) await this.#writer?.trim()
+    const isFull = await isNearlyFull(this.#files)
+    // rule: clean-stop-needs-synced-log
+    const isComplete = this.#cleanStop?.log === this.#goodLog && this.#cleanStop.length <= length
+    // On a full volume with copy-on-write, the next start could not withdraw the record, and would fail.
+    const cleanStop = isComplete && !isFull ? await promiseStamp(this.#files) : undefined
+    await this.#writeManifest({ closed: { length, committed }, cleanStop })
+    if (!isFull) await this.#writer?.trim()
   }
 
   // The ReplicaStorage interface.
@@ -390,6 +396,10 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   committed(length: number): void {
     this.#committed = length
+  }
+
+  markCleanStop(log: number, length: number): void {
+    this.#cleanStop = { log: this.#firstLog + log, length }
   }
 
   markDiverged(hasDiverged: boolean): void {

@@ -202,6 +202,7 @@ function timedFiles(
   })
   const timedReader = (reader: StorageReader): StorageReader => ({
     size: reader.size,
+    stamp: reader.stamp,
     read: (...args) => time(reader.read(...args)),
     close: () => time(reader.close()),
   })

@@ -24,6 +24,8 @@ export interface StorageFile {
 /** A file that is open for reading. It stays readable after the same StorageFiles has removed it. */
 export interface StorageReader {
   readonly size: number
+  /** The inode and the change time. They differ in a copy, even in one that has overwritten the file. */
+  readonly stamp?: string | undefined
   /** Returns exactly these bytes, or rejects. It may put them into `buffer`, which must be large enough. */
   read(at: number, length: number, buffer?: Uint8Array): Promise<Uint8Array>
   close(): Promise<void>
@@ -174,7 +176,8 @@ export class DirectoryFiles implements StorageFiles {
       return bytes
     }
     try {
-      return { size: (await file.stat()).size, read, close }
+      const { size, ino, ctimeMs } = await file.stat()
+      return { size, stamp: `${ino} ${ctimeMs}`, read, close }
     } catch (error) {
       await close()
       throw error

@@ -2,7 +2,7 @@
 // the condition of its last log file. Throws Damage if data is missing that was once on disk.
 
 import type { LogBound, SavedReplica, StoredEntry } from '../consensus/journal.js'
-import type { Term } from '../consensus/term.js'
+import { checksumOfBytes, type Term } from '../consensus/term.js'
 import { Damage } from './damage.js'
 import { listedFiles, logFile, MANIFEST_FILE, outcomesFile, PROMISE_FILE, stateFile } from './file-names.js'
 import { eachPart } from './file-window.js'
@@ -101,6 +101,9 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
   }
   const content = savedLog?.finish(savedFiles(files, state, listed)) ?? { image: undefined, entries: [] }
   const committed = closed?.committed ?? 0
+  const { cleanStop } = manifest.found
+  const hasStoppedCleanly =
+    cleanStop !== undefined && /* rule: copy-voids-clean-stop */ cleanStop === (await promiseStamp(files))
   const saved = {
     promised: promise.found,
     ...content,
@@ -110,11 +113,19 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
     ...(hasDiverged && { hasDiverged }),
     ...(isOutvoted && { isOutvoted }),
     ...(isDisputed && { isDisputed }),
+    ...(hasStoppedCleanly && { hasStoppedCleanly }),
     ...(outcomes && { outcomes }),
     ...(state > 0 && !isCompared && { isUncompared: true }),
   }
   const stateBytes = image?.stateBytes ?? 0
   return { saved, length: intactLength, promise, manifest, stateBytes, logBytes, lastLog: last, unclosed }
+}
+
+/** Binds the record of a clean stop to these very files, because the cluster may have run since a copy was made. */
+export async function promiseStamp(files: StorageFiles): Promise<number> {
+  const reader = await files.openReader(PROMISE_FILE)
+  await reader.close()
+  return checksumOfBytes(new TextEncoder().encode(reader.stamp))
 }
 
 function keptOf(batch: readonly StoredEntry[], { last }: ListedLog): readonly StoredEntry[] {

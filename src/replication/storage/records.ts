@@ -56,6 +56,11 @@ export interface Manifest {
   readonly isOutvoted?: boolean | undefined
   /** It differs from that of another replica, and no majority has decided. Releases up to 0.5.0 ignore this. */
   readonly isDisputed?: boolean | undefined
+  /**
+   * After a clean stop (`ReplicaStorage.markCleanStop`): the stamp of the promise file. It is stored in place of the
+   * length of `unreadable`, so it excludes that. Releases up to 0.5.0 ignore it.
+   */
+  readonly cleanStop?: number | undefined
 }
 
 /** Describes a batch: its place in the file, and its last entry. */
@@ -122,7 +127,9 @@ export const PROMISE: RecordCodec<Term> = { kind: BlockKind.PROMISE, write: writ
 
 export const MANIFEST: RecordCodec<Manifest> = {
   kind: BlockKind.MANIFEST,
-  write(fields, { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared, isOutvoted, isDisputed }) {
+  write(fields, manifest) {
+    const { state, logs, closed, unreadable, isDamaged, hasDiverged, isCompared, isOutvoted, isDisputed } = manifest
+    const cleanStop = unreadable ? undefined : manifest.cleanStop
     fields.u32(
       (closed ? 1 : 0) |
         (unreadable ? 2 : 0) |
@@ -130,13 +137,14 @@ export const MANIFEST: RecordCodec<Manifest> = {
         (hasDiverged ? 8 : 0) |
         (isCompared ? 16 : 0) |
         (isOutvoted ? 32 : 0) |
-        (isDisputed ? 64 : 0),
+        (isDisputed ? 64 : 0) |
+        (cleanStop === undefined ? 0 : 128),
     )
     fields.u53(state)
     fields.u53(closed?.length ?? 0)
     fields.u53(closed?.committed ?? 0)
     writeTerm(fields, unreadable?.term ?? NO_TERM)
-    fields.u53(unreadable?.length ?? 0)
+    fields.u53(unreadable?.length ?? cleanStop ?? 0)
     fields.list(runsOf(logs), ({ first, count }) => {
       fields.u53(first)
       fields.u32(count)
@@ -158,6 +166,7 @@ export const MANIFEST: RecordCodec<Manifest> = {
       ...((flags & 16) !== 0 && { isCompared: true }),
       ...((flags & 32) !== 0 && { isOutvoted: true }),
       ...((flags & 64) !== 0 && { isDisputed: true }),
+      ...((flags & 128) !== 0 && { cleanStop: unreadable.length }),
     }
   },
 }

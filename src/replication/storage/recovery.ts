@@ -121,6 +121,9 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   const { promise, manifest, unclosed } = found
   await promise.repair()
   await manifest.repair()
+  // Locks commit before their entries are written, so a crash could otherwise leave the record beside an outdated log.
+  // rule: start-withdraws-clean-stop
+  if (manifest.found.cleanStop !== undefined) await manifest.write({ ...manifest.found, cleanStop: undefined })
   // Do not rewrite the log if its last batch is unreadable: the batch before it is already on disk, and the damaged one
   // must stay detectable until the manifest records its term and index.
   // rule: rewrite-last-batch

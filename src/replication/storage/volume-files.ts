@@ -409,7 +409,12 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
 
   async openReader(name: string): Promise<StorageReader> {
     const reader = await this.#inUse(name, () => this.#files.openReader(name))
-    return { size: reader.size, read: (...args) => reader.read(...args), close: () => this.#close(name, reader) }
+    return {
+      size: reader.size,
+      stamp: reader.stamp,
+      read: (...args) => reader.read(...args),
+      close: () => this.#close(name, reader),
+    }
   }
 
   space(): Promise<StorageSpace> {

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Fixture, PLAIN_ENGINE } from '../../support/coordination/history/fixture.js'
-import { type Focus, PROCEDURES } from '../../support/coordination/history/setup.js'
+import { type Focus, PROCEDURES, STOPS } from '../../support/coordination/history/setup.js'
 import { WholeNodeHistory } from '../../support/whole-nodes/history.js'
 import { OLD_DIRECTORIES } from '../../support/whole-nodes/operations/old-directories.js'
 
@@ -41,6 +41,20 @@ describe('a history of whole nodes', () => {
     for (const story of stories) await new WholeNodeHistory(1, line => story.push(line), focus).run()
     assert.ok(stories[0]!.some(line => line.includes('has version 2')))
     assert.deepEqual(stories[0], stories[1])
+  })
+
+  it('with stops of all nodes pauses grants unless the stop was clean, and the locks were idle', async () => {
+    for (const [i, stop] of STOPS.entries()) {
+      const focus: Focus = {
+        stops: [stop],
+        nodes: [1, 2, 3, 4],
+        voters: [1, 2, 3, 4],
+        engineFocus: { heldLevel: undefined },
+      }
+      const history = new WholeNodeHistory(i + 1, undefined, focus)
+      await history.run()
+      assert.ok(history.counts[`stops: ${stop}`]! > 0, stop)
+    }
   })
 
   it('starts on the directories of each earlier release', async () => {

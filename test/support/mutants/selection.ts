@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import { TIMED_RULES } from '../coordination/timed-rules.js'
 import { ADDRESS_MUTATIONS } from './address-rules.js'
 import type { BrokenRule } from './broken-rules.js'
+import { CLEAN_STOP_MUTATIONS } from './clean-stop-rules.js'
 import { CLIENT_MUTATIONS } from './client-rules.js'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DIFFERENCE_MUTATIONS } from './difference-rules.js'
@@ -44,6 +45,7 @@ export const TESTED_MUTATIONS: readonly TestedMutation[] = [
   ...SICK_NODE_MUTATIONS,
   ...RETIRED_HOST_MUTATIONS,
   ...RESTART_MUTATIONS,
+  ...CLEAN_STOP_MUTATIONS,
   ...APPLICATION_MUTATIONS,
   ...REMOVAL_MUTATIONS,
   ...PRIMARY_MUTATIONS,

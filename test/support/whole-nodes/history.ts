@@ -12,10 +12,13 @@ import { SharingHistory } from '../coordination/sharing-history.js'
 import { SessionHistory } from '../sessions/history.js'
 import { PROTOCOL_EVENTS, type ProtocolEvent } from '../simulation/types.js'
 import { ApplicationHistory } from './applications/history.js'
+import { CleanStopHistory } from './clean-stops.js'
 import { OperationHistory } from './operations/history.js'
 import { RecoveryHistory } from './recoveries.js'
 
-/** The share of histories in which an application runs `replicate()`. */
+/** The share of histories in which all nodes stop cleanly, and start again. */
+const CLEAN_STOPS = 0.05
+/** The share of the others in which an application runs `replicate()`. */
 const APPLICATIONS = 0.15
 /** The share of the others whose nodes set only the required options. */
 const DEFAULTS = 0.15
@@ -64,11 +67,16 @@ const DEFAULT_FAULTS: readonly FaultName[] = [
 ]
 
 export class WholeNodeHistory {
-  readonly #history: SharingHistory | SessionHistory | RecoveryHistory | OperationHistory | ApplicationHistory
+  readonly #history: Pick<SharingHistory, 'counts' | 'run'>
 
   /** `tell` gets the story, line by line. `focus` replaces settings that the seed has drawn. */
   constructor(seed: number, tell?: Tell, focus: Focus = {}) {
     const isUnfocused = Object.keys(focus).length === 0
+    const stops = new Prng(seed, 'clean stops')
+    if (focus.stops !== undefined || (isUnfocused && stops.chance(CLEAN_STOPS))) {
+      this.#history = new CleanStopHistory(seed, tell, drawCleanStopSetup(stops, focus))
+      return
+    }
     if (focus.application !== undefined || (isUnfocused && new Prng(seed, 'applications').chance(APPLICATIONS))) {
       this.#history = new ApplicationHistory(seed, tell, focus)
       return
@@ -142,6 +150,12 @@ function drawRecoverySetup(prng: Prng, focus: Focus): Focus {
   const setup = drawSetup(prng, true, { isDurable: true, engineFocus: { heldLevel: undefined } })
   const services = [...new Set(['maps', ...setup.services!] as const)]
   return { ...setup, voters: setup.nodes!, services, isTolerable: false, hasWrongClocks: false, ...focus }
+}
+
+function drawCleanStopSetup(prng: Prng, focus: Focus): Focus {
+  const { nodes = [1, 2, 3, 4, 5].slice(0, prng.pick([3, 3, 3, 4, 5])) } = focus
+  const fixed: Focus = { nodes, services: ['locks'], isDurable: true, isTolerable: false, hasWrongClocks: false }
+  return { ...drawSetup(prng, true, { ...focus, ...fixed }), ...fixed, ...focus }
 }
 
 /** Its guarantee needs the latest feature level. The heartbeats of the agents make large clusters slow to simulate. */

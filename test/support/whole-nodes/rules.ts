@@ -1,6 +1,7 @@
 // For each checker of whole nodes, a mutation that breaks its guarantee, and the fault that the checker then reports.
 
-import type { FaultName, Focus } from '../coordination/history/setup.js'
+import { MAJORITY_OF_STOPS } from '../../sim/replica-rules/clean-stop-rules.js'
+import type { FaultName, Focus, StopName } from '../coordination/history/setup.js'
 import type { BrokenRule } from '../mutants/broken-rules.js'
 import { type Change, force, rewrite, set, skip } from '../mutants/edits.js'
 import { APPLICATION_RULES } from './applications/rules.js'
@@ -24,6 +25,17 @@ function rulesOf(services: NonNullable<Focus['services']>, rows: readonly Row[])
     },
   }))
 }
+
+const TWO_HOLDERS = /has two holders/
+
+const CLEAN_STOP_ROWS: readonly (readonly [words: string, change: Change, fault: RegExp, stop: StopName])[] = [
+  ['grants pause after a clean stop', set('clean-stop-ends-pause', '() => !isOver()'), /grants pause for/, 'idle'],
+  ['a session does not keep the pause', force('session-keeps-pause', true), /grants do not pause/, 'inUse'],
+  ['a clean stop ends a pause', force('unfinished-pause-starts-again', true), TWO_HOLDERS, 'stopInPause'],
+  ['an idle log counts as complete', set('idle-state-needs-complete-log', 'true'), TWO_HOLDERS, 'crashBeforeStop'],
+  ['a stop counts without a term before it', skip('clean-stop-needs-term'), TWO_HOLDERS, 'crashBeforeStop'],
+  ['an old copy of a disk completes a majority of clean stops', MAJORITY_OF_STOPS, TWO_HOLDERS, 'oldCopy'],
+]
 
 export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
   ...rulesOf(
@@ -163,6 +175,10 @@ export const WHOLE_NODE_RULES: readonly BrokenRule[] = [
       engineFocus: FAST_NETWORK,
     },
   },
+  ...CLEAN_STOP_ROWS.map(([words, change, fault, stop]) => ({
+    ...{ words, change, fault },
+    focus: { stops: [stop], nodes: [1, 2, 3], tokenMs: 1000, engineFocus: FAST_NETWORK },
+  })),
   ...OPERATION_RULES,
   ...APPLICATION_RULES,
 ]

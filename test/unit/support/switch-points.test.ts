@@ -7,6 +7,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { TABLE } from '../../mutations/engine/table.js'
+import { BROKEN_CLEAN_STOP_RULES } from '../../sim/replica-rules/clean-stop-rules.js'
 import { BROKEN_DIRECT_REPORT_RULES } from '../../sim/replica-rules/direct-report-rules.js'
 import { BROKEN_DIVERGENCE_RULES } from '../../sim/replica-rules/divergence-rules.js'
 import { BROKEN_JOINING_RULES } from '../../sim/replica-rules/joining-rules.js'
@@ -47,7 +48,12 @@ describe('the mutation testing markers in src/', () => {
     ...[
       ...tables,
       BROKEN_JOINING_RULES,
-      [...BROKEN_DIVERGENCE_RULES, ...BROKEN_LEADER_RULES, ...BROKEN_DIRECT_REPORT_RULES].map(([, , change]) => ({
+      [
+        ...BROKEN_DIVERGENCE_RULES,
+        ...BROKEN_LEADER_RULES,
+        ...BROKEN_DIRECT_REPORT_RULES,
+        ...BROKEN_CLEAN_STOP_RULES,
+      ].map(([, , change]) => ({
         change,
       })),
       BROKEN_MEMBERSHIP_RULES,

@@ -33,6 +33,11 @@ function directoryOf({ group, kernel }: ReplicaContext, member: ReplicaAddress):
   return isChanging ? 'writing' : 'recorded'
 }
 
+/** True if the member is a voter, and is known to use the directory that the log has recorded for it. */
+export function hasRecordedDirectory(context: ReplicaContext, member: ReplicaAddress): boolean {
+  return context.kernel.log.voters.includes(member.nodeId) && directoryOf(context, member) === 'recorded'
+}
+
 /** Undefined unless this replica has the recorded directory of a voter. */
 function otherDirectories(context: ReplicaContext): OtherDirectories | undefined {
   const { self, directoryId } = context.options

@@ -114,6 +114,60 @@ describe('the on-disk storage of a replica', () => {
     await last.writer.directory.close()
   })
 
+  it('reports a clean stop at the next start only, even if that ends in a power cut', async () => {
+    const files = new SimulatedFiles()
+    const { writer } = await open(files)
+    writer.begin().append('a', 'b').directory.markCleanStop(1, 2)
+    await writer.directory.close()
+    assert.equal((await open(files)).found.saved.hasStoppedCleanly, true)
+    for (const left of files.powerCuts()) assert.equal((await open(left)).found.saved.hasStoppedCleanly, undefined)
+  })
+
+  it('fails to open unless it has withdrawn the record of a clean stop, whichever call fails', async () => {
+    const closed = new SimulatedFiles()
+    const { writer } = await open(closed)
+    writer.begin().append('a').directory.markCleanStop(1, 1)
+    await writer.directory.close()
+    for (let call = 1, isOpen = false; !isOpen; call++) {
+      const files = closed.restarted()
+      files.failsAt = { call, isForEver: true }
+      isOpen = await open(files).then(Boolean, () => false)
+      for (const left of files.powerCuts()) {
+        const { commands, found } = await open(left)
+        assert.deepEqual(commands, ['a'], `call ${call}`)
+        assert.ok(!isOpen || !found.saved.hasStoppedCleanly, `call ${call}`)
+      }
+    }
+  })
+
+  it('reports no clean stop in a copy of the files, but in a directory that was moved', async t => {
+    const root = mkdtempSync(join(tmpdir(), 'replica-files-'))
+    t.after(() => rmSync(root, { recursive: true }))
+    const { writer } = await open(new DirectoryFiles(join(root, 'first')))
+    writer.begin().append('a').directory.markCleanStop(1, 1)
+    await writer.directory.close()
+    copyStateFiles(join(root, 'first'), join(root, 'copy'))
+    renameSync(join(root, 'first'), join(root, 'moved'))
+    for (const [name, expected] of Object.entries({ copy: undefined, moved: true })) {
+      const next = await open(new DirectoryFiles(join(root, name)))
+      await next.writer.directory.close()
+      assert.equal(next.found.saved.hasStoppedCleanly, expected, name)
+    }
+  })
+
+  it('records no clean stop unless it has stored that log up to that length', async () => {
+    for (const [log, length] of [
+      [1, 3],
+      [2, 2],
+    ] as const) {
+      const files = new SimulatedFiles()
+      const { writer } = await open(files)
+      writer.begin().append('a', 'b').directory.markCleanStop(log, length)
+      await writer.directory.close()
+      assert.equal((await open(files)).found.saved.hasStoppedCleanly, undefined)
+    }
+  })
+
   it('has files that keep the logs of two successive replica instances separate', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)

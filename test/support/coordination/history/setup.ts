@@ -24,6 +24,13 @@ export const PROCEDURES = [
 ] as const
 export type ProcedureName = (typeof PROCEDURES)[number]
 
+/** The steps of ../../whole-nodes/clean-stops.ts. Those that appear twice are twice as likely. */
+export const STOPS = [
+  ...['idle', 'idle', 'inUse', 'crashOfOne', 'crashBeforeStop', 'stopInPause'],
+  ...['oldCopy', 'removedVoter', 'restore', 'forcedRecovery'],
+] as const
+export type StopName = (typeof STOPS)[number]
+
 /** The faults of ../../whole-nodes/applications/. */
 export const MISHAPS = [
   ...['crash', 'blackout', 'close', 'partition', 'pause', 'loss'],
@@ -124,6 +131,8 @@ export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
   readonly procedures?: readonly ProcedureName[]
   /** For the same: the nodes start on these directories of an earlier release. */
   readonly oldDirectories?: string
+  /** For ../../whole-nodes/clean-stops.ts, which draws each step from these. */
+  readonly stops?: readonly StopName[]
   /** For ../../whole-nodes/applications/. */
   readonly application?: Partial<ApplicationSetup>
   /** For ../../sessions/site.ts. */

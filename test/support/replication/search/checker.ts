@@ -60,6 +60,33 @@ function checkOverlap(property: string, { state, term, base }: Election, commit:
 const isRecovery = (word: string | undefined) => word?.startsWith('!') === true
 const isCommand = (word: string) => word !== '' && !isRecovery(word)
 
+/** The view and round of a recovery. A forced recovery raises the era, so that says nothing about the time. */
+const timeOf = (recovery: string) => recovery.split(/\W/).slice(2).map(Number)
+const isLater = (a: string, b: string) =>
+  (timeOf(a)
+    .map((number, i) => number - timeOf(b)[i]!)
+    .find(Boolean) ?? 0) > 0
+
+/**
+ * Grants do not wait after a complete recovery. So it must have every command that any replica has applied since the
+ * recovery before it, even on another branch of the history.
+ */
+export function checkCleanStop(name: string, fact: Extract<Fact, { kind: 'complete' }>, histories: Iterable<string>) {
+  const { recovery, applied } = fact
+  const words = applied.split(' ')
+  const kept = words.slice(0, words.indexOf(recovery))
+  const shared = kept.slice(0, kept.findLastIndex(isRecovery) + 1)
+  for (const history of histories) {
+    const theirs = history.split(' ')
+    if (shared.some((word, i) => word !== theirs[i])) continue
+    for (const word of theirs.slice(shared.length)) {
+      if (word === recovery || (isRecovery(word) && isLater(word, recovery))) break
+      if (isCommand(word) && !kept.includes(word))
+        throw new Violation(`clean stop: ${name} would not wait after '${applied}', although another had '${history}'`)
+    }
+  }
+}
+
 export class Checker {
   readonly #observed: Observed
   #hash: Hasher | undefined
@@ -145,6 +172,9 @@ export class Checker {
         if (recoveries !== 'forced' && histories.some(history => history.split(' ').includes(fact.command)))
           throw new Violation(`refusal: ${name} reports that '${fact.command}' was not applied, but it was`)
         return this.#with({ refused: [...refused, fact.command] })
+      case 'complete':
+        checkCleanStop(name, fact, histories)
+        return this
       case 'differed':
         throw new Violation(`matching logs: ${name} has found a log that differs from its own`)
       case 'kept':

@@ -288,7 +288,7 @@ export class Cluster {
     this.#forget(slot)
     this.network.leave(slot)
     this.input(slot, OVERFLOW)
-    this.network.join(slot)
+    if (this.summary(slot) !== undefined) this.network.join(slot)
   }
 
   countChange(): void {

@@ -51,8 +51,15 @@ function endOf({ lastEntry, image }: SimDirectory): LogBound {
   return image === undefined ? { term: NO_TERM, length: 0 } : decodeHistory(image.history).point
 }
 
+/** They are a part of the files, so that copies and hashes have them. */
+interface CleanStopFields {
+  /** What the running process wants to record. */
+  cleanStop?: { readonly log: number; readonly length: number }
+  hasStoppedCleanly?: true
+}
+
 export class ProcessDisk {
-  readonly files: SimDirectory
+  readonly files: SimDirectory & CleanStopFields
   readonly #committed: number
   readonly #isDamaged: boolean
   #unreadable: LogBound | undefined
@@ -69,8 +76,11 @@ export class ProcessDisk {
     this.#unreadable = end !== undefined && this.files.dropLastBatch().length > 0 ? (unreadable ?? end) : unreadable
   }
 
-  directory(isSynced: boolean, onKept: () => void): StateDirectory {
+  /** Without `knowsCleanStops`, it is that of an older release, which leaves such a record as it is. */
+  directory(isSynced: boolean, knowsCleanStops: boolean, onKept: () => void): StateDirectory {
     const { files } = this
+    const hasStoppedCleanly = knowsCleanStops && files.hasStoppedCleanly === true
+    if (hasStoppedCleanly) delete files.hasStoppedCleanly
     let core: Parameters<SimDirectory['open']>[0]
     const damage = { isDamaged: this.#isDamaged, unreadable: this.#unreadable }
     return {
@@ -80,7 +90,10 @@ export class ProcessDisk {
         core = attached
         this.#owner = owner
       },
-      takeFound: () => ({ saved: { ...files.open(core), committed: this.#committed, ...damage } }),
+      takeFound: () => ({ saved: { ...files.open(core), committed: this.#committed, hasStoppedCleanly, ...damage } }),
+      markCleanStop: (log, length) => {
+        if (knowsCleanStops) files.cleanStop = { log, length }
+      },
       promise: term => files.promise(term),
       markDiverged: hasDiverged => files.markDiverged(hasDiverged),
       keepReplaced: onKept,
@@ -127,6 +140,11 @@ export class ProcessDisk {
   close(committed: number | undefined): Omit<Remains, 'starts'> {
     const isClean = committed !== undefined && this.#fault === undefined
     if (isClean) this.write(Number.POSITIVE_INFINITY, true)
+    const { cleanStop } = this.files
+    const stored = privateMember<{ log: number; length: number }>(this.files, 'current')
+    if (isClean && cleanStop?.log === stored.log && cleanStop.length <= stored.length)
+      this.files.hasStoppedCleanly = true
+    delete this.files.cleanStop
     this.files.close()
     return {
       disk: structuredClone({ ...this.files }),

@@ -68,6 +68,8 @@ export type Fact =
   | { readonly kind: 'committed' | 'opened' | 'appended'; readonly position: string; readonly entry: string }
   | { readonly kind: 'acknowledged' | 'read'; readonly applied: string }
   | { readonly kind: 'restored'; readonly before: string; readonly applied: string }
+  /** The replica takes it that this recovery, a word of `applied`, has lost no command. */
+  | { readonly kind: 'complete'; readonly recovery: string; readonly applied: string }
   | { readonly kind: 'refused'; readonly command: string }
   | { readonly kind: 'differed' | 'kept' | 'lost' | 'flushed' }
   | { readonly kind: 'failed'; readonly reason: string }

@@ -26,6 +26,8 @@ export interface Mode {
   readonly writesAtOnce?: boolean
   /** Restricts the faults to those with such names, so that a search goes deeper in the same time. */
   readonly faults?: RegExp | undefined
+  /** All replicas may close at once, as one fault, and the last one closes too. */
+  readonly closesAll?: boolean
   /** Applications also add and remove voters. */
   readonly changesVoters?: boolean
   /** Replicas report their storage outside the order of the ring. */
@@ -65,6 +67,7 @@ const NAMED = {
   concurrent: { nodes, writesAtOnce: true },
   'memory-voters': { nodes, changesVoters: true },
   'first-witness': { nodes, witness: 1 },
+  'closing-locks': { nodes, hasDisks: true, service: { commitsInMemory: true }, closesAll: true },
   // With direct reports.
   'direct-maps': { nodes, hasDisks: true, service: {}, usesDirectReports: true },
   'direct-locks': { nodes, hasDisks: true, service: { commitsInMemory: true }, usesDirectReports: true },

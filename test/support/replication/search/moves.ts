@@ -238,8 +238,20 @@ export function faultsOf(setup: Setup): readonly Move[] {
     cluster.input(slot, inputOf({ kind: 'disk change', change: 'swap' }))
     cluster.past = { ...cluster.past, swapped: slot }
   }
+  const mayClose = (cluster: Cluster, slot: number) => {
+    const { mayDepart = false, isLastCopy = false, isDeparting = false } = cluster.summary(slot) ?? {}
+    return mayDepart || (mode.closesAll === true && isLastCopy && !isDeparting)
+  }
+  const closeAll = fault(
+    'close all',
+    cluster => cluster.running.some(slot => mayClose(cluster, slot)) && mayExit(cluster, cluster.running),
+    cluster => {
+      for (const slot of cluster.running) if (mayClose(cluster, slot)) cluster.input(slot, DEPART)
+    },
+  )
   return [
     ...directFaultsOf(setup),
+    ...(mode.closesAll ? [closeAll] : []),
     ...(mode.swapsDirectories ? slots : []).map(slot =>
       fault(
         `swap disk ${names[slot]}`,
@@ -260,7 +272,7 @@ export function faultsOf(setup: Setup): readonly Move[] {
       ),
       fault(
         `close ${names[slot]}`,
-        cluster => cluster.summary(slot)?.mayDepart === true && mayExit(cluster, [slot]),
+        cluster => mayClose(cluster, slot) && mayExit(cluster, [slot]),
         cluster => cluster.input(slot, DEPART),
       ),
     ]),

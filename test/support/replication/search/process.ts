@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import type { Member, MemberChange } from '../../../../src/connection/core/events.js'
 import { includesMember } from '../../../../src/connection/core/members.js'
 import type { ConsensusCore } from '../../../../src/replication/consensus/core.js'
+import { hasRule } from '../../../../src/replication/consensus/feature-rules.js'
 import { EntryKind } from '../../../../src/replication/consensus/log.js'
 import { FIRST_WITNESS } from '../../../../src/replication/consensus/replica-id.js'
 import type { MajorityReplica } from '../../../../src/replication/majority/replica.js'
@@ -69,6 +70,7 @@ export class ReplicaProcess {
     this.#stats = mode.reads && new DaemonStats(mode.reads, launch.marker)
     const nodes = launch.nodes ?? [...new Set(mode.nodes)]
     const lists = { nodes, voters: launch.nodes ?? votersOf(mode) }
+    const level = launch.level ?? code.FEATURE_LEVEL
     const heldLevel = launch.hold ?? Math.min(...releases.map(({ FEATURE_LEVEL }) => FEATURE_LEVEL))
     const fail = (error: unknown) => {
       this.#hasFailed = true
@@ -81,9 +83,9 @@ export class ReplicaProcess {
       incarnation: 10 * starts + index + 1 + (isWitness(mode, index) ? FIRST_WITNESS : 0),
       configured: nodes,
       configuration: mode.service && (() => lists),
-      directory: this.#disk?.directory(launch.directory !== 'unsynced', onKept),
+      directory: this.#disk?.directory(launch.directory !== 'unsynced', hasRule(level, 'cleanStops'), onKept),
       service: mode.service && {
-        level: launch.level ?? code.FEATURE_LEVEL,
+        level,
         maxLevel: () => heldLevel,
         version: '1',
         running: () => this.#members,
@@ -217,6 +219,7 @@ export class ReplicaProcess {
     try {
       this.#dispatch(input)
       this.#pollFlush()
+      this.#pollRecovery()
       for (let bytes = sends && this.#replica.take(); bytes; bytes = this.#replica.take())
         sent.push(messageOf(this.#slot.self, bytes))
       // Each call toggles whether a chunk or a command goes first. A second empty call undoes that, which saves states.
@@ -342,6 +345,15 @@ export class ReplicaProcess {
     const isStored = this.#isFlushed?.()
     if (isStored) this.#facts.push({ kind: 'flushed' })
     if (isStored !== undefined) this.#isFlushed = undefined
+  }
+
+  #pollRecovery(): void {
+    const term = this.#replica.completeRecovery
+    const { applied, completeRecovery } = this.#own
+    const recovery = term && `!${termText(term)}`
+    if (recovery === undefined || recovery === completeRecovery || !applied.split(' ').includes(recovery)) return
+    this.#own.completeRecovery = recovery
+    this.#facts.push({ kind: 'complete', recovery, applied })
   }
 
   #finish(fact: Fact | undefined): void {

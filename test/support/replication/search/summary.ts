@@ -12,12 +12,15 @@ export interface Progress {
   calls: number
   isDeparting: boolean
   reportsTimedOut: (() => void) | undefined
+  completeRecovery?: string
 }
 
 /** What the scheduler and the checker may know of a running process. */
 export interface Summary {
   /** The applied commands, and the recoveries after a possible loss, which start with '!'. Each ends with a space. */
   readonly applied: string
+  /** The last of those recoveries that it has found to be complete, so that grants would not wait. */
+  readonly completeRecovery: string | undefined
   readonly voters: readonly number[]
   /** It remembers a state, and is not closing. */
   readonly keepsState: boolean
@@ -61,6 +64,9 @@ export function summarize(
   return {
     get applied() {
       return own.applied
+    },
+    get completeRecovery() {
+      return own.completeRecovery
     },
     get voters() {
       return replica.voters

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { GrantsPausedError } from '../../../../src/coordination/fencing/grant-gate.js'
 import { LockKind } from '../../../../src/coordination/locks/kind.js'
 import { acquireCommand, LockTable, releaseCommand } from '../../../../src/coordination/locks/state.js'
+import { NO_TERM } from '../../../../src/replication/consensus/term.js'
 import { lockLckCommand, openLckCommand, purgeLckCommand } from '../../../../src/saforum/lck/commands.js'
 import { LckTable } from '../../../../src/saforum/lck/state.js'
 import { IGNORED, ServedMachine } from '../../../support/coordination/served-machine.js'
@@ -95,7 +96,7 @@ describe('fencing tokens with an upper bound reserved on disk', () => {
     const onDisk = locks.connected.snapshot().slice()
     const lost = locks.acquire('a', NOW + HOUR)
     locks.connected.restore(onDisk)
-    locks.connected.recovered()
+    locks.connected.recovered(NO_TERM)
     locks.open(NOW - HOUR)
     assert.ok(locks.acquire('a', NOW - HOUR) > lost)
   })
@@ -108,6 +109,34 @@ describe('fencing tokens with an upper bound reserved on disk', () => {
       const { table } = locks.restored(floor)
       assert.deepEqual([table.size, table.gated.tokens!.highest()], [0, Math.max(ceiling, floor)])
     }
+  })
+})
+
+describe('a recovery that has lost no command', () => {
+  const term = { ...NO_TERM, seq: 7 }
+  function recovered(before = (_: Locks): unknown => 0): Locks {
+    const locks = new Locks()
+    before(locks)
+    locks.connected.recovered(term)
+    return locks
+  }
+  const hasNoHolder = (locks: Locks) => locks.connected.gate!.hasNoHolder(term)
+
+  it('shows that no client holds a lock only if it has found none, and is the last recovery', () => {
+    assert.equal(hasNoHolder(recovered()), true)
+    assert.equal(hasNoHolder(recovered(locks => locks.acquire('a', NOW))), false)
+    assert.equal(recovered().connected.gate!.hasNoHolder({ ...term, seq: 6 }), false)
+  })
+
+  it('shows nothing once grants have resumed, or a snapshot has replaced the state', () => {
+    const resumed = recovered()
+    resumed.open(NOW)
+    resumed.acquire('a', NOW)
+    resumed.connected.gate!.recover()
+    assert.equal(hasNoHolder(resumed), false)
+    const replaced = recovered()
+    replaced.connected.restore(resumed.connected.snapshot().slice())
+    assert.equal(hasNoHolder(replaced), false)
   })
 })
 

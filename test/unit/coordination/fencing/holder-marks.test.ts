@@ -13,6 +13,7 @@ import { ConnectedMachine } from '../../../../src/coordination/state-machine/con
 import { directCommand } from '../../../../src/coordination/state-machine/envelope.js'
 import type { OwnedMachine } from '../../../../src/coordination/state-machine/owned-machine.js'
 import { FEATURE_LEVEL, V0_2_LEVEL, V0_3_LEVEL } from '../../../../src/replication/consensus/feature-rules.js'
+import { NO_TERM } from '../../../../src/replication/consensus/term.js'
 
 const OWNER = { nodeId: 1, pid: 1 }
 const REFUSED = { name: 'OwnershipLostError', applied: 'no' }
@@ -78,7 +79,8 @@ describe('the write permit that fences the writes of a lock holder', () => {
     for (const method of ['prepareRestore', 'recovered'] as const) {
       const { machine, place, write } = service()
       place('a', 'x')
-      machine[method](0)
+      if (method === 'recovered') machine.recovered(NO_TERM)
+      else machine.prepareRestore(0)
       assert.throws(() => write('x'), REFUSED)
     }
   })
@@ -111,7 +113,7 @@ it('a forced recovery cancels the job deliveries in progress in newer clusters (
     const { machine, apply } = service(level, queues)
     apply(putCommand('q', new Uint8Array(1), 1))
     apply(takeCommand({ number: 1, queue: 'q', mayWait: true, pid: 1, ttlMs: 0, clock: 2 }))
-    machine.recovered()
+    machine.recovered(NO_TERM)
     return queues.find(OWNER, 1) !== undefined
   })
   assert.deepEqual(areHeld, [true, false])

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConnectedMachine } from '../../../../src/coordination/state-machine/connections.js'
 import { FEATURE_LEVEL, RULE_LEVELS } from '../../../../src/replication/consensus/feature-rules.js'
+import { NO_TERM } from '../../../../src/replication/consensus/term.js'
 import { ManagerSide } from '../../../support/availability/manager-side.js'
 
 const FILE = 'service = s {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/true\nhot_standby = yes\n}\n}'
@@ -15,7 +16,7 @@ function recover(level: number) {
   let replacements = 0
   const machine = new ConnectedMachine(manager, { applied: ignore, left: ignore }, () => replacements++)
   machine.featureLevelChanged(level)
-  machine.recovered()
+  machine.recovered(NO_TERM)
   return { lost: lost.manager, manager, before, replacements }
 }
 

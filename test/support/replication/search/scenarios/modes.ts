@@ -1,6 +1,7 @@
 // The modes that have a scenario. Each combines one with a way to commit.
 
 import { MODES, type Mode } from '../modes.js'
+import { CleanStops } from './clean-stops.js'
 import { Crashes } from './crashes.js'
 import { Damage, Flushes, SwitchToDisks, UnreadDirectories } from './directories.js'
 import { DiskReplacements, Handovers } from './handovers.js'
@@ -24,6 +25,7 @@ const hosts = { reads: 'hosts' } as const
 const handovers = { ...running, scenario: Handovers }
 const replacements = { ...running, scenario: DiskReplacements }
 const crashes = { starts: ['new', 'running'], scenario: Crashes } as const
+const stops = { ...MODES['closing-locks'], ...running, scenario: CleanStops }
 const takeovers = { ...quorum, ...running, scenario: Takeovers }
 const split = { ...quorum, ...running, splits: true, scenario: SplitBrain }
 const unread = { ...hosts, starts: ['restarted'], scenario: UnreadDirectories } as const
@@ -48,6 +50,11 @@ export const SCENARIO_MODES: Readonly<Record<string, Mode>> = {
   'pause-three': { ...takeovers, reads: 'pauses' },
   'lost-disk': { ...quorum, ...two, ...running, scenario: LostDisk },
   flushes: { ...locks, ...running, scenario: Flushes },
+  'clean-stops': stops,
+  'clean-stops-non-voter': { ...stops, nodes: [1, 2, 3, 4], nonVoter: 4 },
+  'clean-stops-siblings': { ...stops, nodes: [1, 2, 2, 3] },
+  'clean-stops-voters': { ...stops, changesVoters: true },
+  'clean-stops-c-daemon': { ...stops, ...cDaemons },
   'split-brain': { ...split, ...two },
   'split-client': { ...split, ...nonVoter, diskless: 3 },
   'forced-recovery': { ...maps, ...founded, scenario: ForcedRecovery },
